@@ -16,7 +16,9 @@ spec:
   - name: policy
     expression: |-
       has(request.options) && has(request.options.propagationPolicy) ? string(request.options.propagationPolicy) :
-      'foregroundDeletion' in oldObject.metadata.?finalizers.orValue([]) ? 'Foreground' : ''
+      has(request.options) && has(request.options.orphanDependents) && request.options.orphanDependents ? 'Orphan' :
+      'foregroundDeletion' in oldObject.metadata.?finalizers.orValue([]) ? 'Foreground' :
+      'orphan' in oldObject.metadata.?finalizers.orValue([]) ? 'Orphan' : ''
   - name: protected
     expression: "'cluster.nats.mikluko.io/jetstream-data' in oldObject.metadata.?finalizers.orValue([])"
   - name: forced

@@ -59,6 +59,8 @@ func (c *Cluster) evaluate(node string, group redundancy.Group) {
 	}
 	switch {
 	case !slices.ContainsFunc(group.Members, redundancy.On(node)):
+	case len(group.Loss) > 0:
+		c.add(Unsafe, "Discards data that is only in the Pod", group.Loss.Phrases()...)
 	case group.Unknown != "":
 		c.add(Unknown, group.Unknown)
 	case remaining >= group.Quorum:

@@ -3,19 +3,17 @@ package operate
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 )
 
 func (r *Request) replaceServer(member *status.Member, o Options) (*Request, error) {
 	cluster, name := r.Cluster.Object.(*v1beta1.NatsCluster), member.Name
-	volume := volumeOf(cluster, name)
+	volume, annotations := volumeOf(cluster, name), fields{v1beta1.AnnotationReplaceServer: name}
 	r.Effect = "The operator moves the server's streams away, deletes its PVC, and recreates it with an empty volume. " +
 		"This takes at least five minutes."
 	switch why := removal.Unsupported(cluster, name); {
@@ -26,13 +24,13 @@ func (r *Request) replaceServer(member *status.Member, o Options) (*Request, err
 			ErrRefused, why)
 	case why != "":
 		return nil, fmt.Errorf("%w: %s", ErrRefused, why)
-	case !member.Ready && !o.Lost: // for a server that is down, the annotation accepts the loss
-		return nil, fmt.Errorf("%w: %s is not ready, so its data may not be movable; add --lost to give that data up",
-			ErrRefused, name)
+	case !member.Ready && !o.Lost:
+		return nil, fmt.Errorf("%w: %s is not ready, so its streams may not be movable; let its Pod start first, "+
+			"or add --lost to give its data up", ErrRefused, name)
 	case o.Lost:
-		r.Confirmation, r.Danger = name, msgfmt.Because(
-			"If the server cannot start, streams that exist only there lose their messages",
-			strings.Join(unreplicated(cluster, name), ", "))
+		r.Confirmation, r.Loss = name, removal.Loss(cluster, name)
+		r.Danger = "If the server cannot start, streams that exist only there lose their messages."
+		annotations[v1beta1.AnnotationAcceptDataLoss] = removal.Acknowledgement(cluster, name)
 	}
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
@@ -44,7 +42,7 @@ func (r *Request) replaceServer(member *status.Member, o Options) (*Request, err
 		}
 		return true, nil
 	}
-	return r.annotating(cluster, fields{v1beta1.AnnotationReplaceServer: name}), nil
+	return r.annotating(cluster, annotations), nil
 }
 
 func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name string) (*Request, error) {

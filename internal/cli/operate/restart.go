@@ -16,6 +16,7 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -42,7 +43,8 @@ func Restart(ctx context.Context, s *kube.Session, ref string, names []string) (
 	return &Request{
 		Cluster: cluster, Title: "Restart " + cmp.Or(strings.Join(names, ", "), "all members"), Confirmation: Yes,
 		Effect: "The operator restarts one Pod at a time, and waits for its replicas to catch up.",
-		Danger: restartDanger(cluster, names), Outcome: "The restart is complete.",
+		Danger: restartDanger(cluster, names), Loss: restartLoss(ctx, s, cluster, names),
+		Outcome: "The restart is complete.",
 		Done: func(c *status.Cluster) (bool, error) {
 			isOld := func(m status.Member) bool { return m.Pod != nil && before[m.Pod.UID] }
 			return c.Idle() && !slices.ContainsFunc(c.Members, isOld), nil
@@ -50,6 +52,20 @@ func Restart(ctx context.Context, s *kube.Session, ref string, names []string) (
 		targets: workloads,
 		patch:   func(client.Object) fields { return fields{"spec": fields{"template": template}} },
 	}, nil
+}
+
+// restartLoss returns the memory streams that the restart discards.
+func restartLoss(ctx context.Context, s *kube.Session, cluster *status.Cluster, names []string) loss.Loss {
+	nats, ok := cluster.Object.(*natscluster.NatsCluster)
+	if !ok || nats.Spec.JetStream == nil {
+		return nil
+	}
+	if reconciler, err := s.NATSReconciler(ctx, s.DryRun(), nats); err == nil {
+		if lost, err := reconciler.RestartLoss(ctx, nats, names); err == nil {
+			return lost
+		}
+	}
+	return loss.Loss{loss.Unknown("NATS cluster", nats.Name, "memory stream")}
 }
 
 func restartDanger(cluster *status.Cluster, names []string) string {

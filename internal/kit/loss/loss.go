@@ -83,6 +83,15 @@ func (l Loss) Phrases() []string {
 	return phrases
 }
 
+// Names returns the name of every item.
+func (l Loss) Names() []string {
+	var names []string
+	for _, item := range l {
+		names = append(names, item.Name)
+	}
+	return names
+}
+
 // String describes the first five items and counts the rest. It is meant for events and other one-time messages.
 func (l Loss) String() string { return msgfmt.Names(l.Phrases()) }
 

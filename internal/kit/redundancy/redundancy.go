@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -34,6 +35,8 @@ type Group struct {
 	MinZones int
 	// Unknown, if set, explains why the replicas on these members cannot be counted.
 	Unknown string
+	// Loss is what deleting a member's Pod discards, because it has no replica on a persistent volume or elsewhere.
+	Loss loss.Loss
 }
 
 // Majority returns a group with a replica on every member and a majority quorum, as in Raft.

@@ -80,6 +80,9 @@ type Healthz struct {
 // HealthError is one failed health check.
 type HealthError struct {
 	Error string `json:"error"`
+	// Account and Stream identify the stream that the check concerns, if any. Account is an Account.ID.
+	Account string `json:"account,omitempty"`
+	Stream  string `json:"stream,omitempty"`
 }
 
 // Meta is the meta group, which decides where streams and consumers are placed, as one server sees it.

@@ -26,7 +26,8 @@
 // first observed sequence. Silent servers, missing leaders and offline members come from the last observation.
 //
 // An observation is not atomic. A leader change between two requests appears as two leaders or none until the next
-// observation. A group is invisible if the server with its only replica has lost it.
+// observation. A group is invisible if the server with its only replica has lost it, or has not loaded it. The health
+// checks reveal the latter; see Health.Unlisted.
 //
 // In a supercluster, a meta leader in another cluster is queried for its members if all servers name it. If that
 // fails, their agreement is enough for a restart, but not for a removal.

@@ -1,6 +1,7 @@
 package settled
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ type Health struct {
 	WriteFailed bool
 	// AccountMissing is true if the server has streams of an account without a usable JWT. It does not report them.
 	AccountMissing bool
+	// Unlisted explains why the server may store streams that it does not report, or is "". Such a server must never
+	// count as empty.
+	Unlisted string
 }
 
 // NeedsRestart reports whether Problem names a stream that failed to load. A server does not retry that, even after it
@@ -34,24 +38,51 @@ func (h Health) NeedsRestart() bool {
 	return strings.Contains(h.Problem, "group node missing") || strings.Contains(h.Problem, "stream assignment error")
 }
 
+// DescribeUnlisted returns Unlisted as a sentence about the named server, or "".
+func (h Health) DescribeUnlisted(server string) string {
+	if h.Unlisted == "" {
+		return ""
+	}
+	return server + " may store streams that it has not loaded, because " + h.Unlisted
+}
+
 // maxProblemBytes limits the text that is quoted from a server.
 const maxProblemBytes = 400
 
-func readHealth(ctx context.Context, api HealthAPI, at string) Health {
-	reply, err := api.Healthz(ctx, at)
-	if err != nil || len(reply.Errors) == 0 {
-		return Health{Unknown: err != nil}
+// summarizeHealth evaluates the health checks of a server that reported the given groups. err is the request's error.
+func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Health {
+	if err != nil {
+		return Health{Unknown: true, Unlisted: "it did not answer its health check (with auth.systemCredentials, " +
+			"allow the user to publish to $SYS.REQ.SERVER.PING.HEALTHZ)"}
 	}
-	checks := slices.SortedFunc(slices.Values(reply.Errors), func(a, b monitorapi.HealthError) int {
+	listed := map[Group]bool{}
+	for _, report := range reports {
+		listed[report.Group] = report.Group.Stream != ""
+	}
+	var h Health
+	for _, check := range slices.SortedFunc(slices.Values(reply.Errors), func(a, b monitorapi.HealthError) int {
 		return strings.Compare(a.Error, b.Error)
-	})
-	i := slices.IndexFunc(checks, func(check monitorapi.HealthError) bool {
-		return strings.Contains(check.Error, "write error") || strings.Contains(check.Error, "no space left")
-	})
-	return Health{
-		Problem: msgfmt.Truncate(checks[max(i, 0)].Error, maxProblemBytes), WriteFailed: i >= 0,
-		AccountMissing: slices.ContainsFunc(checks, func(check monitorapi.HealthError) bool {
-			return strings.Contains(check.Error, "can not lookup account")
-		}),
+	}) {
+		text := msgfmt.Truncate(check.Error, maxProblemBytes)
+		says := func(a, b string) bool { return strings.Contains(check.Error, a) || strings.Contains(check.Error, b) }
+		if !h.WriteFailed && says("write error", "no space left") {
+			h.Problem, h.WriteFailed = text, true
+		}
+		h.Problem = cmp.Or(h.Problem, text)
+		h.AccountMissing = h.AccountMissing || says("can not lookup account", "could not be resolved")
+		// Any other failure concerns an account or stream that is not loaded, or ends the checks before the streams.
+		if h.Unlisted == "" && !listed[Group{Account: check.Account, Stream: check.Stream}] {
+			h.Unlisted = "it reports: " + text
+		}
 	}
+	return h
+}
+
+// unaccounted returns a reason if the server counts stored bytes but reports no stream. The health checks skip an
+// account that was deleted from the resolver, although its streams stay on disk.
+func (a Answer) unaccounted() string {
+	if a.File.Used == 0 || slices.ContainsFunc(a.Reports, func(r Report) bool { return r.Group.Stream != "" }) {
+		return ""
+	}
+	return "it stores messages that belong to no loaded account"
 }

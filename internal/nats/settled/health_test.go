@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -30,6 +31,36 @@ func TestOnlyAWriteErrorOrAMissingAccountUnsettlesAServer(t *testing.T) {
 		if got.Message != want || got.SettledExcept(func(string) bool { return false }) != (want == healthy) ||
 			got.Servers["q-0"].Health.Unknown != (errors == "malformed") {
 			t.Errorf("%s: %+v", errors, got)
+		}
+	}
+}
+
+func TestServerThatMayHideStreamsIsUnlisted(t *testing.T) {
+	const loaded = `"total":1,"account_details":[{"id":"A","stream_detail":[{"name":"S"}]}]`
+	for name, tc := range map[string]struct{ errors, jsz, want string }{
+		"empty":                  {`[]`, `"total":0`, ""},
+		"loaded stream lags":     {`[{"account":"A","stream":"S","error":"catching up"}]`, loaded, ""},
+		"loaded stream has data": {`[]`, `"storage":9,` + loaded, ""},
+		"stream is not loaded":   {`[{"account":"A","stream":"T","error":"not found"}]`, loaded, "not found"},
+		"account is unresolved":  {`[{"account":"B","error":"could not be resolved"}]`, loaded, "resolved"},
+		"checks ended early":     {`[{"error":"no meta leader"}]`, `"total":0`, "meta leader"},
+		"checks failed":          {`malformed`, `"total":0`, "HEALTHZ"},
+		"account was deleted":    {`[]`, `"storage":9`, "no loaded account"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/healthz" {
+				_, _ = fmt.Fprint(w, `{"errors":`+tc.errors+`}`)
+				return
+			}
+			_, _ = fmt.Fprint(w, `{"server_id":"id","server_name":"q-0","meta_cluster":{},`+tc.jsz+`}`)
+		}))
+		observed := Observe(t.Context(), monitorapi.Client{}, []Target{{Name: "q-0", At: server.URL}}, true)
+		server.Close()
+		got := observed.Placement().Unlisted["q-0"]
+		streams, known := observed.Streams().Get()
+		if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) ||
+			(known && len(streams) == 0) != (name == "empty") {
+			t.Errorf("%s: %q, streams %v, known %t", name, got, streams, known)
 		}
 	}
 }

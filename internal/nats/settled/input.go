@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
@@ -61,8 +62,9 @@ type ServerFacts struct {
 	Remotes int
 	// ConfigDigest identifies the configuration that the process has loaded.
 	ConfigDigest string
-	// Unreplicated lists the file streams whose only replica is on this server, as account/stream.
-	Unreplicated []string
+	// Unreplicated and InMemory list the file and memory streams whose only replica is on this server, sorted by
+	// account/stream.
+	Unreplicated, InMemory loss.Loss
 	// ClientCertNotAfter and RouteCertNotAfter are the expiry times of the listeners' certificates, or zero without
 	// TLS.
 	ClientCertNotAfter, RouteCertNotAfter time.Time

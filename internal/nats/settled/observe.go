@@ -1,6 +1,7 @@
 package settled
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
@@ -31,10 +34,10 @@ type MonitorAPI interface {
 	Jsz(ctx context.Context, at string, offset, limit int) (monitorapi.Jsz, error)
 }
 
-// Observe queries the targets concurrently, including their Raft groups if jetstream is true. A target that cannot be
-// read has an unknown Answer.
+// Observe queries the targets concurrently, including their Raft groups and health if jetstream is true. A target
+// that cannot be read has an unknown Answer.
 func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Observation {
-	observed, release := newReader(api, jetstream).observeLeased(ctx, targets)
+	observed, release := newReader(api, jetstream).withHealth().observeLeased(ctx, targets)
 	release()
 	return observed
 }
@@ -55,6 +58,11 @@ type reader struct {
 
 func newReader(api MonitorAPI, jetstream bool) reader {
 	return reader{api: api, jetstream: jetstream, page: accountsPerPage}
+}
+
+func (r reader) withHealth() reader {
+	r.health, _ = r.api.(HealthAPI)
+	return r
 }
 
 func (r reader) observe(ctx context.Context, targets []Target) Observation {
@@ -123,14 +131,27 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 		Cordoned: slices.Contains(varz.Tags, monitorapi.TagCordoned),
 	}}
 	if r.jetstream {
-		if r.health != nil {
-			answer.Health = readHealth(ctx, r.health, target.At)
-		}
-		if err := r.readGroups(ctx, target.At, &answer); err != nil {
+		if err := r.readJetStream(ctx, target.At, &answer); err != nil {
 			return Answer{}, err
 		}
 	}
 	return answer, nil
+}
+
+// readJetStream adds a server's groups and health to its answer.
+func (r reader) readJetStream(ctx context.Context, at string, into *Answer) error {
+	var checks monitorapi.Healthz
+	var unchecked error
+	if r.health != nil {
+		checks, unchecked = r.health.Healthz(ctx, at)
+	}
+	if err := r.readGroups(ctx, at, into); err != nil {
+		return err
+	}
+	into.Health = summarizeHealth(checks, unchecked, into.Reports)
+	into.Health.Unlisted = cmp.Or(into.Health.Unlisted, into.unaccounted())
+	into.JetStreamUp = into.JetStreamUp && !into.Health.AccountMissing
+	return nil
 }
 
 var (
@@ -153,7 +174,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 		}
 		if offset == 0 {
 			total = page.Total
-			into.JetStreamUp = !page.Disabled && !into.Health.AccountMissing
+			into.JetStreamUp = !page.Disabled
 			into.Memory = Store{int64(page.Memory), int64(page.ReservedMemory), page.Config.MaxMemory}
 			into.File = Store{int64(page.Storage), int64(page.ReservedStorage), page.Config.MaxStorage}
 			into.addMeta(page.Meta)
@@ -169,6 +190,9 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 			into.addAccount(account)
 		}
 	}
+	byName := func(a, b loss.Item) int { return cmp.Compare(a.Name, b.Name) }
+	slices.SortFunc(into.Unreplicated, byName)
+	slices.SortFunc(into.InMemory, byName)
 	return nil
 }
 
@@ -185,8 +209,11 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)
 		report := &a.Reports[len(a.Reports)-1]
 		report.LastSeq, report.Empty = stream.State.LastSeq, stream.State.Messages == 0
-		if stream.IsUnreplicatedFile() {
-			a.Unreplicated = append(a.Unreplicated, account.Name+"/"+stream.Name)
+		switch name, count := account.Name+"/"+stream.Name, stream.State.Messages; {
+		case stream.IsUnreplicatedFile():
+			a.Unreplicated = append(a.Unreplicated, loss.Exactly("stream", name, count, "message"))
+		case stream.WantedReplicas() == 1:
+			a.InMemory = append(a.InMemory, loss.Exactly("memory stream", name, count, "message"))
 		}
 		for _, consumer := range stream.Consumers {
 			group.Consumer = consumer.Name
@@ -214,9 +241,7 @@ const (
 // polls for about a second and merges the observations; see Observation.Merge.
 func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
 	start := time.Now()
-	first := newReader(api, jetstream)
-	first.health, _ = api.(HealthAPI)
-	observed, release := first.observeLeased(ctx, targets)
+	observed, release := newReader(api, jetstream).withHealth().observeLeased(ctx, targets)
 	defer func() { release() }()
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
@@ -251,22 +276,27 @@ func (s Server) hasRecovered(start time.Time) bool {
 }
 
 // Streams returns all streams as account/stream, sorted. The result is unknown unless every server responded and has
-// recovered its data, because any server may have the only replica of a stream.
+// recovered its data, because any server may have the only replica of a stream. It is never empty if a server may store
+// a stream that it does not report.
 func (o Observation) Streams() fact.Fact[[]string] {
-	found := map[string]bool{}
+	found, unlisted := map[string]bool{}, ""
 	for _, server := range o.Servers {
 		answer, ok := server.Answer.Get()
 		switch {
 		case !ok:
 			return fact.Unknown[[]string](server.Name + " does not answer")
 		case !answer.JetStreamUp || !answer.clustered() && (len(o.Servers) > 1 || !server.hasRecovered(answer.Start)):
-			return fact.Unknown[[]string]("JetStream is not up on " + server.Name)
+			return fact.Unknown[[]string](msgfmt.Because("JetStream is not up on "+server.Name, answer.Health.Unlisted))
 		}
+		unlisted = cmp.Or(unlisted, answer.Health.DescribeUnlisted(server.Name))
 		for _, report := range answer.Reports {
 			if report.Group.Stream != "" {
 				found[report.AccountName+"/"+report.Group.Stream] = true
 			}
 		}
+	}
+	if len(found) == 0 && unlisted != "" {
+		return fact.Unknown[[]string](unlisted)
 	}
 	return fact.Known(slices.Sorted(maps.Keys(found)))
 }

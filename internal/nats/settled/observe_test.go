@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
@@ -149,7 +150,7 @@ func TestObserveMapsReplies(t *testing.T) {
 	wantAnswer := Answer{
 		ServerFacts: ServerFacts{
 			ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour,
-			Unreplicated: []string{"shop/ALONE"},
+			Unreplicated: loss.Loss{loss.Exactly("stream", "shop/ALONE", 7, "message")},
 		}, JetStreamUp: true,
 		Reports: []Report{
 			{Raft: true, Leader: "a", Members: peers},

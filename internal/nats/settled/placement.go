@@ -15,8 +15,10 @@ type Placement struct {
 	Meta PlacedGroup
 	// Groups lists the streams and then the consumers, each sorted by name.
 	Groups []PlacedGroup
-	// Complete names the servers that responded with JetStream up, and so reported all their groups.
+	// Complete names the servers that responded with JetStream up, and so reported all the groups that they run.
 	Complete []string
+	// Unlisted has Health.DescribeUnlisted for each responding server that may store further streams.
+	Unlisted map[string]string
 }
 
 // A PlacedGroup is a Raft group and its servers.
@@ -40,11 +42,14 @@ func (g PlacedGroup) Includes(server string) bool {
 
 // Placement returns the placement of every group that a responding server knows.
 func (o Observation) Placement() Placement {
-	var p Placement
+	p := Placement{Unlisted: map[string]string{}}
 	answers := (&Verdict{Servers: map[string]ServerFacts{}}).collectAnswers(o.Servers)
 	for _, answer := range answers {
 		if answer.JetStreamUp && answer.clustered() {
 			p.Complete = append(p.Complete, answer.name)
+		}
+		if why := answer.Health.DescribeUnlisted(answer.name); why != "" {
+			p.Unlisted[answer.name] = why
 		}
 	}
 	for _, group := range o.groups(answers) {

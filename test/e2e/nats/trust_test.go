@@ -110,7 +110,9 @@ func (d dialer) Dial(network, address string) (net.Conn, error) {
 }
 
 // connect signs in as a user of the system account.
-func (t *trustFixture) connect() *nats.Conn {
+func (t *trustFixture) connect() *nats.Conn { return t.connectAs(t.operator.System.User("auth")) }
+
+func (t *trustFixture) connectAs(credentials []byte) *nats.Conn {
 	t.Helper()
 	pods, err := t.Pods(t.Context(), t.Namespace, "demo")
 	t.Must(err)
@@ -118,7 +120,7 @@ func (t *trustFixture) connect() *nats.Conn {
 	for _, pod := range pods {
 		urls = append(urls, "nats://"+net.JoinHostPort(pod.Status.PodIP, "4222"))
 	}
-	connection, err := nats.Connect(strings.Join(urls, ","), nats.UserCredentialBytes(t.operator.System.User("auth")),
+	connection, err := nats.Connect(strings.Join(urls, ","), nats.UserCredentialBytes(credentials),
 		nats.Secure(t.TLS()), nats.SetCustomDialer(dialer{t.Context(), t.Env}), nats.Timeout(5*time.Second))
 	t.Must(err)
 	return connection

@@ -118,6 +118,14 @@ func TestDeletionInTheForeground(t *testing.T) {
 		!strings.Contains(err.Error(), "kubectl delete --cascade=background") {
 		t.Errorf("the refusal says nothing: %v", err)
 	}
+	for _, orphan := range []*metav1.DeleteOptions{
+		{PropagationPolicy: new(metav1.DeletePropagationOrphan)},
+		{OrphanDependents: new(true)}, //nolint:staticcheck // the API server still accepts it
+	} {
+		l.Expect(l.client.Delete(t.Context(), l.cluster("demo"), &client.DeleteOptions{
+			Raw: orphan, PropagationPolicy: orphan.PropagationPolicy,
+		})).To(gomega.Satisfy(apierrors.IsForbidden))
+	}
 	if err := l.client.Delete(t.Context(), l.cluster("demo"), client.DryRunAll); err != nil {
 		t.Errorf("in the background: %v", err)
 	}

@@ -19,11 +19,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
@@ -40,6 +40,8 @@ const replacementWait = 5*time.Minute + wait
 // populated is a cluster with system credentials, an R3 stream, and an R1 stream on every server.
 type populated struct {
 	*lab
+	operator    *testjwt.Operator
+	account     testjwt.Account
 	user, admin []byte
 	// streams maps the name of each stream to its replica count.
 	streams map[string]int
@@ -52,10 +54,11 @@ func startPopulated(t *testing.T, replicas int32) *populated {
 	names := servers(l.untilSteady("demo"))
 	l.untilMeshed(names...)
 	account := operator.Account("APP", testjwt.WithJetStream())
-	p := &populated{lab: l, user: account.User("app"), admin: operator.System.User("admin"), streams: map[string]int{}}
-	system := p.connect(p.admin).Conn()
-	defer system.Close()
-	l.Expect(testjwt.Push(t.Context(), system, len(names), account)).To(gomega.Succeed())
+	p := &populated{
+		lab: l, operator: operator, account: account, user: account.User("app"), admin: operator.System.User("admin"),
+		streams: map[string]int{},
+	}
+	p.push(account)
 	p.addStream(3)
 	l.Eventually(func() []string { // placement follows the servers' usage reports, which lag
 		leader := p.addStream(1).Cluster.Leader
@@ -221,22 +224,16 @@ func TestDeadServerIsReplacedUnderLoad(t *testing.T) {
 	p.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(false) }) // observe the streams
 	p.untilSteady("demo")
 	load.During("replacement", func() {
-		pod := get(p.lab, dead+"-0", &corev1.Pod{})
-		p.kubelet.MarkUnschedulable(pod.Name)
-		p.kubelet.Freeze(pod.Name)
-		p.Expect(p.client.Delete(t.Context(), pod, client.GracePeriodSeconds(0))).To(gomega.Succeed())
-		p.Eventually(func() error { // report the next Pod as the scheduler would
-			return p.client.Status().Patch(t.Context(), pod, client.RawPatch(types.MergePatchType,
-				[]byte(`{"status":{"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable"}]}}`)))
-		}).Should(gomega.Succeed())
-		p.edit(p.cluster("demo"), func(o client.Object) {
-			o.SetAnnotations(map[string]string{v1beta1.AnnotationReplaceServer: dead})
-		})
+		p.strand(dead)
+		p.annotate(v1beta1.AnnotationReplaceServer, dead)
+		p.annotate(v1beta1.AnnotationAcceptDataLoss, removal.Acknowledgement(p.cluster("demo"), dead))
 		p.untilProgress("(Rejoining)")
-		p.kubelet.MarkSchedulable(pod.Name)
+		p.kubelet.MarkSchedulable(dead + "-0")
 		entry := p.cluster("demo").Status.Removals[0]
 		p.untilProgress(entry.RejoinAfter.UTC().Format(time.RFC3339))
 		p.Expect(entry.LostStreams).NotTo(gomega.BeEmpty())
+		p.Expect(p.log.summary()).To(gomega.ContainElement(gomega.And(
+			gomega.HavePrefix("Discarding"), gomega.ContainSubstring(entry.LostStreams[0]))))
 		for _, lost := range entry.LostStreams {
 			name := strings.TrimPrefix(lost, "APP/")
 			p.Expect(p.streams).To(gomega.HaveKeyWithValue(name, 1))

@@ -107,6 +107,14 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.expect("check-node -o json "+f.node(1), 0, `"verdict": "Safe"`)
 	f.checkReport()
 
+	const lost = "1 message of memory stream $G/cache"
+	f.ok(js.CreateStream(ctx, jetstream.StreamConfig{Name: "cache", Storage: jetstream.MemoryStorage}))
+	f.ok(js.Publish(ctx, "cache", nil))
+	f.expect("restart demo <<< y", cli.ExitNo, lost, "Type demo to continue")
+	f.expect("plan --server-side --field-manager user -f "+f.file(strings.Replace(current, "hunter2", "b", 1)), 4, lost)
+	f.expect("check-node "+f.node(0), cli.ExitNo, lost)
+	f.must(js.DeleteStream(ctx, "cache"))
+
 	// The plugin resolves Service names itself. In this test, the controller needs the Pod's IP.
 	f.must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://demo.`+f.namespace+`.svc:4222"]`)))
 	exported := f.expect("export natsconnection/demo", 0, "maxMsgs: 77", "maxDeliver: 5", "history: 3").stdout
@@ -197,4 +205,7 @@ func TestReplacesNATSServer(t *testing.T) {
 	f.expect("replace demo-2 --yes", cli.ExitNo, "add --lost")
 	f.expect("replace demo-2 --lost <<< y", cli.ExitNo, "Type demo-2 to continue")
 	f.Expect(get(f, "demo", &natscluster.NatsCluster{}).Status.Removals).To(gomega.BeEmpty())
+	f.expect("replace demo-2 --lost --wait=false <<< demo-2", 0, "the volume of server demo-2")
+	f.Eventually(func() []natscluster.RemovalStatus { return get(f, "demo", &natscluster.NatsCluster{}).Status.Removals }).
+		Should(gomega.ConsistOf(gomega.HaveField("AcceptDataLoss", new(true))))
 }

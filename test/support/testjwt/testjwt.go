@@ -82,6 +82,13 @@ func (o *Operator) Amend(account Account, change func(*jwt.AccountClaims)) Accou
 	return account
 }
 
+// Deletion returns the request that deletes the account from the resolvers.
+func (o *Operator) Deletion(account Account) []byte {
+	claims := jwt.NewGenericClaims(o.Key)
+	claims.Data["accounts"] = []string{account.Key}
+	return []byte(must(claims.Encode(o.pair)))
+}
+
 // WithJetStream returns account limits with unlimited JetStream.
 func WithJetStream() *jwt.OperatorLimits {
 	limits := jwt.NewAccountClaims("any").Limits

@@ -32,10 +32,14 @@ const (
 	// AnnotationForceStep on a NatsCluster names a server with a pending restart. The controller restarts it
 	// immediately, ignoring the safety gates and spec.rollout.paused, and removes the annotation.
 	AnnotationForceStep = "cluster.nats.mikluko.io/force-step"
-	// AnnotationReplaceServer on a NatsCluster names a server to recreate with a new volume. If that server is down and
-	// cannot start, streams that exist only there lose their messages. An empty value cancels the requests that have not
-	// begun. The controller removes the annotation.
+	// AnnotationReplaceServer on a NatsCluster names a server to recreate with a new volume after its streams have moved.
+	// An empty value cancels the requests that have not begun. The controller removes the annotation.
 	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
+	// AnnotationAcceptDataLoss on a NatsCluster gives up the data of a server that does not respond, so that its pending
+	// replacement or removal can proceed. The value is SERVER:UID, with the server's volumeUID from the status, or the
+	// NatsCluster's UID if there is none. It therefore never applies to a later volume. The controller removes the
+	// annotation.
+	AnnotationAcceptDataLoss = "cluster.nats.mikluko.io/accept-data-loss"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.
 	AnnotationFence = "cluster.nats.mikluko.io/fence"

@@ -217,8 +217,8 @@ type RemovalStatus struct {
 	// since is when the phase began.
 	// +required
 	Since metav1.Time `json:"since,omitzero"`
-	// acceptDataLoss is true if the replacement was requested while the server did not respond. If its Pod cannot start,
-	// the server is removed without evacuation. The field is cleared when the server returns.
+	// acceptDataLoss is true if the accept-data-loss annotation named the server while it did not respond. If its Pod
+	// cannot start, the server is removed without evacuation. The field is cleared when the server returns.
 	// +optional
 	AcceptDataLoss *bool `json:"acceptDataLoss,omitempty"`
 	// lostStreams lists up to 50 streams that existed only on a server that could not be evacuated, as account/stream.

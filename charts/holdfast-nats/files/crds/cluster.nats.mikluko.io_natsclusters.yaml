@@ -2005,8 +2005,8 @@ spec:
                   properties:
                     acceptDataLoss:
                       description: |-
-                        acceptDataLoss is true if the replacement was requested while the server did not respond. If its Pod cannot start,
-                        the server is removed without evacuation. The field is cleared when the server returns.
+                        acceptDataLoss is true if the accept-data-loss annotation named the server while it did not respond. If its Pod
+                        cannot start, the server is removed without evacuation. The field is cleared when the server returns.
                       type: boolean
                     lostStreams:
                       description: lostStreams lists up to 50 streams that existed

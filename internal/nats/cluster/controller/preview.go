@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -102,11 +103,15 @@ func (rc *reconciliation) previewRollout(context.Context) (steps preview.Steps) 
 	in := rc.rolloutInput(rc.report.Servers, rc.report.Settled, compared)
 	changes := reload.Decide(compared, now)
 	steps.Add(preview.Reload, "no restart is needed", changes.Pending()...)
+	servers, _ := in.Servers.Get()
+	var lost loss.Loss
 	for _, name := range in.Planned {
 		if reason, restarts := in.Restarts[name]; restarts {
 			steps.Add(preview.Restart, reason, name)
+			lost = append(lost, rollout.Loss(rc.cluster, servers.Get(name), in.Settled, name == in.Force)...)
 		}
 	}
+	steps.Discard("the servers restart", lost)
 	if !steps.Has(preview.Restart) {
 		return steps
 	}
@@ -126,12 +131,20 @@ func (rc *reconciliation) previewRemoval(ctx context.Context, servers observe.Se
 			steps.Add(preview.Remove, "no streams need to move", server.Name)
 		}
 	}
+	requests := rc.readRequests()
 	if name := rc.cluster.Annotations[v1beta1.AnnotationReplaceServer]; name != "" {
 		steps.Add(preview.Replace, "requested by annotation", name)
-		steps.Note(preview.Blocked, removal.Unsupported(rc.cluster, name))
+		steps.Note(preview.Blocked, requests.Blocked)
 	}
-	if len(surplus)+len(rc.outdated) == 0 {
+	if len(surplus)+len(rc.outdated)+len(requests.Journal) == 0 {
 		return steps
+	}
+	rc.cluster = rc.cluster.DeepCopy()
+	rc.cluster.Status.Removals = requests.Journal
+	for _, entry := range requests.Journal {
+		if entry.AcceptDataLoss != nil && entry.RejoinAfter == nil {
+			steps.Discard(removal.CauseAcknowledged, removal.Loss(rc.cluster, entry.Name))
+		}
 	}
 	in, err := rc.removalInput(ctx, servers, rc.report.Settled)
 	if err != nil {

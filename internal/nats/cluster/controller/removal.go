@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
@@ -38,41 +37,41 @@ type Membership interface {
 
 var _ Membership = (*sysapi.Client)(nil)
 
-// consumeReplaceRequest journals the replace-server annotation and then removes it.
+// consumeReplaceRequest journals the replace-server and accept-data-loss annotations and then removes them.
 func (rc *reconciliation) consumeReplaceRequest(ctx context.Context) outcome.Outcome {
-	name, requested := rc.cluster.Annotations[v1beta1.AnnotationReplaceServer]
-	if !requested {
+	requests := rc.readRequests()
+	if requests.Blocked == "" && len(requests.Consumed) == 0 {
 		return outcome.Continue()
 	}
-	servers, _ := rc.report.Servers.Get()
-	journal, spare := rc.cluster.Status.Removals, rc.cluster.Status.SpareServer
-	why := removal.Unsupported(rc.cluster, name)
-	switch {
-	case name != "" && servers.Get(name) == observe.Server{Name: name}:
-		rc.Events.Warning(rc.cluster, nil, "ReplaceServerIgnored", "Replace",
-			fmt.Sprintf("Ignored and removed %s: server %q does not exist.", v1beta1.AnnotationReplaceServer, name))
-	case name != "" && why != "":
-		rc.report.Removal = &removal.Plan{
-			Journal: journal, Server: name,
-			Spare: spare, Blocked: true,
-			Waiting: why + ". To cancel, remove the annotation " + v1beta1.AnnotationReplaceServer,
-		}
+	rc.report.Removal = &removal.Plan{
+		Journal: requests.Journal, Server: requests.Server, Spare: rc.cluster.Status.SpareServer,
+		Blocked: requests.Blocked != "", Waiting: requests.Blocked,
+	}
+	if requests.Blocked != "" {
 		return outcome.Continue()
-	default:
-		rc.report.Removal = &removal.Plan{
-			Journal: removal.Request(journal, name, rc.report.Settled, metav1.NewTime(rc.Clock.Now())), Server: name,
-			Spare: spare,
-		}
-		if err := rc.writeStatus(ctx); err != nil {
-			return outcome.Failed(err)
-		}
+	}
+	if err := rc.writeStatus(ctx); err != nil {
+		return outcome.Failed(err)
 	}
 	if err := apply.Edit(ctx, rc.Client, rc.cluster, func(cluster *v1beta1.NatsCluster) {
-		delete(cluster.Annotations, v1beta1.AnnotationReplaceServer)
+		for _, annotation := range requests.Consumed {
+			delete(cluster.Annotations, annotation)
+		}
 	}); err != nil {
 		return outcome.Failed(err)
 	}
+	for reason, note := range requests.Ignored {
+		rc.Events.Warning(rc.cluster, nil, reason, "Replace", note)
+	}
 	return outcome.Continue()
+}
+
+func (rc *reconciliation) readRequests() removal.Requests {
+	servers, _ := rc.report.Servers.Get()
+	return removal.ReadRequests(removal.Input{
+		Cluster: rc.cluster, Servers: servers, Surplus: rc.surplus(servers), Outdated: rc.outdated,
+		Settled: rc.report.Settled,
+	}, metav1.NewTime(rc.Clock.Now()))
 }
 
 // advanceRemoval performs at most one action of a scale-down or replacement. A new phase is journalled with the status
@@ -251,9 +250,8 @@ func (rc *reconciliation) recordRemovals(before []v1beta1.RemovalStatus) {
 		}
 		rc.Events.Action(rc.cluster, nil, "RemovalStep", string(entry.Phase),
 			fmt.Sprintf("Server %s entered removal phase %s", entry.Name, entry.Phase))
-		if entry.Phase == v1beta1.RemovalDeleting && len(entry.LostStreams) > 0 {
-			rc.Events.Warning(rc.cluster, nil, "StreamsLost", "Remove", fmt.Sprintf(
-				"These streams existed only on %s and are now empty: %s", entry.Name, msgfmt.Within(entry.LostStreams, 900)))
+		if entry.Phase == v1beta1.RemovalDeleting && entry.AcceptDataLoss != nil {
+			rc.Events.Discard(rc.cluster, nil, removal.CauseAcknowledged, removal.Loss(rc.cluster, entry.Name))
 		}
 	}
 	for _, entry := range before {

@@ -8,9 +8,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -35,7 +37,34 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta1.NatsCluster)
 	if err != nil {
 		return nil, err
 	}
-	return view.raftGroups(settled.Observe(ctx, api, targets, true).Placement()), nil
+	groups := view.raftGroups(settled.Observe(ctx, api, targets, true).Placement())
+	for _, server := range view.servers {
+		if _, answers := verdict.Servers[server.Name]; !answers {
+			continue // raftGroups reports it as unknown
+		}
+		if lost := rollout.Loss(cluster, server, verdict, true); len(lost) > 0 {
+			volatile := view.group(settled.PlacedGroup{Servers: []string{server.Name}})
+			volatile.Loss = lost
+			groups = append(groups, volatile)
+		}
+	}
+	return groups, nil
+}
+
+// RestartLoss queries the servers and returns what a rolling restart of the named ones, or of all, would discard.
+func (r *Reconciler) RestartLoss(ctx context.Context, cluster *v1beta1.NatsCluster, names []string) (loss.Loss, error) {
+	read, verdict := newReconciliation(r, cluster).readAndObserve(ctx, r.Live)
+	servers, known := read.Get()
+	if !known {
+		return nil, errors.New(read.Why())
+	}
+	var lost loss.Loss
+	for _, server := range servers {
+		if len(names) == 0 || slices.Contains(names, server.Name) {
+			lost = append(lost, rollout.Loss(cluster, server, verdict, false)...)
+		}
+	}
+	return lost, nil
 }
 
 type replicaView struct {

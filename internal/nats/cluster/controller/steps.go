@@ -127,6 +127,8 @@ func (rc *reconciliation) recordFinalizer(action deletion.Action, forced bool) {
 	case forced:
 		reason = "DeletionForced"
 		note = "Removed the finalizer without checking for streams, as requested by " + v1beta1.AnnotationForceDelete
+		servers, _ := rc.report.Servers.Get()
+		rc.Events.Discard(rc.cluster, nil, "the deletion is forced", deletion.Loss(rc.cluster, servers, rc.report.Settled))
 	}
 	rc.Events.Action(rc.cluster, nil, reason, string(action), note)
 }

@@ -128,6 +128,9 @@ func (rc *reconciliation) recordStep(plan rollout.Plan) {
 		note += " (forced by " + v1beta1.AnnotationForceStep + ")"
 	}
 	rc.Events.Action(rc.cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
+	servers, _ := rc.report.Servers.Get()
+	rc.Events.Discard(rc.cluster, servers.Get(plan.Step.Server).Pod, "server "+plan.Step.Server+" restarts",
+		rollout.Loss(rc.cluster, servers.Get(plan.Step.Server), rc.report.Settled, plan.Forced))
 }
 
 // consumeForceStep removes the force-step annotation, whatever its value.

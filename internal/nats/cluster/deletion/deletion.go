@@ -3,7 +3,8 @@
 //
 // The finalizer is added before the first server is created. It is removed only when every server reports no streams,
 // no server remains, no server ever ran, or the user sets the force-delete annotation. An unresponsive server may have
-// the only replica of a stream, so it blocks deletion. So does a server with only its PVC left, while others run.
+// the only replica of a stream, so it blocks deletion. So does a server that has not loaded an account or a stream, and
+// one with only its PVC left while others run.
 //
 // Deleted servers remain in the meta group. A member of a supercluster therefore also waits until the online servers of
 // the other members are a majority of that group.
@@ -29,8 +30,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -175,11 +178,28 @@ func (in Input) forceCommand() string {
 		v1beta1.AnnotationForceDelete)
 }
 
-// neverUp reports whether no server is running or has ever run.
+// neverUp reports whether no server is running or has ever run. A server that has been ready can have run without ever
+// answering the controller.
 func (in Input) neverUp(servers observe.Servers) bool {
 	return !slices.ContainsFunc(servers, func(server observe.Server) bool {
-		return in.EverUp[server.Name] || !server.Stopped()
+		return in.EverUp[server.Name] || !server.Stopped() || !in.NeverReady && (server.HasRun() || server.PVC != nil)
 	})
+}
+
+// Loss returns what a forced deletion discards: every stream that is not on a PVC.
+func Loss(cluster *v1beta1.NatsCluster, servers observe.Servers, verdict settled.Verdict) loss.Loss {
+	var lost loss.Loss
+	for _, server := range servers.Running() {
+		lost = append(lost, rollout.Loss(cluster, server, verdict, true)...)
+	}
+	if len(servers.Running()) < 2 {
+		return lost
+	}
+	// The observation counts only the streams with one replica.
+	if slices.ContainsFunc(servers.Running(), observe.Server.Ephemeral) {
+		return append(lost, loss.Unknown("NATS cluster", cluster.Name, "replicated stream"))
+	}
+	return append(lost, loss.Unknown("NATS cluster", cluster.Name, "replicated memory stream"))
 }
 
 // Act adds or removes the finalizer with a resourceVersion precondition and updates cluster in place.

@@ -103,6 +103,10 @@ func TestDecide(t *testing.T) {
 			deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")),
 			unknown("demo-1 does not answer"),
 		},
+		"stopped server with a PVC never answered": {
+			deleted(silent, servers(observe.Server{Name: "demo-1", Pod: &corev1.Pod{}, PVC: claim.PVC}), up()),
+			unknown("demo-1 does not answer"),
+		},
 		"running server not recorded in status": {
 			deleted(silent, servers(server("demo-0")), up()), unknown("demo-1 does not answer"),
 		},

@@ -373,6 +373,12 @@ func (s Server) Orphaned(revision string) bool {
 // PVCTerminating reports whether the PVC is being deleted. It disappears as soon as no Pod uses it.
 func (s Server) PVCTerminating() bool { return s.PVC != nil && s.PVC.DeletionTimestamp != nil }
 
+// Ephemeral reports whether deleting the Pod deletes the server's files: it has no PVC, or the PVC is terminating.
+func (s Server) Ephemeral() bool {
+	return s.PVC == nil && s.StatefulSet == nil || s.PVCTerminating() ||
+		s.StatefulSet != nil && len(s.StatefulSet.Spec.VolumeClaimTemplates) == 0
+}
+
 // Stopped reports whether the server has no running nats container.
 func (s Server) Stopped() bool {
 	status := s.container()

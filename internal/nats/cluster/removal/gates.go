@@ -37,10 +37,15 @@ func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Clus
 
 // isLost reports whether the user has given up the server's data, and Kubernetes confirms that it cannot start.
 func (v *view) isLost(name string) bool {
-	entry, server := Find(v.journal, name), v.Servers.Get(name)
+	entry := Find(v.journal, name)
+	return entry != nil && ptr.Deref(entry.AcceptDataLoss, false) && v.cannotRun(name)
+}
+
+// cannotRun reports whether the server is silent and will not start without a change. Its volume may well be intact.
+func (v *view) cannotRun(name string) bool {
+	server := v.Servers.Get(name)
 	_, answers := v.Settled.Servers[name]
-	return entry != nil && ptr.Deref(entry.AcceptDataLoss, false) && !answers &&
-		(server.Stuck() || server.Cause != "" || server.StatefulSet == nil && server.Pod == nil)
+	return !answers && (server.Stuck() || server.Cause != "" || server.StatefulSet == nil && server.Pod == nil)
 }
 
 // exempt reports whether the gates ignore the health of a group member: the server being removed, or a lost one.
@@ -63,16 +68,6 @@ func (v *view) groups(matches func(settled.PlacedGroup) bool) []string {
 
 func (v *view) groupsOnServer() []string {
 	return v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) })
-}
-
-// unreplicated returns the streams that existed only on the server when it last responded.
-func (v *view) unreplicated() []string {
-	for _, server := range v.Cluster.Status.Servers {
-		if server.Name == v.server.Name {
-			return server.UnreplicatedStreams
-		}
-	}
-	return nil
 }
 
 // needsSpare reports whether a replacement must first add a server, because a group has a replica on every server or
@@ -126,6 +121,9 @@ func (v *view) unsafe() string {
 		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
+	case v.Placement.Unlisted[v.server.Name] != "":
+		return v.Placement.Unlisted[v.server.Name] + ". If this lasts, restore the account with its JetStream limits, " +
+			"or purge it, and then delete the Pod and keep its PVC"
 	case !slices.Contains(v.Placement.Complete, v.server.Name):
 		return v.unreachable()
 	}
@@ -156,14 +154,23 @@ func (v *view) losesQuorum() string {
 
 // unreachable explains how to proceed with a server that cannot be evacuated.
 func (v *view) unreachable() string {
-	loss := "No stream is known to exist only there"
-	if streams := v.unreplicated(); len(streams) > 0 {
-		loss = "That loses the messages of " + msgfmt.Names(streams)
+	name := v.server.Name
+	if entry := Find(v.journal, name); entry != nil && ptr.Deref(entry.AcceptDataLoss, false) {
+		return "waiting for it to respond with JetStream up, or for Kubernetes to report that it cannot start. " +
+			"If its Kubernetes node is lost for good, delete the Node"
 	}
-	return fmt.Sprintf("waiting for it to respond with JetStream up. If its Kubernetes node is lost for good, delete the "+
-		"Node and run kubectl annotate natscluster %s -n %s %s=%s. %s",
-		v.Cluster.Name, v.Cluster.Namespace, v1beta1.AnnotationReplaceServer, v.server.Name, loss)
+	streams := "any stream that was created there since it last responded"
+	if known := lastSeen(v.Cluster, name).UnreplicatedStreams; len(known) > 0 {
+		streams = msgfmt.Within(known, maxStreamListBytes) + ", and of " + streams
+	}
+	return fmt.Sprintf("waiting for it to respond with JetStream up, so that its streams can move. Let its Pod start, "+
+		"for example by uncordoning its Node. If its volume is lost for good, run kubectl annotate natscluster %s -n %s "+
+		"%s=%s. That loses the messages of %s", v.Cluster.Name, v.Cluster.Namespace, v1beta1.AnnotationAcceptDataLoss,
+		Acknowledgement(v.Cluster, name), streams)
 }
+
+// maxStreamListBytes keeps the message within the limit of a condition.
+const maxStreamListBytes = 350
 
 const placementHint = "If this lasts, check placement tags and free storage on the other servers"
 

@@ -8,8 +8,9 @@
 // An evacuation with no free destination drops a replica, and nats-server never gives it back to a server of the same
 // name. A replacement therefore adds a spare server if a stream needs one, and scales it down at the end.
 //
-// A server is removed without evacuation only if the user requested that while it did not respond, and Kubernetes
-// reports that it cannot start. No timeout ever leads to a removal.
+// A server is removed without evacuation only if the user acknowledged the loss of its volume while it did not respond,
+// and Kubernetes reports that it cannot start. A request, a Pod's state or a timeout is never consent. A server that
+// responds but may store streams that it has not loaded is not removed at all.
 //
 // # Safety
 //
@@ -115,28 +116,6 @@ func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus
 	return nil
 }
 
-// Request returns the journal with the user's request to replace server. If other servers respond but this one does
-// not, the request includes consent to lose its data. An empty name cancels the requests that have not begun.
-func Request(
-	journal []v1beta1.RemovalStatus, server string, verdict settled.Verdict, now metav1.Time,
-) []v1beta1.RemovalStatus {
-	journal = slices.Clone(journal)
-	if server == "" {
-		return slices.DeleteFunc(journal, func(e v1beta1.RemovalStatus) bool { return e.Phase == v1beta1.RemovalRequested })
-	}
-	if Find(journal, server) == nil {
-		journal = append(journal, v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now})
-	}
-	entry := Find(journal, server)
-	if entry.Phase == v1beta1.RemovalRejoining {
-		*entry = v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now}
-	}
-	if _, answers := verdict.Servers[server]; verdict.Known && !answers {
-		entry.AcceptDataLoss = new(true)
-	}
-	return journal
-}
-
 // Decide returns the next step.
 func Decide(in Input, now metav1.Time) Plan {
 	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), spare: in.Cluster.Status.SpareServer, now: now}
@@ -155,6 +134,7 @@ func Decide(in Input, now metav1.Time) Plan {
 	if name := v.choose(); name != "" {
 		v.server = in.Servers.Get(name)
 		plan = v.step()
+		plan.Blocked = plan.Blocked || plan.Waiting == v.unreachable() && v.cannotRun(name)
 		plan.Server = name
 	} else {
 		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
@@ -227,7 +207,7 @@ func (v *view) enter(phase v1beta1.RemovalPhase) Plan {
 		entry.RejoinAfter = new(metav1.NewTime(v.now.Add(tombstone)))
 	}
 	if phase == v1beta1.RemovalRemoved && v.isLost(entry.Name) {
-		entry.LostStreams = v.unreplicated()
+		entry.LostStreams = lastSeen(v.Cluster, entry.Name).UnreplicatedStreams
 	}
 	return Plan{}
 }

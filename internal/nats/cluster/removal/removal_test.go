@@ -35,7 +35,7 @@ func given(changes ...change) Input {
 	}
 	in.Cluster.Status.Servers = []v1beta1.ServerStatus{
 		{Name: "q-0"},
-		{Name: "q-3", UnreplicatedStreams: []string{"A/ONE"}},
+		{Name: "q-3", VolumeUID: "vol", UnreplicatedStreams: []string{"A/ONE"}},
 	}
 	for _, name := range names {
 		pod, pvc := &corev1.Pod{}, &corev1.PersistentVolumeClaim{}
@@ -69,9 +69,20 @@ func phase(phase v1beta1.RemovalPhase) change {
 	}
 }
 
-func request(server string) change {
+// annotated applies an annotation as the controller does.
+func annotated(key, value string) change {
 	return func(in *Input) {
-		in.Cluster.Status.Removals = Request(in.Cluster.Status.Removals, server, in.Settled, now)
+		in.Cluster.Annotations = map[string]string{key: value}
+		in.Cluster.Status.Removals = ReadRequests(*in, now).Journal
+	}
+}
+
+func requested(server string) change { return annotated(v1beta1.AnnotationReplaceServer, server) }
+
+func acknowledged(server string) change {
+	return func(in *Input) {
+		requested(server)(in)
+		annotated(v1beta1.AnnotationAcceptDataLoss, Acknowledgement(in.Cluster, server))(in)
 	}
 }
 
@@ -94,7 +105,7 @@ func lost(i int) change {
 	return func(in *Input) {
 		silent(in.Servers[i].Name)(in)
 		stuck(i)(in)
-		request(in.Servers[i].Name)(in)
+		acknowledged(in.Servers[i].Name)(in)
 	}
 }
 
@@ -151,19 +162,19 @@ func TestDecide(t *testing.T) {
 		"only the leader is left": {
 			given(replacing, func(in *Input) { in.Outdated = []string{"q-0"} }), "q-0 Evacuating", "",
 		},
-		"request comes first": {given(replacing, request("q-1")), "q-1 Evacuating", ""},
-		"request cancelled":   {given(request("q-1"), request("")), "q-3 Evacuating", ""},
-		"too late to cancel":  {given(removed, request("")), "q-3 Removed RemovePeer", ""},
+		"request comes first": {given(replacing, requested("q-1")), "q-1 Evacuating", ""},
+		"request cancelled":   {given(requested("q-1"), requested("")), "q-3 Evacuating", ""},
+		"too late to cancel":  {given(removed, requested("")), "q-3 Removed RemovePeer", ""},
 		"paused":              {given(paused), "q-3", "paused"},
 		"no credentials":      {given(func(in *Input) { in.Cluster.Spec.Auth = &v1beta1.Auth{} }), "q-3", "create a user"},
 		"two servers": {
-			given(request("q-1"), func(in *Input) { in.Cluster.Spec.Replicas = 2 }), "q-1 Requested", "three",
+			given(requested("q-1"), func(in *Input) { in.Cluster.Spec.Replicas = 2 }), "q-1 Requested", "three",
 		},
 		"too many replicas":    {given(stream(4)), "q-3", "too few for stream A/S"},
 		"replica missing":      {given(replacing, short), "q-3", "all replicas"},
 		"other server silent":  {given(silent("q-1")), "q-3", "Settled"},
 		"other server unready": {given(stuck(1)), "q-3", "Ready"},
-		"other server outside": {given(request("q-1"), outside), "q-1 Requested", "q-3 to join"},
+		"other server outside": {given(requested("q-1"), outside), "q-1 Requested", "q-3 to join"},
 		"server unready":       {given(stuck(3)), "q-3", "not Ready"},
 
 		"evacuates while paused":    {given(evacuating, single, paused), "q-3 Evacuating Evacuate", "moving"},
@@ -185,11 +196,11 @@ func TestDecide(t *testing.T) {
 		"tag may be in transit":         {given(removed, justNow), "q-3 Removed", "meta leader"},
 
 		"dead without a request":     {given(silent("q-3"), stuck(3)), "q-3", "loses the messages of A/ONE"},
-		"died after the request":     {given(request("q-3"), silent("q-3"), stuck(3)), "q-3 Requested", "replace-server"},
-		"silent but running":         {given(silent("q-3"), request("q-3")), "q-3 Requested", "delete the Node"},
-		"between two Pods":           {given(silent("q-3"), noPod, request("q-3")), "q-3 Requested", "delete the Node"},
-		"only its PVC is left":       {given(silent("q-3"), noPod, noSet, request("q-3")), "q-3 Evacuating", ""},
-		"lost server first":          {given(request("q-1"), lost(3)), "q-3 Evacuating", ""},
+		"died after the request":     {given(requested("q-3"), silent("q-3"), stuck(3)), "q-3 Requested", "data-loss"},
+		"silent but running":         {given(silent("q-3"), acknowledged("q-3")), "q-3 Requested", "delete the Node"},
+		"between two Pods":           {given(silent("q-3"), noPod, acknowledged("q-3")), "q-3 Requested", "delete the Node"},
+		"only its PVC is left":       {given(silent("q-3"), noPod, noSet, acknowledged("q-3")), "q-3 Evacuating", ""},
+		"lost server first":          {given(requested("q-1"), lost(3)), "q-3 Evacuating", ""},
 		"two lost servers":           {given(lost(3), lost(2)), "q-3 Evacuating", ""},
 		"lost with a quorum":         {given(evacuating, stream(2, "q-0", "q-3"), leaderless, lost(3)), "q-3 Removed", ""},
 		"unrelated leaderless group": {given(evacuating, leaderless, lost(3)), "q-3 Evacuating", "Settled"},
@@ -218,7 +229,7 @@ func TestDecide(t *testing.T) {
 
 func TestOnlyLostServersAreExemptFromTheGates(t *testing.T) {
 	removed, shared := phase(v1beta1.RemovalRemoved), stream(3, "q-0", "q-1", "q-3")
-	consent := func(in *Input) { silent("q-3")(in); request("q-3")(in) }
+	consent := func(in *Input) { silent("q-3")(in); acknowledged("q-3")(in) }
 	responds := func(in *Input) { in.Settled.Servers["q-3"] = settled.ServerFacts{} }
 	scaledToZero := func(in *Input) { in.Servers[3].StatefulSet.Spec.Replicas = new(int32(0)) }
 	testDecide(t, map[string]decideCase{
@@ -226,7 +237,7 @@ func TestOnlyLostServersAreExemptFromTheGates(t *testing.T) {
 		"orphaned Pod runs":       {given(removed, consent, noSet), "q-3 Removed", "JetStream up"},
 		"scaled to zero":          {given(removed, consent, noPod, scaledToZero), "q-3 Removed RemovePeer", ""},
 		"second server silent":    {given(removed, lost(3), silent("q-1")), "q-3 Removed", "Settled"},
-		"queued server silent":    {given(removed, request("q-1"), silent("q-1")), "q-3 Removed", "Settled"},
+		"queued server silent":    {given(removed, requested("q-1"), silent("q-1")), "q-3 Removed", "Settled"},
 		"surviving replica lags":  {given(removed, lost(3), shared, lagging("q-1")), "q-3 Removed", "Settled"},
 		"lost with a wide stream": {given(replacing, stream(5), lost(3)), "q-3 Evacuating", ""},
 		"lost precedes restarts":  {given(replacing, restartDue, lost(3)), "q-3 Evacuating", ""},
@@ -241,10 +252,10 @@ func TestEachPhaseChecksItsPreconditions(t *testing.T) {
 	testDecide(t, map[string]decideCase{
 		"no JetStream":            {given(func(in *Input) { in.Cluster.Spec.JetStream = nil }), "q-3", "no volume"},
 		"no auth":                 {given(func(in *Input) { in.Cluster.Spec.Auth = nil }), "q-3", "migrate"},
-		"standalone":              {given(size(1), request("q-0")), "q-0 Requested", "standalone"},
+		"standalone":              {given(requested("q-0"), size(1)), "q-0 Requested", "standalone"},
 		"scale-down to two":       {given(size(2), stream(1, "q-0")), "q-3 Evacuating", ""},
 		"own replica lags":        {given(lagging("q-3")), "q-3 Evacuating", ""},
-		"other server recovering": {given(request("q-1"), recovering), "q-1 Requested", "q-3 to join"},
+		"other server recovering": {given(requested("q-1"), recovering), "q-1 Requested", "q-3 to join"},
 		"another move is running": {given(moving), "q-3", "all replicas"},
 		"stream was scaled up":    {given(evacuating, stream(4, "q-0", "q-1", "q-2", "q-3")), "q-3 Evacuating", "too few"},
 		"elected before removal":  {given(removed, leads), "q-3 Evacuating", ""},
@@ -292,7 +303,8 @@ func TestConsentEndsWhenTheServerReturns(t *testing.T) {
 	if plan := Decide(in, now); plan.Journal[0].AcceptDataLoss != nil || plan.Action != "" {
 		t.Errorf("%+v", plan)
 	}
-	if Request(nil, "q-3", settled.NotObserved("no connection"), now)[0].AcceptDataLoss != nil {
+	unobserved := func(in *Input) { in.Settled = settled.NotObserved("no connection") }
+	if given(unobserved, acknowledged("q-3")).Cluster.Status.Removals[0].AcceptDataLoss != nil {
 		t.Error("a failed observation counts as a dead server")
 	}
 }
@@ -341,4 +353,62 @@ func TestRemovalKeepsSuperclusterQuorum(t *testing.T) {
 			t.Errorf("with %s offline: %+v", offline, plan)
 		}
 	}
+}
+
+func TestStoppedServerBlocksWithoutAnAcknowledgement(t *testing.T) {
+	down := func(in *Input) { silent("q-3")(in); stuck(3)(in) }
+	for name, in := range map[string]Input{
+		"scale-down":            given(down),
+		"new volume template":   given(replacing, down),
+		"requested while down":  given(size(4), down, requested("q-3")),
+		"only its PVC is left":  given(silent("q-3"), noPod, noSet, requested("q-3")),
+		"during the evacuation": given(phase(v1beta1.RemovalEvacuating), down, requested("q-3")),
+		"before the removal":    given(phase(v1beta1.RemovalRemoved), down, requested("q-3")),
+	} {
+		plan := Decide(in, now)
+		if !plan.Blocked || plan.Action != "" || !slices.EqualFunc(plan.Journal, in.Cluster.Status.Removals,
+			func(a, b v1beta1.RemovalStatus) bool { return a.Phase == b.Phase }) ||
+			!strings.Contains(plan.Waiting, "accept-data-loss=q-3:vol. That loses the messages of A/ONE") {
+			t.Errorf("%s: %+v", name, plan)
+		}
+	}
+	if plan := Decide(given(silent("q-3")), now); plan.Blocked {
+		t.Errorf("a server that may be restarting blocks: %+v", plan)
+	}
+}
+
+func TestAcknowledgementNamesAPendingLoss(t *testing.T) {
+	kept := func(in *Input) { in.Cluster.Spec.Replicas, in.Surplus = 4, nil }
+	for name, tc := range map[string]struct {
+		in             Input
+		value, ignored string
+	}{
+		"requested":       {given(kept, silent("q-3"), requested("q-3")), "q-3:vol", ""},
+		"surplus":         {given(silent("q-3")), "q-3:vol", ""},
+		"outdated":        {given(replacing, silent("q-3")), "q-3:vol", ""},
+		"name only":       {given(silent("q-3")), "q-3", "current volume"},
+		"earlier volume":  {given(silent("q-3")), "q-3:old", "current volume"},
+		"server responds": {given(requested("q-3")), "q-3:vol", "responds"},
+		"no request":      {given(kept, silent("q-3")), "q-3:vol", "is pending"},
+		"already replaced": {
+			given(kept, phase(v1beta1.RemovalRejoining), silent("q-3")), "q-3:vol", "is pending",
+		},
+	} {
+		tc.in.Cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptDataLoss: tc.value}
+		got := ReadRequests(tc.in, now)
+		entry := Find(got.Journal, "q-3")
+		if accepted := entry != nil && entry.AcceptDataLoss != nil; accepted != (tc.ignored == "") ||
+			!strings.Contains(got.Ignored["AcceptDataLossIgnored"], tc.ignored) || len(got.Consumed) != 1 {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestServerWithUnloadedStreamsIsNotEmpty(t *testing.T) {
+	unlisted := func(in *Input) { in.Placement.Unlisted = map[string]string{"q-3": "it lacks an account"} }
+	testDecide(t, map[string]decideCase{
+		"before the start":   {given(unlisted), "q-3", "lacks an account"},
+		"looks evacuated":    {given(phase(v1beta1.RemovalEvacuating), unlisted), "q-3 Evacuating", "lacks an account"},
+		"before the removal": {given(phase(v1beta1.RemovalRemoved), unlisted), "q-3 Removed", "lacks an account"},
+	})
 }

@@ -271,7 +271,7 @@ var checks = []gates.Check[view]{
 // an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
 func notEvacuated(v view) (string, bool) {
 	process, answers := v.Settled.Servers[v.next]
-	server, sole, on := v.servers.Get(v.next), process.Unreplicated, "on ephemeral storage"
+	server, sole, on := v.servers.Get(v.next), process.Unreplicated.Names(), "on ephemeral storage"
 	if !v.Ephemeral {
 		on = "on a PVC that is being deleted"
 	}
@@ -284,7 +284,8 @@ func notEvacuated(v view) (string, bool) {
 		return fmt.Sprintf("%s may have the only replica of a stream %s: the server is unresponsive or still recovering",
 			v.next, on), true
 	case len(sole) == 0:
-		return "", false
+		why := process.Health.DescribeUnlisted(v.next)
+		return why, why != ""
 	}
 	return fmt.Sprintf("%s has the only replica of %s %s, so a restart would lose data", v.next,
 		msgfmt.Names(sole), on), true

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -944,7 +945,7 @@ func TestEvacuated(t *testing.T) {
 	keeps := func(server string) func(*Input) {
 		return func(in *Input) {
 			one := in.Settled.Servers[server]
-			one.Unreplicated = []string{"$G/KEEP"}
+			one.Unreplicated = loss.Loss{loss.Exactly("stream", "$G/KEEP", 1, "message")}
 			in.Settled.Servers[server] = one
 		}
 	}

@@ -9,7 +9,7 @@
 //
 // No step starts while a server is down, a Raft group has no leader, a member is offline or behind, or any of this is
 // unknown. Gates never time out. A server is also not restarted while it has the only replica of a file stream on
-// ephemeral storage. Memory streams do not block a restart.
+// ephemeral storage. Memory streams do not block a restart; Loss names them.
 //
 // A stopped server can skip the gates, or a mistyped image could never be corrected. It does so if it has never run, if
 // its own step is in progress, or if it is stuck while no other updated server is failing. The last condition confines

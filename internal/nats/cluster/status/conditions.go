@@ -268,7 +268,8 @@ func mayLoseData(r Report, server string) bool {
 	servers, _ := r.Servers.Get()
 	ephemeral := r.Cluster.Spec.JetStream != nil && r.Cluster.Spec.JetStream.VolumeClaimTemplate == nil ||
 		servers.Get(server).PVCTerminating()
-	return ephemeral && (!answers || slices.Contains(r.Settled.Down, server) || len(process.Unreplicated) > 0)
+	return ephemeral && (!answers || slices.Contains(r.Settled.Down, server) || len(process.Unreplicated) > 0 ||
+		process.Health.Unlisted != "")
 }
 
 func forceStep(r Report, server string) string {

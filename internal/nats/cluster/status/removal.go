@@ -59,8 +59,9 @@ const (
 // unreplicatedStreams returns the streams to record for a server, so that they can be named after it is lost.
 func unreplicatedStreams(streams []string) []string {
 	var names []string
-	for _, name := range slices.Sorted(slices.Values(streams))[:min(len(streams), maxStreams)] {
+	for _, name := range streams {
 		names = append(names, msgfmt.Truncate(name, maxStreamBytes))
 	}
-	return names
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	return names[:min(len(names), maxStreams)]
 }

@@ -194,7 +194,11 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 				msgfmt.Truncate(reported.ConfigRevision, 63)
 			entry.VolumeUID = cmp.Or(volumeUID(r, servers.Get(name)), entry.VolumeUID)
 			if r.Cluster.Spec.Replicas > 1 && !slices.Contains(r.Settled.Down, name) {
-				entry.UnreplicatedStreams = unreplicatedStreams(reported.Unreplicated)
+				streams := reported.Unreplicated.Names()
+				if reported.Health.Unlisted != "" || servers.Get(name).NotServing() != "" { // its report may be partial
+					streams = append(streams, entry.UnreplicatedStreams...)
+				}
+				entry.UnreplicatedStreams = unreplicatedStreams(streams)
 			}
 		}
 		entries = append(entries, entry)

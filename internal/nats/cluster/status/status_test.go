@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -106,7 +107,7 @@ func servers(list ...observe.Server) func(*Report) {
 // unreplicated gives demo-2 the only replica of a stream.
 func unreplicated(r *Report) {
 	process := r.Settled.Servers["demo-2"]
-	process.Unreplicated = []string{"A/S"}
+	process.Unreplicated = loss.Loss{loss.Exactly("stream", "A/S", 1, "message")}
 	r.Settled.Servers["demo-2"] = process
 }
 

@@ -1,0 +1,150 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func (l *lab) annotate(key, value string) {
+	l.Helper()
+	l.Expect(l.client.Patch(l.Context(), l.cluster("demo"), client.RawPatch(types.MergePatchType,
+		fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)))).To(gomega.Succeed())
+}
+
+// strand deletes the server's Pod and leaves the next one Pending, as on a cordoned Node.
+func (l *lab) strand(server string) {
+	l.Helper()
+	pod := get(l, server+"-0", &corev1.Pod{})
+	l.kubelet.MarkUnschedulable(pod.Name)
+	l.kubelet.Freeze(pod.Name)
+	l.Expect(l.client.Delete(l.Context(), pod, client.GracePeriodSeconds(0))).To(gomega.Succeed())
+	l.Eventually(func() error { // report the next Pod as the scheduler would
+		return l.client.Status().Patch(l.Context(), pod, client.RawPatch(types.MergePatchType,
+			[]byte(`{"status":{"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable"}]}}`)))
+	}).Should(gomega.Succeed())
+}
+
+// untilRecorded waits until the status lists a stream that exists only on the server, and returns it.
+func (l *lab) untilRecorded(server string) (stream string) {
+	l.Helper()
+	l.untilPolled("demo", "aware of the stream", func(c *v1beta1.NatsCluster) bool {
+		i := slices.IndexFunc(c.Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server })
+		if streams := c.Status.Servers[i].UnreplicatedStreams; len(streams) > 0 {
+			stream = streams[0]
+		}
+		return stream != ""
+	})
+	return stream
+}
+
+// A request to replace a server whose Pod is Pending blocks. Once the Pod starts, every message is moved.
+func TestReplacementOfAPendingServerBlocks(t *testing.T) {
+	t.Parallel()
+	p := startPopulated(t, 4)
+	stream, pvc := p.untilRecorded("demo-3"), get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{})
+	p.strand("demo-3")
+	p.annotate(v1beta1.AnnotationReplaceServer, "demo-3")
+	p.annotate(v1beta1.AnnotationAcceptDataLoss, "demo-3:an-earlier-volume")
+	blocked := p.until("demo", "blocked", func(c *v1beta1.NatsCluster) bool {
+		return len(c.Annotations) == 0 && reason(v1beta1.ConditionProgressing, v1beta1.ReasonReplacementBlocked)(c)
+	})
+	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring(
+		"accept-data-loss=demo-3:%s. That loses the messages of %s", pvc.UID, stream))
+	p.Expect(blocked.Status.Removals).To(gomega.ConsistOf(gomega.HaveField("Phase", v1beta1.RemovalRequested)))
+
+	p.kubelet.MarkSchedulable("demo-3-0")
+	p.untilProgress("(Rejoining)")
+	p.Eventually(func(g gomega.Gomega) { p.checkPlacement(g, trio...) }).Should(gomega.Succeed())
+	p.Expect(p.log.summary()).NotTo(gomega.ContainElement(gomega.HavePrefix("Discarding")))
+}
+
+// Servers do not report the streams of an account that they have not loaded. Neither a scale-down nor a deletion may
+// take them for empty. Restoring the account completes the scale-down with every message.
+func TestUnloadedAccountBlocksRemovalAndDeletion(t *testing.T) {
+	for name, unload := range map[string]func(*populated){
+		"JetStream disabled": func(p *populated) {
+			p.push(p.operator.Resign(p.account, nil))
+		},
+		"deleted from the resolver": func(p *populated) {
+			system := p.connect(p.admin).Conn()
+			defer system.Close()
+			p.Expect(system.Request("$SYS.REQ.CLAIMS.DELETE", p.operator.Deletion(p.account), wait)).NotTo(gomega.BeNil())
+		},
+		"expired before a restart": func(p *populated) {
+			expiry := time.Now().Add(5 * time.Second)
+			p.push(p.operator.Amend(p.account, func(claims *jwt.AccountClaims) { claims.Expires = expiry.Unix() }))
+			p.Eventually(time.Now).Should(gomega.BeTemporally(">", expiry.Add(time.Second)))
+			for _, server := range servers(p.cluster("demo")) {
+				p.kubelet.Kill(server + "-0")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			quick := name == "JetStream disabled"
+			if !quick {
+				tier.FullOnly(t)
+			}
+			t.Parallel()
+			p := startPopulated(t, 4)
+			unload(p)
+			p.change("demo", toThreeServers)
+			p.untilProgress("demo-3 may store streams that it has not loaded")
+			p.Expect(p.client.Delete(t.Context(), p.cluster("demo"))).To(gomega.Succeed())
+			blocked := p.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonObservationFailed))
+			p.Expect(blocked.Status.Removals).To(gomega.BeEmpty())
+			p.Expect(p.labelled(&corev1.PersistentVolumeClaimList{})).To(gomega.HaveLen(4))
+			if quick {
+				return
+			}
+			p.push(p.operator.Resign(p.account, testjwt.WithJetStream()))
+			for _, server := range servers(blocked) {
+				p.kubelet.Kill(server + "-0")
+			}
+			p.Eventually(func(g gomega.Gomega) { p.checkPlacement(g, trio...) }).Should(gomega.Succeed())
+		})
+	}
+}
+
+func (p *populated) push(account testjwt.Account) {
+	p.Helper()
+	system := p.connect(p.admin).Conn()
+	defer system.Close()
+	p.Expect(testjwt.Push(p.Context(), system, len(p.cluster("demo").Status.Servers), account)).To(gomega.Succeed())
+}
+
+func TestRestartAndForcedDeletionNameWhatTheyDiscard(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.JetStream.VolumeClaimTemplate = nil
+	l.create(cluster)
+	l.untilSteady("demo")
+	js, end := connect(t, l.clientURL("demo-0"))
+	l.Expect(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "cache", Storage: jetstream.MemoryStorage})).
+		NotTo(gomega.BeNil())
+	l.Expect(js.Publish(t.Context(), "cache", nil)).NotTo(gomega.BeNil())
+	end()
+	l.change("demo", moreMemory)
+	l.untilSteady("demo")
+	l.Expect(l.log.summary()).To(gomega.ContainElement(
+		"Discarding 1 message of memory stream $G/cache, because server demo-0 restarts"))
+	fill(t, l.clientURL("demo-0"), 1)
+	l.forceDelete("demo")
+	l.Eventually(l.log.summary).Should(gomega.ContainElement(
+		"Discarding 100 messages of stream $G/KEEP, because the deletion is forced"))
+}
