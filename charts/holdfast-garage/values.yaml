@@ -13,6 +13,7 @@ policies:
   # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
   # They reject deleting an undrained GarageNode, and combining a scale-down with other spec changes. Without them,
   # the request is accepted and the operator blocks it until it is safe.
+  # They also keep the controllers from creating ServiceAccount token Secrets.
   install: true
 
 webhook:

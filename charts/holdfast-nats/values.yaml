@@ -12,6 +12,7 @@ crds:
 policies:
   # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
   # They reject foreground and orphan deletion of a NatsCluster with JetStream, which bypass the check for streams.
+  # They also keep the controllers from creating ServiceAccount token Secrets.
   install: true
 
 # The NATS cluster controller Deployment.

@@ -1,0 +1,48 @@
+# Prevents the auth and cluster controllers from using Secrets to obtain Kubernetes credentials. Kubernetes fills a Secret
+# of the first type with the token of any ServiceAccount in its namespace, and accepts the second type as a login.
+# A controller is recognized as a ServiceAccount that may update the status of its kinds, whatever its release is named.
+# A ServiceAccount that may request tokens anyway, such as a cluster administrator's, is not affected.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: token-secrets.nats.mikluko.io
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [secrets]
+  matchConditions:
+  - name: token
+    expression: |-
+      has(object.type) && object.type in ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token']
+  - name: service-account
+    expression: request.userInfo.username.startsWith('system:serviceaccount:')
+  variables:
+  - name: isAuthController
+    expression: |-
+      authorizer.group('auth.nats.mikluko.io').resource('natsusers').subresource('status')
+        .namespace(request.namespace).check('update').allowed()
+  - name: isClusterController
+    expression: |-
+      authorizer.group('cluster.nats.mikluko.io').resource('natsclusters').subresource('status')
+        .namespace(request.namespace).check('update').allowed()
+  - name: mayRequestTokens
+    expression: |-
+      authorizer.group('').resource('serviceaccounts').subresource('token')
+        .namespace(request.namespace).check('create').allowed()
+  validations:
+  - expression: "!(variables.isAuthController || variables.isClusterController) || variables.mayRequestTokens"
+    reason: Forbidden
+    message: >-
+      A ServiceAccount with the permissions of a Holdfast controller cannot create or edit Kubernetes token Secrets.
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: token-secrets.nats.mikluko.io
+spec:
+  policyName: token-secrets.nats.mikluko.io
+  validationActions: [Deny]
