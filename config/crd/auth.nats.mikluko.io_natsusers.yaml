@@ -289,6 +289,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              issuedJWT:
+                description: |-
+                  issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed. The controller
+                  compares the spec with it, so that editing the Secret cannot prevent a revocation.
+                maxLength: 786432
+                minLength: 1
+                type: string
               issuer:
                 description: issuer is the account signing key that signed the user's
                   JWT.

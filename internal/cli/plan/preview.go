@@ -12,6 +12,7 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
@@ -59,6 +61,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		if object.Spec.BucketID != "" && object.Status.BucketID == "" {
 			steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", object.Name)
 		}
+	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
+		steps, err = discard.Preview(ctx, c, object)
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
 		*natsjetstream.NatsObjectStore:
 		pool := p.Session.NATSConnections(c)

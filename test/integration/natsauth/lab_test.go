@@ -51,13 +51,15 @@ type deployment struct {
 	env *env.Env
 	// namespaces are the watched namespaces. The first contains the NatsOperator.
 	namespaces []string
-	config     *rest.Config
-	options    authcontroller.Options
-	registry   *prometheus.Registry
-	requests   env.Requests
-	logFile    string
-	stop       func()
-	servers    []*realnats.Server
+	// home is the namespace of the controller.
+	home     string
+	config   *rest.Config
+	options  authcontroller.Options
+	registry *prometheus.Registry
+	requests env.Requests
+	logFile  string
+	stop     func()
+	servers  []*realnats.Server
 }
 
 // A lab operates on one namespace of a deployment.
@@ -78,6 +80,12 @@ func newLab(tb testing.TB, namespaces, servers int) *lab {
 		d.namespaces = append(d.namespaces, d.env.Namespace(tb))
 		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.namespaces[i]}, Rules: rules})
 	}
+	// The chart grants this in the controller's own namespace.
+	d.home = d.env.Namespace(tb)
+	roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.home}, Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}},
+		{APIGroups: []string{"events.k8s.io"}, Resources: []string{"events"}, Verbs: []string{"create", "patch"}},
+	}})
 	d.config = d.env.UserWithRole(tb, roles...)
 	l := d.bind(tb, 0)
 	logs, err := os.Create(d.logFile)
@@ -85,6 +93,7 @@ func newLab(tb testing.TB, namespaces, servers int) *lab {
 	d.options = authcontroller.Options{
 		SystemConnection: l.key("auth-controller"), Log: logr.FromSlogHandler(slog.NewTextHandler(logs, nil)),
 		ResyncPeriod: time.Hour, RetryPeriod: time.Second, PollPeriod: 300 * time.Millisecond, ServerGrace: time.Hour,
+		Namespace: d.home,
 	}
 	program, err := realnats.Program()
 	l.must(err)
@@ -179,11 +188,18 @@ var seedPattern = regexp.MustCompile(`\bS[OAU][A-Z2-7]{56}\b`)
 
 // expectNoLeakedSeed scans the logs, events and statuses. It runs at the end of every test.
 func (l *lab) expectNoLeakedSeed() {
-	text, err := os.ReadFile(l.logFile)
-	l.must(err)
-	if l.Failed() {
+	if text, _ := os.ReadFile(l.logFile); l.Failed() {
 		l.Logf("end of the controller's log:\n%s", text[max(0, len(text)-8000):])
 	}
+	if seed := seedPattern.Find(l.output()); seed != nil {
+		l.Errorf("the seed %s appears outside a Secret", seed)
+	}
+}
+
+// output returns the controller's log, its events and its objects.
+func (l *lab) output() []byte {
+	text, err := os.ReadFile(l.logFile)
+	l.must(err)
 	kinds := []string{operatorKind, systemKind, accountKind, userKind, "NatsOperatorTrust", "NatsAccountTrust", "Event"}
 	for _, namespace := range l.namespaces {
 		for _, kind := range kinds {
@@ -192,7 +208,5 @@ func (l *lab) expectNoLeakedSeed() {
 			text = fmt.Append(text, list.Items)
 		}
 	}
-	if seed := seedPattern.Find(text); seed != nil {
-		l.Errorf("the seed %s appears outside a Secret", seed)
-	}
+	return text
 }

@@ -82,7 +82,8 @@ type AccountStatus struct {
 	// distribution reports which servers have the current JWT. It is unset until a server has the account.
 	// +optional
 	Distribution *Distribution `json:"distribution,omitempty"`
-	// revocations lists the revoked user keys. Rotating the signing key clears it.
+	// revocations lists the revoked user keys. Rotating the signing key clears it. If it is full, the next revocation
+	// replaces it with the key *, which revokes every user JWT issued until then.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4096

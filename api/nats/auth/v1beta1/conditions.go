@@ -30,7 +30,7 @@ const (
 	ReasonInvalidKeys = "InvalidKeys"
 	// ReasonInvalidJWT means that a supplied JWT, or the claims built from the spec, are invalid.
 	ReasonInvalidJWT = "InvalidJWT"
-	// ReasonSeedLost means that the Secret of a generated identity is missing.
+	// ReasonSeedLost means that the Secret of a generated identity or account signing key is missing.
 	ReasonSeedLost = "SeedLost"
 	// ReasonSecretConflict means that a Secret exists but belongs to something else.
 	ReasonSecretConflict = "SecretConflict"

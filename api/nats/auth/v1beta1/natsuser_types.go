@@ -147,6 +147,12 @@ type NatsUserStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=786432
 	JWT string `json:"jwt,omitempty"`
+	// issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed. The controller
+	// compares the spec with it, so that editing the Secret cannot prevent a revocation.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=786432
+	IssuedJWT string `json:"issuedJWT,omitempty"`
 	// secretName is the Secret that contains the credentials.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

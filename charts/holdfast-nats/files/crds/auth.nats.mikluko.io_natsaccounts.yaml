@@ -693,8 +693,9 @@ spec:
                 minLength: 1
                 type: string
               revocations:
-                description: revocations lists the revoked user keys. Rotating the
-                  signing key clears it.
+                description: |-
+                  revocations lists the revoked user keys. Rotating the signing key clears it. If it is full, the next revocation
+                  replaces it with the key *, which revokes every user JWT issued until then.
                 items:
                   description: Revocation is a revoked key in the account JWT.
                   properties:

@@ -2,7 +2,6 @@ package claims
 
 import (
 	"cmp"
-	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -19,9 +18,6 @@ import (
 
 // managedTag distinguishes the controller's account JWTs from those that it adopts.
 const managedTag = "managed-by:holdfast"
-
-// maxClaimsSize limits the claims of an account, in bytes of JSON, so that its status has room for revocations.
-const maxClaimsSize = 128 << 10
 
 const (
 	streamStepdown   = "$JS.API.STREAM.LEADER.STEPDOWN.*"
@@ -47,7 +43,7 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 			claims.Exports.Add(expanded)
 		}
 	}
-	if encoded, err := json.Marshal(claims); err != nil || len(encoded) > maxClaimsSize {
+	if Size(claims) > maxSize {
 		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove exports or imports.")
 	}
 	return claims, Validate(claims)
@@ -192,7 +188,8 @@ func Activation(importer string, imported *jwt.Import) *jwt.ActivationClaims {
 	return claims
 }
 
-// RetainImports returns the previous imports whose export is still in allowed, with the current activation tokens.
+// RetainImports returns the previous imports whose export is still in allowed, with its activation token if it
+// has one.
 func RetainImports(previous, allowed jwt.Imports) jwt.Imports {
 	var retained jwt.Imports
 	for _, imported := range previous {
@@ -201,11 +198,23 @@ func RetainImports(previous, allowed jwt.Imports) jwt.Imports {
 		})
 		if i >= 0 {
 			updated := *imported
-			updated.Token = allowed[i].Token
+			updated.Token = cmp.Or(allowed[i].Token, imported.Token)
 			retained.Add(&updated)
 		}
 	}
 	return retained
+}
+
+// Retain returns the last valid claims without the imports that are no longer allowed. If there are signers, they
+// replace the signing keys, so that a mistake elsewhere in the spec does not keep a removed key valid.
+func Retain(current *jwt.AccountClaims, allowed jwt.Imports, signers keys.Signers) *jwt.AccountClaims {
+	retained := *current
+	retained.Imports = RetainImports(current.Imports, allowed)
+	if len(signers) > 0 {
+		retained.SigningKeys = jwt.SigningKeys{}
+		retained.SigningKeys.Add(signers.Public()...)
+	}
+	return &retained
 }
 
 // ImportStatuses describes imports for the status of a NatsAccount.

@@ -2,6 +2,8 @@
 package claims
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +16,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
+
+const (
+	// maxSize limits a JWT without revocations, in bytes, so that a status has room for it and for revocations.
+	maxSize = 172 << 10
+	// envelopeSize allows for the header, the signature and the claims that signing adds.
+	envelopeSize = 512
+)
+
+// Size returns an upper bound for the size of the JWT for claims, in bytes.
+func Size(claims jwt.Claims) int {
+	encoded, _ := json.Marshal(claims) // claims contain nothing that JSON cannot represent
+	return base64.RawURLEncoding.EncodedLen(len(encoded)) + envelopeSize
+}
 
 // Validate returns a blocked.Error if nats-server would reject the claims. It ignores expiry.
 func Validate(claims jwt.Claims) error {

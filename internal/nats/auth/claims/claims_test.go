@@ -46,7 +46,7 @@ func TestInvalidAccountsAreBlocked(t *testing.T) {
 	for name, exports := range map[string]string{
 		"duplicate name": "{name: a, type: Stream, subject: a}, {name: a, type: Stream, subject: b}",
 		"overlap":        "{name: a, type: Stream, subject: a.b}, {name: b, type: Stream, subject: a.*}",
-		"too large":      "{name: a, type: Stream, subject: " + strings.Repeat("a", maxClaimsSize) + "}",
+		"too large":      "{name: a, type: Stream, subject: " + strings.Repeat("a", maxSize) + "}",
 	} {
 		if _, err := build(t, "exports: ["+exports+"]"); blocked.Reason(err) != v1beta1.ReasonInvalidJWT {
 			t.Errorf("%s: got %v, want InvalidJWT", name, err)

@@ -35,7 +35,8 @@ var presetSubjects = map[v1beta1.UserPreset][]string{
 // inbox returns the reply prefix that a client with the preset must use.
 func inbox(preset v1beta1.UserPreset) string { return "_INBOX." + string(preset) }
 
-// User returns the validated claims of a user of the given account.
+// User returns the validated claims of a user of the given account. If only the subjects are invalid, it returns the
+// claims together with the error.
 func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.UserClaims, error) {
 	if !nkeys.IsValidPublicUserKey(publicKey) {
 		return nil, blocked.Errorf(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.")
@@ -55,6 +56,9 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 	}
 	for _, connectionType := range spec.ConnectionTypes {
 		claims.AllowedConnectionTypes.Add(string(connectionType))
+	}
+	if Size(claims) > maxSize {
+		return claims, blocked.Errorf(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove permissions.")
 	}
 	return claims, Validate(claims)
 }

@@ -38,6 +38,15 @@ type accountRun struct {
 	streamsRemain error
 	// confirmedEmpty is true if checkDeletion found that the account has no streams.
 	confirmedEmpty bool
+	// disabled is true if the account must allow no connections, because its namespace is being deleted.
+	disabled bool
+	// requests are the user keys that need a revocation.
+	requests []revocation.Request
+	// seen is the state of the servers, once it was observed. distributed is the JWT that this reconcile distributed.
+	seen        *observation
+	distributed string
+	// signed is true if this reconcile signed a JWT.
+	signed bool
 }
 
 func (r *reconciler) reconcileAccount(ctx context.Context, object client.Object) (reconcile.Result, error) {
@@ -84,6 +93,7 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 	if err := a.client.List(ctx, &a.users, referencing(idOf(a.account.object)), client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("listing NatsUsers: %w", err)
 	}
+	a.requests = a.dueRevocations(ctx)
 	return nil
 }
 
@@ -93,11 +103,16 @@ func (a *accountRun) sync(ctx context.Context) error {
 	}
 	err := a.resolveOperator(ctx)
 	if err == nil {
+		err = a.restrict(ctx)
+	}
+	if err == nil && a.disabled {
+		return a.streamsRemain
+	} else if err == nil {
 		err = a.issue(ctx)
 	}
-	if isRejection(blocked.Reason(err)) && a.current == nil {
+	if isRejection(blocked.Reason(err)) {
 		// Users can be deleted in the meantime. They must stay revoked if the account is signed again.
-		a.next.Revocations = revocation.Merge(a.revocationSources(nil, nil))
+		a.next.Revocations = a.compact(revocation.Merge(a.revocationSources(nil, nil)), revocation.Limit)
 	}
 	return err
 }
@@ -130,8 +145,7 @@ func (a *accountRun) resolveOperator(ctx context.Context) error {
 	return a.authorize(ctx, a.client, &a.operator, idOf(self))
 }
 
-// issue signs and distributes the account. If the spec or the keys become unusable, it keeps the last valid claims, so
-// that a mistake neither lets the account expire nor prevents revocations.
+// issue applies the spec. If the spec or the keys are unusable, it keeps the last valid claims.
 func (a *accountRun) issue(ctx context.Context) error {
 	set, invalid := a.keys.Ensure(ctx, a.account.owner())
 	key := cmp.Or(set.Identity.Public, a.next.PublicKey)
@@ -141,24 +155,24 @@ func (a *accountRun) issue(ctx context.Context) error {
 	if err := a.claimKey(ctx, key); err != nil {
 		return err
 	}
-	a.token = a.account.token(&a.operator)
-	a.current = claims.DecodeAccount(a.token, key)
-	imports, unresolved := a.resolveImports(ctx)
+	if a.current == nil {
+		a.loadJWT()
+	}
+	imports, unresolved := a.resolveImports(ctx, true)
 	if err := blocked.Ignore(unresolved); err != nil {
 		return err
 	}
 	var wanted *jwt.AccountClaims
 	if invalid == nil {
 		a.next.SeedSecrets = a.account.owner().Generated()
-		wanted, invalid = claims.Account(a.account.object.GetName(), a.account.spec, set, imports)
+		wanted, invalid = a.buildClaims(ctx, set, imports)
 	}
 	if invalid != nil {
 		a.remove(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 		if a.current == nil {
 			return invalid
 		}
-		wanted = new(*a.current)
-		wanted.Imports = claims.RetainImports(a.current.Imports, imports)
+		wanted = claims.Retain(a.current, imports, set.Signers)
 	} else if err := a.reportRetiring(ctx, set.Signers); err != nil {
 		return err
 	}
@@ -172,6 +186,26 @@ func (a *accountRun) issue(ctx context.Context) error {
 		a.reportReady(problem, v1beta1.ReasonDistributed, "The account is signed and every server has its JWT.")
 	}
 	return problem
+}
+
+func (a *accountRun) loadJWT() {
+	a.token = a.account.token(&a.operator)
+	a.current = claims.DecodeAccount(a.token, a.next.PublicKey)
+}
+
+// buildClaims returns the claims of the spec, unless they leave no room for another revocation.
+func (a *accountRun) buildClaims(ctx context.Context, set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, error) {
+	wanted, err := claims.Account(a.account.object.GetName(), a.account.spec, set, imports)
+	if err != nil {
+		return nil, err
+	}
+	size := a.maxJWT(ctx)
+	revocations := revocation.Merge(a.revocationSources(nil, set.Signers.Public()))
+	if capacity := revocation.Capacity(wanted, size); capacity < max(len(revocations), 1) {
+		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes. Remove exports or imports, "+
+			"rotate the signing key to clear the revocations, or raise the servers' maxPayload.", size)
+	}
+	return wanted, nil
 }
 
 func (a *accountRun) reportReady(problem error, reason, message string) {

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -15,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
@@ -56,21 +61,75 @@ func (a *accountRun) ownsServerAccount() bool {
 	return a.next.PublicKey != "" && (a.next.Distribution != nil || a.next.JWT != "" && !adopting)
 }
 
+// recordDeletion asks the NatsOperator to remove the account from every server, and also sends the first request
+// itself, because the NatsOperator may be about to disappear. If no server gets it, it reports the account as valid.
 func (a *accountRun) recordDeletion(ctx context.Context) error {
 	if !a.ownsServerAccount() {
-		return nil
+		return a.reportUnadoptedUsers(ctx)
 	}
-	id, entry := a.account.operatorID(), a.deletionEntry(ctx)
+	id := a.account.operatorID()
+	if err := a.client.Get(ctx, id.ObjectKey, &a.operator); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	entry := a.deletionEntry(ctx)
 	defer lock(a.deletions, id.String())()
-	if err := a.live.Get(ctx, id.ObjectKey, &a.operator); err != nil {
-		return client.IgnoreNotFound(err)
+	if err := a.live.Get(ctx, id.ObjectKey, &a.operator); apierrors.IsNotFound(err) {
+		return a.reportUnrevoked(ctx, id.String()+" does not exist.")
+	} else if err != nil {
+		return err
 	}
 	if err := a.checkKey(ctx, a.next.PublicKey); err != nil {
 		return blocked.Ignore(err)
 	}
-	a.operator.Status.DeletedAccounts = append(slices.DeleteFunc(a.operator.Status.DeletedAccounts, a.isOwnEntry), entry)
+	unrecorded := a.addDeletionEntry(ctx, entry)
+	err := a.sendRemovals(ctx, &a.operator, []v1beta1.DeletedAccount{entry})
+	switch {
+	case unrecorded != nil || errors.Is(err, errRetry):
+		return cmp.Or(unrecorded, err)
+	case err == nil || blocked.Reason(err) == v1beta1.ReasonServersBehind:
+		return nil
+	}
+	return a.reportUnrevoked(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", id, err))
+}
+
+func (a *accountRun) reportUnrevoked(ctx context.Context, cause string) error {
+	if a.next.Distribution == nil {
+		return nil
+	}
+	return a.recordUnrevoked(ctx, a.account.object, a.next.PublicKey, a.account.operatorID(), cause)
+}
+
+// reportUnadoptedUsers reports the users that were signed before the adoption of their account was blocked.
+func (a *accountRun) reportUnadoptedUsers(ctx context.Context) error {
+	if len(a.next.DroppedClaims) == 0 || a.next.JWT == "" {
+		return nil
+	}
+	err := a.listUsers(ctx)
+	for i := range a.users.Items {
+		if user := &a.users.Items[i]; user.Status.PublicKey != "" {
+			err = errors.Join(err, a.recordUnrevoked(ctx, user, user.Status.PublicKey, idOf(a.account.object),
+				"The account was never adopted, and stays on the servers."))
+		}
+	}
+	return err
+}
+
+func (r *reconciler) recordUnrevoked(
+	ctx context.Context, object client.Object, key string, parent objectID, cause string,
+) error {
+	return r.unrevoked.Record(ctx, unrevoked.Credential{
+		Kind: idOf(object).kind, Namespace: object.GetNamespace(), Name: object.GetName(), ID: key,
+		Server: "the servers of " + parent.String(), Cause: cause,
+	})
+}
+
+func (a *accountRun) addDeletionEntry(ctx context.Context, entry v1beta1.DeletedAccount) error {
+	if !a.cancelsNoDeletion() {
+		return nil
+	}
+	a.operator.Status.DeletedAccounts = append(a.operator.Status.DeletedAccounts, entry)
 	if err := a.client.Status().Update(ctx, &a.operator); err != nil {
-		return fmt.Errorf("recording the deletion in %s: %w", id, err)
+		return fmt.Errorf("recording the deletion in %s: %w", idOf(&a.operator), err)
 	}
 	if entry.State == v1beta1.DeletedAccountDisabled {
 		a.events.Action(&a.operator, a.account.object, "AccountDisabled", "Delete",
@@ -83,6 +142,9 @@ func (a *accountRun) recordDeletion(ctx context.Context) error {
 }
 
 func (a *accountRun) deletionEntry(ctx context.Context) v1beta1.DeletedAccount {
+	if i := slices.IndexFunc(a.operator.Status.DeletedAccounts, a.isOwnEntry); i >= 0 {
+		return a.operator.Status.DeletedAccounts[i]
+	}
 	entry := v1beta1.DeletedAccount{PublicKey: a.next.PublicKey}
 	signed := claims.DecodeAccount(a.next.JWT, a.next.PublicKey)
 	if !a.confirmedEmpty && a.checkNoStreams(ctx, signed) != nil {
@@ -95,7 +157,7 @@ func (a *accountRun) deletionEntry(ctx context.Context) v1beta1.DeletedAccount {
 
 // cancelDeletion stops the NatsOperator from deleting an account that was recreated or admitted again.
 func (a *accountRun) cancelDeletion(ctx context.Context) error {
-	if !slices.ContainsFunc(a.operator.Status.DeletedAccounts, a.isOwnEntry) {
+	if a.cancelsNoDeletion() {
 		return nil
 	}
 	defer lock(a.deletions, idOf(&a.operator).String())()
@@ -144,7 +206,7 @@ func (a *accountRun) archiveRevocations(ctx context.Context) error {
 	}
 	sources := a.revocationSources(nil, a.next.SigningKeys)
 	sources.Recorded = slices.Concat(sources.Recorded, decodeArchive(secret))
-	revocations := revocation.Merge(sources)
+	revocations := a.compact(revocation.Merge(sources), revocation.Limit)
 	content, err := json.Marshal(revocations)
 	if err != nil || len(revocations) == 0 {
 		return err
@@ -158,5 +220,8 @@ func decodeArchive(secret *corev1.Secret) []v1beta1.Revocation {
 	if secret == nil || json.Unmarshal(secret.Data[archiveKey], &revocations) != nil {
 		return nil
 	}
-	return revocations
+	return slices.DeleteFunc(revocations, func(entry v1beta1.Revocation) bool {
+		return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) ||
+			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
+	})
 }

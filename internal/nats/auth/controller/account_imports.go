@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -19,8 +20,8 @@ import (
 )
 
 // resolveImports returns the imports that are allowed. If others are not, it also returns a blocked.Error that lists
-// them, and the account is signed without them.
-func (a *accountRun) resolveImports(ctx context.Context) (jwt.Imports, error) {
+// them, and the account is signed without them. Without activate, it reads no Secrets and returns no tokens.
+func (a *accountRun) resolveImports(ctx context.Context, activate bool) (jwt.Imports, error) {
 	if a.account.isSystem {
 		return a.stepdownImports(ctx)
 	}
@@ -28,7 +29,7 @@ func (a *accountRun) resolveImports(ctx context.Context) (jwt.Imports, error) {
 	var problems []string
 	reason := v1beta1.ReasonImportsUnresolved
 	for _, spec := range a.account.spec.Imports {
-		imported, err := a.resolveImport(ctx, spec)
+		imported, err := a.resolveImport(ctx, spec, activate)
 		if err == nil {
 			// An exporter's edit can make an import invalid, which must not invalidate the whole account.
 			err = claims.ValidateImport(a.next.PublicKey, imported)
@@ -42,7 +43,9 @@ func (a *accountRun) resolveImports(ctx context.Context) (jwt.Imports, error) {
 		}
 		problems = append(problems, msgfmt.Because(a.importName(spec), strings.TrimSuffix(err.Error(), ".")))
 	}
-	if len(problems) == 0 {
+	if !activate {
+		return imports, nil
+	} else if len(problems) == 0 {
 		a.set(v1beta1.ConditionReferencesResolved, metav1.ConditionTrue, v1beta1.ReasonAllImportsResolved, "")
 		return imports, nil
 	}
@@ -59,7 +62,7 @@ func (a *accountRun) importName(spec v1beta1.Import) string {
 	return id.Namespace + "/" + id.Name + "/" + spec.Export
 }
 
-func (a *accountRun) resolveImport(ctx context.Context, spec v1beta1.Import) (*jwt.Import, error) {
+func (a *accountRun) resolveImport(ctx context.Context, spec v1beta1.Import, activate bool) (*jwt.Import, error) {
 	exporter, err := a.resolveExporter(ctx, accountTarget(a.account.object, spec.AccountRef))
 	if err != nil {
 		return nil, err
@@ -83,13 +86,15 @@ func (a *accountRun) resolveImport(ctx context.Context, spec v1beta1.Import) (*j
 	}) {
 		return nil, errors.New("the export is private and does not list this account in importers")
 	}
-	imported.Token, err = a.activate(ctx, exporter, imported, previous.Token)
+	if activate {
+		imported.Token, err = a.activate(ctx, exporter, imported, previous.Token)
+	}
 	return imported, err
 }
 
 func (a *accountRun) resolveExporter(ctx context.Context, id objectID) (accountView, error) {
 	object := emptyAccount(id.kind)
-	if err := a.resolve(ctx, a.account.object, id, object); err != nil {
+	if err := a.resolve(ctx, a.account.object, id, object, client.UnsafeDisableDeepCopy); err != nil {
 		return accountView{}, err
 	}
 	exporter := viewAccount(object)

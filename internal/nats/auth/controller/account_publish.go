@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
@@ -28,18 +29,18 @@ import (
 // An observation is the state of one account on the servers.
 type observation struct {
 	link
-	stored resolver.Stored
+	signers keys.Signers
+	stored  resolver.Stored
 	// others are the servers' JWTs that differ from the current one, oldest first.
 	others []*jwt.AccountClaims
 }
 
 // publish adds the revocations to wanted, signs it if necessary, and pushes the JWT after storing it.
 func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) error {
-	signers, err := a.operatorSigners(ctx, &a.operator)
+	seen, err := a.observe(ctx)
 	if err != nil {
 		return err
 	}
-	seen := a.observe(ctx, signers)
 	recovering := a.current == nil || meta.IsStatusConditionTrue(a.conditions, v1beta1.ConditionRevocationsUnrecovered)
 	if recovering {
 		if err := a.checkRecovery(wanted, seen); err != nil {
@@ -47,10 +48,19 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) err
 		}
 	}
 	a.retainJetStream(ctx, wanted, seen)
-	token, err := a.signWithRevocations(ctx, wanted, signers, seen)
+	token, err := a.signWithRevocations(ctx, wanted, seen)
+	if errors.Is(err, errRetry) && a.signed {
+		// After a requeue, a tenant's steady stream of revocations could take every second.
+		select {
+		case <-time.After(untilNextSecond()):
+			token, err = a.signWithRevocations(ctx, wanted, seen)
+		case <-ctx.Done():
+		}
+	}
 	if err != nil {
 		return err
 	}
+	lost := discard.SigningKeys(a.next.SigningKeys, wanted.SigningKeys.Keys())
 	if recovering && !seen.stored.Complete {
 		seen.err = cmp.Or(seen.err, blocked.Errorf(v1beta1.ReasonUnreachable,
 			"The JWT is not pushed until every server responds, because a server may have unknown revocations."))
@@ -59,21 +69,55 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) err
 	} else {
 		a.remove(v1beta1.ConditionRevocationsUnrecovered)
 	}
-	if err := a.store(ctx, token); err != nil {
+	// restrict and withdraw rely on the stored condition to tell whether the servers may have the JWT.
+	if err := a.store(ctx, token, recovering && seen.stored.Complete); err != nil {
 		return err
+	}
+	a.events.Discard(a.account.object, nil, discard.CauseSigningKeys, lost)
+	if recovering && seen.stored.Complete {
+		a.events.Discard(a.account.object, nil, discard.CauseTakeover, discard.Claims(seen.dropped(wanted)))
 	}
 	if err := a.cancelDeletion(ctx); err != nil {
 		return err
 	}
+	a.push(ctx, seen)
+	return nil
+}
+
+// push distributes the current JWT once per reconcile, and reports the result in the Distributed condition.
+func (a *accountRun) push(ctx context.Context, seen observation) {
+	if a.distributed == a.token {
+		return
+	}
+	a.distributed = a.token
 	if err := a.distribute(ctx, seen); err != nil {
 		a.waiting = a.waiting || seen.isConfigured()
 		a.setFalse(v1beta1.ConditionDistributed, err)
 	}
-	return nil
 }
 
-func (a *accountRun) observe(ctx context.Context, signers keys.Signers) observation {
-	seen := observation{link: a.openLink(ctx, signers, a.next.Distribution != nil)}
+// observe queries the servers once per reconcile.
+func (a *accountRun) observe(ctx context.Context) (observation, error) {
+	if a.seen == nil {
+		signers, err := a.operatorSigners(ctx, &a.operator)
+		if err != nil {
+			return observation{}, err
+		}
+		a.seen = new(a.lookup(ctx, signers))
+	}
+	return *a.seen, nil
+}
+
+// dropped returns the claims of the servers' newest JWT that wanted lacks.
+func (o observation) dropped(wanted *jwt.AccountClaims) []string {
+	if len(o.others) == 0 {
+		return nil
+	}
+	return claims.Dropped(o.others[len(o.others)-1], wanted)
+}
+
+func (a *accountRun) lookup(ctx context.Context, signers keys.Signers) observation {
+	seen := observation{link: a.openLink(ctx, signers, a.next.Distribution != nil), signers: signers}
 	if seen.err != nil {
 		return seen
 	}
@@ -99,11 +143,8 @@ func (a *accountRun) checkRecovery(wanted *jwt.AccountClaims, seen observation) 
 				"The account is signed when they do. Check the servers and the system connection."))
 	}
 	a.next.DroppedClaims = nil
-	if len(seen.others) == 0 || a.account.spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
-		return nil
-	}
-	dropped := claims.Dropped(seen.others[len(seen.others)-1], wanted)
-	if len(dropped) == 0 {
+	dropped := seen.dropped(wanted)
+	if len(dropped) == 0 || a.account.spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
 		return nil
 	}
 	a.next.DroppedClaims = bounded(dropped, 256, 512)
@@ -124,9 +165,9 @@ func (a *accountRun) block(cause error) error {
 
 // signWithRevocations returns the JWT for wanted and the revocations from every source, which it also records.
 func (a *accountRun) signWithRevocations(
-	ctx context.Context, wanted *jwt.AccountClaims, signers keys.Signers, seen observation,
+	ctx context.Context, wanted *jwt.AccountClaims, seen observation,
 ) (string, error) {
-	signer, err := a.chooseSigner(signers, seen.link)
+	signer, err := a.chooseSigner(seen.signers, seen.link)
 	if err != nil {
 		return "", err
 	}
@@ -139,6 +180,9 @@ func (a *accountRun) signWithRevocations(
 		sources.Recorded = slices.Concat(sources.Recorded, decodeArchive(secret))
 	}
 	revocations := revocation.Merge(sources)
+	if a.current != nil && a.removesAccess(wanted, seen) {
+		revocations = a.makeRoom(ctx, wanted, revocations)
+	}
 	wanted.Revocations = revocation.List(revocations)
 	token, err := a.sign(wanted, signer, seen.others)
 	if err == nil {
@@ -164,16 +208,10 @@ func (a *accountRun) chooseSigner(signers keys.Signers, link link) (keys.Key, er
 func (a *accountRun) revocationSources(stored []*jwt.AccountClaims, signingKeys []string) revocation.Sources {
 	sources := revocation.Sources{
 		Recorded: a.next.Revocations, JWTs: slices.Clone(stored), SigningKeys: signingKeys,
-		Identity: a.next.PublicKey, Adopted: a.account.owner().IsAdopted(),
+		Identity: a.next.PublicKey, Adopted: a.account.owner().IsAdopted(), Requests: a.requests,
 	}
 	if a.current != nil {
 		sources.JWTs = append(sources.JWTs, a.current)
-	}
-	for i := range a.users.Items {
-		user := &a.users.Items[i]
-		for _, key := range user.Status.ReplacedKeys {
-			sources.Requests = append(sources.Requests, revocation.Request{RevokedKey: key, External: user.Spec.PublicKey != ""})
-		}
 	}
 	return sources
 }
@@ -212,11 +250,11 @@ func (a *accountRun) sign(wanted *jwt.AccountClaims, signer keys.Key, others []*
 		time.Unix(newest, 0).UTC().Format(time.RFC3339)))
 }
 
-// store makes token the account's JWT, and writes it to the API server if it is new.
-func (a *accountRun) store(ctx context.Context, token string) error {
+// store makes token the account's JWT, and writes it to the API server if it is new or force is true.
+func (a *accountRun) store(ctx context.Context, token string, force bool) error {
 	changed := token != a.token
 	if changed {
-		a.token, a.current = token, claims.DecodeAccount(token, a.next.PublicKey)
+		a.token, a.current, a.signed = token, claims.DecodeAccount(token, a.next.PublicKey), true
 	}
 	if a.current == nil {
 		return errors.New("the signed JWT cannot be decoded; it may exceed 1 MiB")
@@ -226,7 +264,9 @@ func (a *accountRun) store(ctx context.Context, token string) error {
 	if a.current.Expires != 0 {
 		a.deadline = claims.RenewalTime(a.current.ClaimsData)
 	}
-	if !changed {
+	if !changed && force {
+		return a.write(ctx)
+	} else if !changed {
 		return nil
 	}
 	if a.next.Distribution != nil {

@@ -1,15 +1,17 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -44,38 +46,23 @@ func (a *accountRun) listStreams(ctx context.Context, withConsumers bool) (strea
 	if err == nil {
 		streams, err = servers.Streams(ctx, a.next.PublicKey, withConsumers)
 	}
+	if err == nil && a.mayBeLoading() {
+		err = errors.New("a server may still be loading them")
+	}
 	if err == nil || errors.Is(err, resolver.ErrNotConfigured) && a.next.Distribution == nil {
 		return streams, nil
 	}
 	return streams, blocked.Errorf(v1beta1.ReasonObservationFailed,
-		"The account's streams cannot be listed (%v). Restore the servers and the system connection", err)
+		"The account's streams cannot be listed (%v). Check the servers' logs and the Distributed condition", err)
 }
 
-// checkLoaded returns a blocked.Error if a server lost the account's JWT, because it then reports none of its streams.
-func (a *accountRun) checkLoaded(ctx context.Context, signed *jwt.AccountClaims) error {
-	if signed == nil || !signed.Limits.IsJSEnabled() || a.next.Distribution == nil ||
-		slices.ContainsFunc(a.operator.Status.DeletedAccounts, a.isOwnEntry) {
-		return nil
-	}
-	var stored resolver.Stored
-	servers, err := a.roster.Servers(ctx)
-	if err == nil {
-		stored, err = servers.Lookup(ctx, a.next.PublicKey)
-	}
-	if err != nil || stored.Count("") > 0 || a.mayBeLoading(signed) {
-		return blocked.Errorf(v1beta1.ReasonObservationFailed,
-			"The account's streams cannot be listed until every server has loaded its JWT. Check the Distributed condition")
-	}
-	return nil
-}
-
-// loadTime allows for the delay between a push and the startup probe that makes a server load the account.
+// loadTime allows a server that had lost the account to recover its streams after a push.
 const loadTime = 30 * time.Second
 
 // mayBeLoading reports whether the streams could not be listed before, and the JWT was pushed only recently.
-func (a *accountRun) mayBeLoading(signed *jwt.AccountClaims) bool {
-	pushed, wait := a.next.Distribution.LastPushTime, loadTime
-	if signed.Expires != 0 { // renewals of a short-lived JWT must not extend the wait forever
+func (a *accountRun) mayBeLoading() bool {
+	pushed, wait := ptr.Deref(a.next.Distribution, v1beta1.Distribution{}).LastPushTime, loadTime
+	if signed := claims.Header(a.next.JWT); signed.Expires != 0 { // renewals must not extend the wait forever
 		wait = min(wait, time.Duration(signed.Expires-signed.IssuedAt)*time.Second/4)
 	}
 	return pushed != nil && time.Since(pushed.Time) < wait &&
@@ -94,13 +81,27 @@ func (a *accountRun) checkDeletion(ctx context.Context) error {
 	if err := a.resolve(ctx, self, a.account.operatorID(), &a.operator); err != nil {
 		return blocked.Ignore(err)
 	}
-	signed := claims.DecodeAccount(a.next.JWT, a.next.PublicKey)
-	if err := cmp.Or(a.checkNoStreams(ctx, signed), a.checkLoaded(ctx, signed)); err != nil {
-		return fmt.Errorf("%w, or leave the streams in a disabled account: kubectl annotate natsaccount %s -n %s %s=true",
-			err, self.GetName(), self.GetNamespace(), v1beta1.AnnotationForceDelete)
+	if !a.cancelsNoDeletion() {
+		return nil // an earlier reconcile has decided
 	}
-	a.confirmedEmpty = true
-	return nil
+	err = a.checkNoStreams(ctx, claims.DecodeAccount(a.next.JWT, a.next.PublicKey))
+	if a.confirmedEmpty = err == nil; a.confirmedEmpty {
+		return nil
+	}
+	force := fmt.Sprintf("leave the streams in a disabled account: kubectl annotate natsaccount %s -n %s %s=true",
+		self.GetName(), self.GetNamespace(), v1beta1.AnnotationForceDelete)
+	// Otherwise, a tenant that issues its own users could keep them by keeping a stream.
+	var namespace corev1.Namespace
+	if err := a.live.Get(ctx, client.ObjectKey{Name: self.GetNamespace()}, &namespace); err != nil {
+		log.FromContext(ctx).Error(err, "Cannot check whether the namespace is being deleted")
+	}
+	wasDisabled := a.next.JWT != "" && len(a.next.SigningKeys) == 0
+	if a.disabled = wasDisabled || isDeleting(&namespace); a.disabled {
+		return blocked.Errorf(blocked.Reason(err),
+			"The account may have streams, and allows no connections because its namespace is being deleted. "+
+				"To continue, %s", force)
+	}
+	return fmt.Errorf("%w, or %s", err, force)
 }
 
 // retainJetStream keeps the previous JetStream limits in wanted if the new ones may reject an existing stream.
@@ -113,7 +114,7 @@ func (a *accountRun) retainJetStream(ctx context.Context, wanted *jwt.AccountCla
 	if previous == nil || neverConnected || !claims.MayRejectStreams(previous, wanted) {
 		return
 	}
-	if err := cmp.Or(a.checkLimits(ctx, previous, wanted), a.checkLoaded(ctx, previous)); err != nil {
+	if err := a.checkLimits(ctx, previous, wanted); err != nil {
 		claims.CopyJetStreamLimits(wanted, previous)
 		if a.streamsRemain == nil {
 			a.streamsRemain = fmt.Errorf("%w, or revert spec.limits.jetstream; the previous limits apply until then", err)

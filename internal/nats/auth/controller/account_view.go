@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -58,16 +57,7 @@ func (v accountView) operatorID() objectID {
 	return target(v.object, v1beta1.KindNatsOperator, v.spec.OperatorRef)
 }
 
-func (v accountView) owner() keys.Owner {
-	role := keys.Account
-	if v.isSystem {
-		role = keys.SystemAccount
-	}
-	return keys.Owner{
-		Object: v.object, Role: role, Keys: ptr.Deref(v.spec.Keys, v1beta1.Keys{}),
-		Offline: v.spec.PublicKey, Recorded: v.status.PublicKey,
-	}
-}
+func (v accountView) owner() keys.Owner { return keys.OwnerOf(v.object) }
 
 // token returns the account's JWT, or "". operator is used only for a system account.
 func (v accountView) token(operator *v1beta1.NatsOperator) string {

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -48,6 +49,8 @@ const (
 type Options struct {
 	// SystemConnection names the NatsConnection to the system account. Without it, JWTs are signed but not pushed.
 	SystemConnection client.ObjectKey
+	// Namespace receives the records of keys that could not be revoked. It defaults to the namespace of the Pod.
+	Namespace string
 	// Registry receives the metrics.
 	Registry prometheus.Registerer
 	// Log receives one line per event.
@@ -64,15 +67,16 @@ type Options struct {
 
 // reconciler contains the dependencies that all kinds share.
 type reconciler struct {
-	options Options
-	client  client.Client
-	live    client.Reader
-	events  events.Recorder
-	metrics *metrics.Recorder
-	expiry  *expiryCollector
-	keys    *keys.Store
-	pool    *connect.Pool
-	roster  *resolver.Roster
+	options   Options
+	client    client.Client
+	live      client.Reader
+	events    events.Recorder
+	unrevoked unrevoked.Recorder
+	metrics   *metrics.Recorder
+	expiry    *expiryCollector
+	keys      *keys.Store
+	pool      *connect.Pool
+	roster    *resolver.Roster
 	// rosterWatchers has one channel per kind that depends on the server roster.
 	rosterWatchers []chan event.GenericEvent
 	// claiming serializes the objects that are about to record the same public key.
@@ -113,6 +117,7 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		claiming:  keymutex.NewHashed(keyLocks),
 		deletions: keymutex.NewHashed(keyLocks),
 	}
+	r.unrevoked = unrevoked.Recorder{Client: r.client, Events: r.events, Namespace: options.Namespace}
 	r.roster = resolver.NewRoster(resolver.Options{
 		Connect: r.connect, OnChange: r.notifyRosterWatchers,
 		Period: cmp.Or(options.PollPeriod, defaultPollPeriod), Grace: cmp.Or(options.ServerGrace, defaultServerGrace),

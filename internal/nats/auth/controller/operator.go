@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,15 +12,16 @@ import (
 	"github.com/nats-io/jwt/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
 // An operatorRun is one reconcile of a NatsOperator. The account reconcilers write status.systemAccount.jwt and edit
@@ -40,13 +41,13 @@ func (r *reconciler) reconcileOperator(ctx context.Context, operator *v1beta1.Na
 	run.next.DeletedAccounts = slices.DeleteFunc(run.next.DeletedAccounts, func(deleted v1beta1.DeletedAccount) bool {
 		return deleted.Expires != nil && time.Now().Unix() > deleted.Expires.Unix()
 	})
+	// Deletes come first, and are sent even if the spec is invalid.
+	unsent := run.sendDeletes(ctx)
 	err := run.sign(ctx)
 	if err != nil {
 		run.remove(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 	}
-	// Deletes are sent even if the spec is invalid.
-	err = cmp.Or(err, run.sendDeletes(ctx))
-	return r.finish(ctx, &run.report, err, func(ctx context.Context) error {
+	return r.finish(ctx, &run.report, cmp.Or(err, unsent), func(ctx context.Context) error {
 		return writeStatus(ctx, r, operator, &run.report, &operator.Status, run.next,
 			func(s *v1beta1.NatsOperatorStatus) (*[]metav1.Condition, *int64) {
 				return &s.Conditions, &s.ObservedGeneration
@@ -54,16 +55,9 @@ func (r *reconciler) reconcileOperator(ctx context.Context, operator *v1beta1.Na
 	})
 }
 
-func operatorOwner(operator *v1beta1.NatsOperator) keys.Owner {
-	return keys.Owner{
-		Object: operator, Role: keys.Operator, Keys: ptr.Deref(operator.Spec.Keys, v1beta1.Keys{}),
-		Recorded: operator.Status.PublicKey,
-	}
-}
-
 // operatorSigners returns the signing keys that have a seed and are listed in the NATS operator's JWT.
 func (r *reconciler) operatorSigners(ctx context.Context, operator *v1beta1.NatsOperator) (keys.Signers, error) {
-	return r.listedSigners(ctx, operatorOwner(operator), operator.Status.SigningKeys)
+	return r.listedSigners(ctx, keys.OwnerOf(operator), operator.Status.SigningKeys)
 }
 
 func (r *reconciler) listedSigners(ctx context.Context, owner keys.Owner, listed []string) (keys.Signers, error) {
@@ -76,7 +70,7 @@ func (r *reconciler) listedSigners(ctx context.Context, owner keys.Owner, listed
 }
 
 func (o *operatorRun) sign(ctx context.Context) (err error) {
-	owner, token := operatorOwner(o.operator), strings.TrimSpace(o.operator.Spec.JWT)
+	owner, token := keys.OwnerOf(o.operator), strings.TrimSpace(o.operator.Spec.JWT)
 	var signed *jwt.OperatorClaims
 	if o.operator.Spec.JWT != "" {
 		if signed, err = claims.DecodeOfflineOperator(token, time.Now()); err != nil {
@@ -102,6 +96,8 @@ func (o *operatorRun) sign(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	lost := discard.SigningKeys(o.next.SigningKeys, signed.SigningKeys)
+	o.events.Discard(o.operator, nil, discard.CauseSigningKeys, lost)
 	o.next.JWT, o.next.SigningKeys = token, signed.SigningKeys
 	if o.next.SystemAccount.PublicKey != systemKey {
 		o.next.SystemAccount = v1beta1.SystemAccount{PublicKey: systemKey}
@@ -182,44 +178,62 @@ func (o *operatorRun) sendDeletes(ctx context.Context) error {
 	if len(o.next.DeletedAccounts) == 0 {
 		return nil
 	}
-	signers, err := o.operatorSigners(ctx, o.operator)
-	if err != nil {
-		return err
-	}
-	link := o.openLink(ctx, signers, true)
-	if link.err != nil {
-		o.waiting = true
-		return nil // the system account reports the connection in its Distributed condition
-	}
 	defer lock(o.deletions, idOf(o.operator).String())()
 	var live v1beta1.NatsOperator
 	if err := o.live.Get(ctx, client.ObjectKeyFromObject(o.operator), &live); err != nil {
 		return err
 	}
-	signer := signers.Choose(claims.Header(live.Status.SystemAccount.JWT).Issuer, link.accepted)
-	accounts := []string{}
-	for _, deleted := range live.Status.DeletedAccounts {
+	switch err := o.sendRemovals(ctx, &live, live.Status.DeletedAccounts); {
+	case errors.Is(err, errRetry):
+		o.deadline = time.Now().Add(time.Second)
+	case blocked.Reason(err) == v1beta1.ReasonServersBehind:
+		o.events.Warning(o.operator, nil, "DeletePending", "Delete", err.Error())
+		fallthrough
+	case err != nil: // the system account reports the cause
+		o.waiting = true
+	}
+	return nil
+}
+
+// deleteBatch is the number of accounts per delete request, which keeps it within 8 KiB.
+const deleteBatch = 96
+
+// sendRemovals deletes or disables accounts on the servers. The caller must hold the NatsOperator's deletion lock. The
+// error has the reason ServersBehind if only some servers failed.
+func (r *reconciler) sendRemovals(
+	ctx context.Context, operator *v1beta1.NatsOperator, entries []v1beta1.DeletedAccount,
+) error {
+	signers, err := r.operatorSigners(ctx, operator)
+	if err != nil {
+		return err
+	}
+	link := r.openLink(ctx, signers, true)
+	if link.err != nil {
+		return link.err
+	}
+	signer := signers.Choose(claims.Header(operator.Status.SystemAccount.JWT).Issuer, link.accepted)
+	failed, accounts := resolver.Failures{}, []string{}
+	collect := func(servers resolver.Failures, failure error) {
+		maps.Copy(failed, servers)
+		err = cmp.Or(err, failure)
+	}
+	for _, deleted := range entries {
 		switch {
-		case deleted.PublicKey == live.Status.SystemAccount.PublicKey: // servers would reject the whole request
+		case deleted.PublicKey == operator.Status.SystemAccount.PublicKey: // servers would reject the whole request
 		case deleted.State == v1beta1.DeletedAccountDisabled:
-			o.reportDelete(disableAccount(ctx, link, signer, deleted.PublicKey))
+			collect(disableAccount(ctx, link, signer, deleted.PublicKey))
 		default:
 			accounts = append(accounts, deleted.PublicKey)
 		}
 	}
-	o.reportDelete(link.servers.Delete(ctx, signer, accounts))
-	return nil
-}
-
-// reportDelete schedules a retry unless every server confirmed the request.
-func (o *operatorRun) reportDelete(failed resolver.Failures, err error) {
-	if errors.Is(err, errRetry) {
-		o.deadline = time.Now().Add(time.Second)
-	} else if err != nil || len(failed) > 0 {
-		o.waiting = true
-		o.events.Warning(o.operator, nil, "DeletePending", "Delete", fmt.Sprintf(
-			"Some servers may still accept deleted accounts (%v). The controller retries.", cmp.Or[any](err, failed.String())))
+	for batch := range slices.Chunk(accounts, deleteBatch) {
+		collect(link.servers.Delete(ctx, signer, batch))
 	}
+	if err != nil || len(failed) == 0 {
+		return err
+	}
+	return blocked.Errorf(v1beta1.ReasonServersBehind,
+		"Some servers may still accept deleted accounts (%s). The controller retries.", failed)
 }
 
 // disableAccount replaces an account's newest JWT on the servers with one that allows no connections.
@@ -235,6 +249,9 @@ func disableAccount(ctx context.Context, link link, signer keys.Key, account str
 		return cmp.Compare(claims.Header(x).IssuedAt, claims.Header(y).IssuedAt)
 	})
 	wanted := claims.Disabled(account, claims.DecodeAccount(newest, account))
+	if revocation.Capacity(wanted, link.servers.MaxPayload()) < len(wanted.Revocations) {
+		wanted.Revocations = nil // the status or the seed Secret keeps them
+	}
 	token, err := claims.Sign(wanted, signer, newest)
 	switch {
 	case err != nil || stored.Count(token) >= link.servers.Len():

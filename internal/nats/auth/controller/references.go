@@ -57,11 +57,13 @@ func (r *reconciler) authorize(ctx context.Context, reader client.Reader, from c
 }
 
 // resolve authorizes a reference and reads its target from the cache.
-func (r *reconciler) resolve(ctx context.Context, from client.Object, to objectID, into client.Object) error {
+func (r *reconciler) resolve(
+	ctx context.Context, from client.Object, to objectID, into client.Object, options ...client.GetOption,
+) error {
 	if err := r.authorize(ctx, r.client, from, to); err != nil {
 		return err
 	}
-	err := r.client.Get(ctx, to.ObjectKey, into)
+	err := r.client.Get(ctx, to.ObjectKey, into, options...)
 	if apierrors.IsNotFound(err) {
 		return blocked.Errorf(v1beta1.ReasonReferenceNotFound, "%s does not exist. Create it.", to)
 	}
@@ -120,6 +122,7 @@ func indexValues(object client.Object) []string {
 	case *v1beta1.NatsAccount, *v1beta1.NatsSystemAccount:
 		view := viewAccount(o)
 		values, targets = append(values, withKey(view.status.PublicKey)[indexName]), append(targets, view.operatorID())
+		values = append(values, needingGrantIn(o.GetNamespace())[indexName]) // the grants of its users
 		for _, imported := range view.spec.Imports {
 			targets = append(targets, accountTarget(o, imported.AccountRef))
 		}

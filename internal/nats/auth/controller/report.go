@@ -29,6 +29,8 @@ import (
 // revocations have a resolution of one second, so two of them in the same second cannot be ordered.
 var errRetry = errors.New("retry in the next second")
 
+func untilNextSecond() time.Duration { return time.Second - time.Duration(time.Now().Nanosecond()) }
+
 // A report collects the conditions of one reconcile. Conditions that are not set keep their previous value.
 type report struct {
 	conditions []metav1.Condition
@@ -92,7 +94,7 @@ func (r *reconciler) finish(
 ) (reconcile.Result, error) {
 	switch {
 	case errors.Is(err, errRetry):
-		return reconcile.Result{RequeueAfter: time.Second - time.Duration(time.Now().Nanosecond())}, nil
+		return reconcile.Result{RequeueAfter: untilNextSecond()}, nil
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return outcome.Result(outcome.Stale(err.Error()))
 	case err != nil:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -17,7 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
 // A userRun is one reconcile of a NatsUser.
@@ -53,6 +56,11 @@ func (r *reconciler) reconcileUser(ctx context.Context, user *v1beta1.NatsUser) 
 		defer lock(r.claiming, user.Spec.PublicKey)()
 	}
 	err := cmp.Or(u.sync(ctx), u.pruneReplacedKeys(ctx))
+	// A conflict on the Secret would otherwise end the reconcile without the journal.
+	if (apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)) &&
+		!slices.Equal(u.next.ReplacedKeys, user.Status.ReplacedKeys) {
+		err = cmp.Or(u.write(ctx), err)
+	}
 	return r.finish(ctx, &u.report, err, u.write)
 }
 
@@ -69,7 +77,9 @@ func (u *userRun) sync(ctx context.Context) error {
 	u.setReferences(err)
 	if isDenied(err) {
 		return cmp.Or(u.withdraw(ctx, err), err)
-	} else if err != nil {
+	}
+	creds, unusable := u.revokeOutdated(ctx)
+	if err != nil {
 		return err
 	}
 	if err := u.authorize(ctx, u.client, object, viewAccount(object).operatorID()); isDenied(err) {
@@ -90,7 +100,39 @@ func (u *userRun) sync(ctx context.Context) error {
 	} else {
 		u.remove(v1beta1.ConditionDistributed)
 	}
-	return u.issue(ctx, account)
+	if unusable != nil {
+		return unusable
+	}
+	return u.issue(ctx, account, creds)
+}
+
+// revokeOutdated journals the recorded key if the spec or the Secret no longer matches it, whether or not a replacement
+// can be issued. It returns the user's current credentials, or the reason why its Secret is unusable.
+func (u *userRun) revokeOutdated(ctx context.Context) (credentials, error) {
+	if key, cause := revocation.Outdated(u.user.Spec, *u.next, time.Now()); cause != "" {
+		if err := u.discard(ctx, key, cause); err != nil {
+			return credentials{}, err
+		}
+	}
+	if key := u.user.Spec.PublicKey; key != "" {
+		token := revocation.IssuedJWT(*u.next)
+		return credentials{key: keys.Key{Public: key}, token: token, header: claims.Header(token)}, nil
+	}
+	creds, err := u.readCredentials(ctx)
+	if blocked.Ignore(err) == nil && u.next.PublicKey != "" && u.next.PublicKey != creds.key.Public {
+		err = cmp.Or(u.discard(ctx, revocation.Recorded(*u.next, time.Now()), discard.CauseSecret), err)
+	}
+	return creds, err
+}
+
+// discard moves a key from the status to the journal.
+func (u *userRun) discard(ctx context.Context, key v1beta1.RevokedKey, cause string) error {
+	if err := u.revoke(ctx, key.PublicKey, key.At.Time); err != nil {
+		return err
+	}
+	u.clearKey()
+	u.events.Discard(u.user, nil, cause, discard.UserKey(key.PublicKey))
+	return nil
 }
 
 func (u *userRun) loadAccount(ctx context.Context, object client.Object) (userAccount, error) {
@@ -105,12 +147,12 @@ func (u *userRun) loadAccount(ctx context.Context, object client.Object) (userAc
 	return userAccount{view, claims.DecodeAccount(token, view.status.PublicKey), view.isInEffect(token)}, nil
 }
 
-// issue signs the user. The finalizer is added before any credentials exist, and the previous key stays in the status
-// until the write that journals its revocation.
-func (u *userRun) issue(ctx context.Context, account userAccount) error {
-	creds, err := u.selectKey(ctx, account)
-	if err != nil {
-		return err
+// issue signs the user. The finalizer is added before any credentials exist.
+func (u *userRun) issue(ctx context.Context, account userAccount, creds credentials) (err error) {
+	if u.user.Spec.PublicKey == "" {
+		if creds.key, err = u.selectKey(ctx, account, creds); err != nil {
+			return err
+		}
 	}
 	if err := u.checkKey(ctx, creds.key.Public); err != nil {
 		return err
@@ -122,55 +164,42 @@ func (u *userRun) issue(ctx context.Context, account userAccount) error {
 	if err := u.setFinalizer(ctx, u.user, v1beta1.FinalizerRevoke, true); err != nil {
 		return err
 	}
+	isNew := u.user.Status.PublicKey == ""
 	if err := u.storeCredentials(ctx, creds, token); err != nil {
 		return err
 	}
-	if token != creds.token && u.next.PublicKey == "" {
+	if token != creds.token && isNew {
 		log.FromContext(ctx).Info("Signed the user JWT", "publicKey", creds.key.Public, "issuer", issuer)
 	} else if token != creds.token {
 		u.events.Action(u.user, nil, "JWTReissued", "Sign", "Issued a new JWT for the key "+creds.key.Public+".")
-	}
-	if u.next.PublicKey != creds.key.Public {
-		if err := u.revoke(ctx, u.next.PublicKey, time.Now()); err != nil {
-			return err
-		}
-	}
-	u.next.PublicKey, u.next.Issuer, u.next.JWT = creds.key.Public, issuer, ""
-	if u.user.Spec.PublicKey != "" {
-		u.next.JWT = token
 	}
 	u.set(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonSigned, "The user is signed.")
 	return nil
 }
 
-// selectKey returns the key to sign for, with its current JWT if there is one. A generated key is never used again
-// after it was revoked.
-func (u *userRun) selectKey(ctx context.Context, account userAccount) (credentials, error) {
-	if key := u.user.Spec.PublicKey; key != "" {
-		creds := credentials{key: keys.Key{Public: key}, token: u.next.JWT, header: claims.Header(u.next.JWT)}
-		if creds.header.Subject != key {
-			return creds, nil
+// selectKey returns the key in the Secret, or a new one if there is none or it was revoked by name. It first journals a
+// key whose JWT allows more than the spec, which the status does not show after a crash.
+func (u *userRun) selectKey(ctx context.Context, account userAccount, creds credentials) (keys.Key, error) {
+	key := creds.key.Public
+	_, revoked := account.claims.Revocations[key]
+	if key == "" || revoked ||
+		slices.ContainsFunc(u.next.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }) {
+		// The revocation may be older than the last JWT.
+		if !u.isRevoked(account, key, claims.Header(u.next.IssuedJWT).IssuedAt) {
+			if err := u.revoke(ctx, u.next.PublicKey, revocation.Recorded(*u.next, time.Now()).At.Time); err != nil {
+				return keys.Key{}, err
+			}
 		}
-		return creds, u.revokeIfNarrowed(ctx, account, creds)
+		return keys.Generate(nkeys.PrefixByteUser)
 	}
-	creds, err := u.readCredentials(ctx)
-	if err == nil && creds.key.Pair != nil {
-		err = u.revokeIfNarrowed(ctx, account, creds)
+	if creds.token == u.next.IssuedJWT && creds.token != "" || !revocation.Narrowed(u.user.Spec, key, creds.token) {
+		return creds.key, nil
 	}
-	if err == nil && (creds.key.Pair == nil || u.isRevoked(account, creds.key.Public, creds.header.IssuedAt)) {
-		creds.key, err = keys.Generate(nkeys.PrefixByteUser)
+	at := metav1.Unix(max(time.Now().Unix(), creds.issuedAt(account.status.SigningKeys)), 0)
+	if err := u.discard(ctx, v1beta1.RevokedKey{PublicKey: key, At: at}, revocation.CauseNarrowed); err != nil {
+		return keys.Key{}, err
 	}
-	return creds, err
-}
-
-// revokeIfNarrowed journals the revocation of the current JWT, and of all earlier ones, if the spec allows less.
-func (u *userRun) revokeIfNarrowed(ctx context.Context, account userAccount, creds credentials) error {
-	wanted, err := claims.User(u.user.Name, creds.key.Public, account.claims.Subject, u.user.Spec)
-	if err != nil || u.isRevoked(account, creds.key.Public, creds.header.IssuedAt) ||
-		!claims.Narrows(creds.token, wanted) {
-		return err
-	}
-	return u.revoke(ctx, creds.key.Public, time.Unix(cmp.Or(creds.header.IssuedAt, time.Now().Unix()), 0))
+	return keys.Generate(nkeys.PrefixByteUser)
 }
 
 // isRevoked reports whether a JWT for key that was issued at the given Unix time is, or is about to be, revoked.
@@ -232,4 +261,11 @@ func (u *userRun) checkKey(ctx context.Context, key string) error {
 	return nil
 }
 
-func (u *userRun) clearKey() { u.next.PublicKey, u.next.Issuer, u.next.JWT = "", "", "" }
+func (u *userRun) clearKey() { u.recordKey("", "") }
+
+func (u *userRun) recordKey(key, token string) {
+	u.next.PublicKey, u.next.Issuer, u.next.JWT, u.next.IssuedJWT = key, claims.Header(token).Issuer, "", token
+	if u.user.Spec.PublicKey != "" {
+		u.next.JWT, u.next.IssuedJWT = token, ""
+	}
+}

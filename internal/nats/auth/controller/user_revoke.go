@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
@@ -52,16 +51,19 @@ func (u *userRun) awaitRevocation(ctx context.Context, account userAccount, stat
 	switch revocation.Decide(state, u.next.ReplacedKeys) {
 	case revocation.Done:
 		return nil
+	case revocation.Abandoned:
+		var err error
+		for _, key := range u.next.ReplacedKeys {
+			err = errors.Join(err, u.recordUnrevoked(ctx, u.user, key.PublicKey, u.accountID,
+				"The account, its NatsOperator or the system connection no longer exists."))
+		}
+		return err
 	case revocation.Kicking:
 		return u.kick(ctx, account.status.PublicKey)
 	case revocation.Distributing:
 		return blocked.Errorf(v1beta1.ReasonDistributing,
 			"Waiting for every server to confirm the revocation. Check the Distributed condition of %s.", u.accountID)
 	case revocation.Revoking:
-	}
-	if len(account.status.Revocations) >= revocation.Limit {
-		return blocked.Errorf(v1beta1.ReasonRevoking,
-			"%s has reached the limit of %d revocations. Rotate its signing key.", u.accountID, revocation.Limit)
 	}
 	return blocked.Errorf(v1beta1.ReasonRevoking,
 		"Waiting for %s to revoke the user. Check its Ready condition.", u.accountID)
@@ -98,11 +100,11 @@ func (u *userRun) wasDenied() bool {
 // revokeAll journals every key that the user may have a JWT for. That includes a key that is missing from the status
 // after a crash or the loss of the status, but only with evidence that the user was entitled to it.
 func (u *userRun) revokeAll(ctx context.Context, account userAccount) error {
-	creds, err := u.readCredentials(ctx)
-	denial := u.authorize(ctx, u.client, u.user, u.accountID)
-	if err := errors.Join(blocked.Ignore(err), blocked.Ignore(denial)); err != nil {
-		return err
+	creds, unread := u.readCredentials(ctx)
+	if unread != nil {
+		creds = credentials{}
 	}
+	denial := u.authorize(ctx, u.client, u.user, u.accountID)
 	owned := sets.New(u.next.PublicKey)
 	if denial == nil || slices.Contains(account.status.SigningKeys, creds.header.Issuer) &&
 		creds.header.Subject == creds.key.Public {
@@ -111,14 +113,14 @@ func (u *userRun) revokeAll(ctx context.Context, account userAccount) error {
 	if denial == nil && hasEmptyStatus(u.user) && nkeys.IsValidPublicUserKey(u.user.Spec.PublicKey) {
 		owned.Insert(u.user.Spec.PublicKey)
 	}
-	// A previous leader's clock may have been ahead.
-	issued := time.Unix(max(time.Now().Unix(), creds.header.IssuedAt, claims.Header(u.next.JWT).IssuedAt), 0)
+	issued := time.Unix(max(revocation.Recorded(*u.next, time.Now()).At.Unix(),
+		creds.issuedAt(account.status.SigningKeys)), 0)
 	for _, key := range sets.List(owned) {
 		if err := u.revoke(ctx, key, issued); err != nil {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(blocked.Ignore(unread), blocked.Ignore(denial))
 }
 
 // revoke journals the revocation of key, unless the key is empty or belongs to another user.
@@ -140,8 +142,11 @@ func (u *userRun) observeAccount(ctx context.Context) (userAccount, revocation.A
 	if apierrors.IsNotFound(err) {
 		err = u.live.Get(ctx, u.accountID.ObjectKey, object)
 	}
+	// The controller removes a NatsAccount from the servers or reports it, but a system account always stays.
+	isSystem := u.accountID.kind == v1beta1.KindNatsSystemAccount && u.options.SystemConnection.Name != ""
 	if err != nil {
-		return userAccount{}, revocation.Account{Gone: apierrors.IsNotFound(err)}, client.IgnoreNotFound(err)
+		return userAccount{}, revocation.Account{Gone: apierrors.IsNotFound(err), OnServers: isSystem},
+			client.IgnoreNotFound(err)
 	}
 	account, err := u.loadAccount(ctx, object)
 	ready := findCondition(account.status.Conditions, v1beta1.ConditionReady)
@@ -151,6 +156,8 @@ func (u *userRun) observeAccount(ctx context.Context) (userAccount, revocation.A
 		Signed:             ptr.Deref(account.claims, jwt.AccountClaims{}).Revocations,
 		Distributed:        account.inEffect && account.isDistributed(),
 		NoSystemConnection: account.lacksSystemConnection() && u.confirmNoConnection(ctx, account),
+		OperatorGone:       ready.Reason == v1beta1.ReasonReferenceNotFound,
+		OnServers:          account.status.Distribution != nil || isSystem && !account.lacksSystemConnection(),
 	}, err
 }
 
@@ -172,7 +179,8 @@ func (u *userRun) pruneReplacedKeys(ctx context.Context) error {
 	if err != nil || state.Gone { // an account that is recreated with the same keys needs the journal
 		return err
 	}
-	if phase := revocation.Decide(state, u.next.ReplacedKeys); phase == revocation.Kicking || phase == revocation.Done {
+	if phase := revocation.Decide(state, u.next.ReplacedKeys); phase != revocation.Revoking &&
+		phase != revocation.Distributing {
 		u.next.ReplacedKeys = nil
 	}
 	return nil

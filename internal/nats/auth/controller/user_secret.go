@@ -1,9 +1,10 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -35,16 +37,21 @@ type credentials struct {
 	secret *corev1.Secret
 }
 
-// secretRef returns where the spec stores the credentials. The name is empty if the client keeps its own seed.
-func (u *userRun) secretRef() (name, key string) {
-	if u.user.Spec.PublicKey != "" {
-		return "", ""
+// issuedAt returns the time of issue of the JWT, or zero unless one of the keys signed it. A tenant can write the
+// Secret, and a forged time must not reach the account's revocations.
+func (c credentials) issuedAt(signingKeys []string) int64 {
+	if !slices.Contains(signingKeys, c.header.Issuer) {
+		return 0
 	}
-	ref := u.user.Spec.Credentials.SecretKeyRef
-	return cmp.Or(ref.Name, u.user.Name+"-creds"), cmp.Or(ref.Key, "user.creds")
+	return min(c.header.IssuedAt, time.Now().Add(maxClockSkew).Unix())
 }
 
-// readSecret returns nil if the Secret does not exist, and a blocked.Error if the user does not control it.
+func (u *userRun) secretRef() (name, key string) {
+	ref := keys.CredentialsOf(u.user)
+	return ref.Name, ref.Key
+}
+
+// readSecret returns nil if the Secret does not exist, and also a blocked.Error if the user does not control it.
 func (u *userRun) readSecret(ctx context.Context, name string) (*corev1.Secret, error) {
 	isNew := u.next.SecretName == "" && !controllerutil.ContainsFinalizer(u.user, v1beta1.FinalizerRevoke)
 	// An invalid name must not block deletion.
@@ -56,7 +63,7 @@ func (u *userRun) readSecret(ctx context.Context, name string) (*corev1.Secret, 
 		return nil, client.IgnoreNotFound(err)
 	}
 	if !metav1.IsControlledBy(&secret, u.user) {
-		return nil, blocked.Errorf(v1beta1.ReasonSecretConflict,
+		return &secret, blocked.Errorf(v1beta1.ReasonSecretConflict,
 			"Secret %s does not belong to this NatsUser. Delete it, or set another name in spec.credentials.", name)
 	}
 	return &secret, nil
@@ -72,19 +79,32 @@ func (u *userRun) readCredentials(ctx context.Context) (credentials, error) {
 	key, _ := keys.Parse(secret.Data[dataKey], nkeys.PrefixByteUser)
 	token, _ := jwt.ParseDecoratedJWT(secret.Data[dataKey])
 	header := claims.Header(token)
-	// A tenant can write the Secret. The API server would reject a revocation whose forged time is out of range.
-	header.IssuedAt = min(max(header.IssuedAt, 0), time.Now().Add(maxClockSkew).Unix())
-	return credentials{key: key, token: token, header: header, secret: secret}, nil
+	return credentials{key: key, token: token, header: header, secret: secret}, err
 }
 
-// storeCredentials writes the Secret if the JWT changed, and deletes a Secret that the spec no longer names.
+// storeCredentials records the key and JWT in the status, writes the Secret if the JWT changed, and deletes a Secret
+// that the spec no longer names.
 func (u *userRun) storeCredentials(ctx context.Context, creds credentials, token string) error {
 	name, _ := u.secretRef()
-	if name != "" && token != creds.token {
-		if err := u.writeSecret(ctx, creds, token); err != nil {
-			return fmt.Errorf("writing Secret %s: %w", name, err)
+	changed := name != "" && token != creds.token
+	// A tenant could copy the credentials, delete the Secret and make the status write fail. The dry run keeps a Secret
+	// that cannot be written from costing a key and a revocation at each retry.
+	if changed && u.user.Namespace != u.accountID.Namespace {
+		if err := u.writeSecret(ctx, client.NewDryRunClient(u.client), creds, token); err != nil {
+			return err
+		}
+		u.recordKey(creds.key.Public, token)
+		u.set(v1beta1.ConditionReady, metav1.ConditionUnknown, v1beta1.ReasonPending, "The Secret is being written.")
+		if err := u.write(ctx); err != nil {
+			return err
 		}
 	}
+	if changed {
+		if err := u.writeSecret(ctx, u.client, creds, token); err != nil {
+			return err
+		}
+	}
+	u.recordKey(creds.key.Public, token)
 	if u.next.SecretName != name {
 		if err := u.deleteSecret(ctx, u.next.SecretName); err != nil {
 			return err
@@ -96,7 +116,7 @@ func (u *userRun) storeCredentials(ctx context.Context, creds credentials, token
 
 // writeSecret creates or updates the Secret. Either fails if the Secret changed after it was read, so a key that a
 // concurrent writer issued is never lost.
-func (u *userRun) writeSecret(ctx context.Context, creds credentials, token string) error {
+func (u *userRun) writeSecret(ctx context.Context, api client.Client, creds credentials, token string) error {
 	seed, err := creds.key.Pair.Seed()
 	if err != nil {
 		return err
@@ -106,16 +126,30 @@ func (u *userRun) writeSecret(ctx context.Context, creds credentials, token stri
 		return err
 	}
 	name, dataKey := u.secretRef()
-	data := map[string][]byte{dataKey: content}
-	if creds.secret != nil {
-		return apply.Edit(ctx, u.client, creds.secret, func(next *corev1.Secret) { next.Data = data })
+	if creds.secret != nil && ptr.Deref(creds.secret.Immutable, false) {
+		return blocked.Errorf(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date. Delete it.", name)
+	} else if creds.secret != nil {
+		_, err := apply.Patch(ctx, api, creds.secret, func(next *corev1.Secret) {
+			// Other entries stay, except for credentials that the spec stored under another key before.
+			maps.DeleteFunc(next.Data, func(_ string, value []byte) bool {
+				key, _ := keys.Parse(value, nkeys.PrefixByteUser)
+				return slices.ContainsFunc(u.next.ReplacedKeys, func(r v1beta1.RevokedKey) bool {
+					return r.PublicKey == key.Public
+				})
+			})
+			if next.Data == nil {
+				next.Data = map[string][]byte{}
+			}
+			next.Data[dataKey] = content
+		})
+		return err
 	}
 	owner := metav1.NewControllerRef(u.user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
-	return u.client.Create(ctx, &corev1.Secret{
+	return api.Create(ctx, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: u.user.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{*owner},
 		},
-		Data: data,
+		Data: map[string][]byte{dataKey: content},
 	})
 }
 
@@ -133,7 +167,7 @@ func (u *userRun) deleteSecrets(ctx context.Context) error {
 
 func (u *userRun) deleteSecret(ctx context.Context, name string) error {
 	secret, err := u.readSecret(ctx, name)
-	if secret == nil {
+	if secret == nil || err != nil {
 		return blocked.Ignore(err)
 	}
 	fence := client.Preconditions{UID: &secret.UID, ResourceVersion: &secret.ResourceVersion}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/nats-io/jwt/v2"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
 // addControllers registers one controller per kind. Watches cover the changes that need a prompt reaction. The retry
@@ -118,11 +120,13 @@ func accountSummary(object client.Object) any {
 	rotating := meta.IsStatusConditionTrue(view.status.Conditions, v1beta1.ConditionRetiringKeysInUse)
 	return []any{
 		object.GetGeneration(), view.status.PublicKey, view.status.SigningKeys,
-		view.lacksSystemConnection(), rotating && view.isDistributed(),
+		view.lacksSystemConnection(), rotating && view.isDistributed(), revocation.List(view.status.Revocations)[jwt.All],
 	}
 }
 
-func pendingRevocations(user *v1beta1.NatsUser) any { return user.Status.ReplacedKeys }
+func pendingRevocations(user *v1beta1.NatsUser) any {
+	return []any{user.Status.ReplacedKeys, isDeleting(user)}
+}
 
 func hasEmptyStatus(object client.Object) bool {
 	if user, ok := object.(*v1beta1.NatsUser); ok {
@@ -166,7 +170,7 @@ func (r *reconciler) referrers(kind client.ObjectList) handler.EventHandler {
 func revokingAccount(kind string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
 		user, ok := object.(*v1beta1.NatsUser)
-		if !ok || len(user.Status.ReplacedKeys) == 0 || string(user.Spec.AccountRef.Kind) != kind {
+		if !ok || len(user.Status.ReplacedKeys) == 0 && !isDeleting(user) || string(user.Spec.AccountRef.Kind) != kind {
 			return nil
 		}
 		return []reconcile.Request{{NamespacedName: accountTarget(user, user.Spec.AccountRef).ObjectKey}}

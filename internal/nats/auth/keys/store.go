@@ -46,6 +46,37 @@ type Owner struct {
 	Offline string
 	// Recorded is the identity in the object's status, if any.
 	Recorded string
+	// KeepSigning is true if a generated signing key exists and must not be replaced, because that would invalidate
+	// credentials.
+	KeepSigning bool
+}
+
+// OwnerOf describes the keys of a NatsOperator, NatsSystemAccount or NatsAccount.
+func OwnerOf(object client.Object) Owner {
+	account := func(role Role, spec v1beta1.AccountSpec, status v1beta1.AccountStatus) Owner {
+		return Owner{
+			Object: object, Role: role, Keys: ptr.Deref(spec.Keys, v1beta1.Keys{}), Offline: spec.PublicKey,
+			Recorded: status.PublicKey, KeepSigning: len(status.SeedSecrets.Signing) > 0,
+		}
+	}
+	switch o := object.(type) {
+	case *v1beta1.NatsOperator:
+		return Owner{Object: o, Role: Operator, Keys: ptr.Deref(o.Spec.Keys, v1beta1.Keys{}), Recorded: o.Status.PublicKey}
+	case *v1beta1.NatsSystemAccount:
+		return account(SystemAccount, o.Spec.AccountSpec, o.Status.AccountStatus)
+	case *v1beta1.NatsAccount:
+		return account(Account, o.Spec.AccountSpec, o.Status.AccountStatus)
+	}
+	return Owner{Object: object}
+}
+
+// CredentialsOf returns where a user's spec stores the credentials. It is empty if the client keeps its own seed.
+func CredentialsOf(user *v1beta1.NatsUser) v1beta1.SeedSecretKeySelector {
+	if user.Spec.PublicKey != "" {
+		return v1beta1.SeedSecretKeySelector{}
+	}
+	ref := user.Spec.Credentials.SecretKeyRef
+	return v1beta1.SeedSecretKeySelector{Name: cmp.Or(ref.Name, user.Name+"-creds"), Key: cmp.Or(ref.Key, "user.creds")}
 }
 
 // IsAdopted reports whether the user supplied the identity.
@@ -148,8 +179,13 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 // signing returns the usable signing keys, and the first problem with the others.
 func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers Signers, problem error) {
 	if len(owner.Keys.Signing) == 0 {
-		key, err := s.generated(ctx, owner, owner.Generated().Signing[0], create)
-		if err != nil {
+		name := owner.Generated().Signing[0]
+		key, err := s.generated(ctx, owner, name, create && !owner.KeepSigning)
+		if blocked.Reason(err) == v1beta1.ReasonKeysPending {
+			return nil, blocked.Errorf(v1beta1.ReasonSeedLost,
+				"Secret %s, which contained the signing seed, is missing. Restore it from a backup, "+
+					"or set spec.keys.signing to a new key, which replaces the credentials of every user.", name)
+		} else if err != nil {
 			return nil, err
 		}
 		return Signers{key}, nil

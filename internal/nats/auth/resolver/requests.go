@@ -1,9 +1,11 @@
 package resolver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -127,20 +129,33 @@ func verdictOf(probe reply) verdict {
 	return undisclosed
 }
 
-// Streams returns every replica of an account's streams. It also returns an error if the list may be incomplete.
+// Streams returns every replica of the streams of an account that has JetStream. It also returns an error if the list
+// may be incomplete, which includes a server that cannot load the account and therefore reports none of its streams.
 func (s *Servers) Streams(ctx context.Context, account string, withConsumers bool) ([]claims.Stream, error) {
 	if account == "" {
 		return nil, errors.New("the public key is unknown") // an empty filter would match every account
 	}
-	replies, err := s.gather(ctx, "$SYS.REQ.SERVER.PING.JSZ",
-		fmt.Appendf(nil, `{"account":%q,"streams":true,"config":true,"consumer":%t}`, account, withConsumers))
+	const subject = "$SYS.REQ.SERVER.PING.JSZ"
+	request := fmt.Appendf(nil, `{"account":%q,"streams":true,"config":true,"consumer":%t}`, account, withConsumers)
+	replies, err := s.gather(ctx, subject, request)
+	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(replies)), reply.lacksAccount) {
+		// A server loads an account on first use. Listing its connections counts as a use, and JSZ does not.
+		_, err = s.gather(ctx, "$SYS.REQ.SERVER.PING.CONNZ", fmt.Appendf(nil, `{"acc":%q,"limit":1}`, account))
+		if err == nil {
+			replies, err = s.gather(ctx, subject, request)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
+	failed := s.failures(replies)
 	var streams []claims.Stream
 	// The meta group still counts a server that has left the roster.
 	peers, replied := 0, 0
-	for _, reply := range replies {
+	for name, reply := range replies {
+		if reply.lacksAccount() {
+			failed[name] = cmp.Or(failed[name], "has not loaded the account")
+		}
 		if size := reply.Data.Meta.Size; size > 0 {
 			peers, replied = max(peers, size), replied+1
 		}
@@ -148,12 +163,17 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 			streams = append(streams, details.Streams...)
 		}
 	}
-	if failed := s.failures(replies); len(failed) > 0 {
+	if len(failed) > 0 {
 		err = errors.New(failed.String())
 	} else if replied < peers {
 		err = fmt.Errorf("%d of %d JetStream servers replied", replied, peers)
 	}
 	return streams, err
+}
+
+// lacksAccount reports whether a JSZ reply has no data for the account, although the server started with JetStream.
+func (r reply) lacksAccount() bool {
+	return len(r.Data.Accounts) == 0 && (r.Server.JetStream || !r.Data.Disabled)
 }
 
 // Kick closes the connections of one user key and returns how many it found. The user is known to be disconnected only

@@ -29,6 +29,9 @@ type Servers struct {
 // Len returns the number of known servers.
 func (s *Servers) Len() int { return len(s.members) }
 
+// MaxPayload returns the size of the largest JWT that can be pushed, in bytes.
+func (s *Servers) MaxPayload() int { return int(s.conn.MaxPayload()) }
+
 // Silent returns the servers that did not respond to the poll.
 func (s *Servers) Silent() []string {
 	return s.names(func(_ string, server member) bool { return !server.responding })
@@ -64,9 +67,13 @@ func (s *Servers) processes() map[string]string {
 
 // A reply contains the fields of the system API responses that this package uses.
 type reply struct {
-	Server struct{ Name, ID, Cluster string }
-	Error  struct{ Description string }
-	Data   struct {
+	Server struct {
+		Name, ID, Cluster string
+		JetStream         bool
+	}
+	Error struct{ Description string }
+	Data  struct {
+		Disabled    bool
 		Connections []struct{ CID uint64 }
 		Accounts    []struct {
 			Streams []claims.Stream `json:"stream_detail"`

@@ -6,6 +6,9 @@
 //  2. The account merges the key into status.revocations and its JWT, in a write fenced by resourceVersion.
 //  3. The account pushes that JWT to the servers.
 //
+// The account also derives revocations from the spec, status and grant of each user, so a tenant that makes the first
+// write fail gains nothing. For the same reason, it pushes a JWT that only removes access even if the second one fails.
+//
 // After a crash, the controller repeats the current step. Merge combines all three places, so the loss of an account's
 // status loses no revocation. A stale cache only delays a deletion, because a stale JWT does not revoke the key. If a
 // former leader pushes an older JWT, the next reconcile finds and replaces it.
@@ -31,6 +34,10 @@ type Account struct {
 	Distributed bool
 	// NoSystemConnection is true if no connection to the account's servers is configured.
 	NoSystemConnection bool
+	// OperatorGone is true if the NatsOperator does not exist, so that no new JWT can be signed.
+	OperatorGone bool
+	// OnServers is true if servers may have the account, and the controller has not removed it from them.
+	OnServers bool
 }
 
 // A Phase is the next step of a revocation.
@@ -43,24 +50,30 @@ const (
 	Distributing Phase = v1beta1.ReasonDistributing
 	// Kicking closes the remaining connections. The servers already reject new ones.
 	Kicking Phase = v1beta1.ReasonKicking
-	// Done means that no further step is necessary or possible.
+	// Done means that no further step is necessary.
 	Done Phase = "Done"
+	// Abandoned means that no further step is possible, although servers may still accept the keys.
+	Abandoned Phase = "Abandoned"
 )
 
 // Decide returns the phase of the revocation of the pending keys.
 func Decide(account Account, pending []v1beta1.RevokedKey) Phase {
-	if len(pending) == 0 || account.Gone {
-		return Done
-	}
-	// The record is enough for an unsigned account: it takes effect if the account is signed again.
-	if account.Unsigned && covers(account.Recorded, pending) {
-		return Done
+	last := Done
+	if account.OnServers {
+		last = Abandoned
 	}
 	switch {
+	case len(pending) == 0:
+		return Done
+	case account.Gone:
+		return last
+	// The record is enough for an account that cannot be signed: it takes effect if the account is signed again.
+	case (account.Unsigned || account.OperatorGone) && covers(account.Recorded, pending):
+		return last
 	case !covers(account.Signed, pending):
 		return Revoking
 	case account.NoSystemConnection:
-		return Done
+		return last
 	case !account.Distributed:
 		return Distributing
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 )
 
-// Limit is the maximum number of revocations per account. It keeps the status within the size limit of etcd.
-const Limit = 4096
-
 // A Request is a key that a NatsUser has journalled for revocation.
 type Request struct {
 	v1beta1.RevokedKey
@@ -38,7 +35,7 @@ type Sources struct {
 }
 
 // Merge returns the account's revocations, sorted by key. Times only move forward. A revocation is removed only when
-// the account has none of its issuers left. Requests that exceed Limit stay pending.
+// the account has none of its issuers left, or when a revocation of all users covers it.
 func Merge(in Sources) []v1beta1.Revocation {
 	merged := record{}
 	for _, entry := range in.Recorded {
@@ -54,10 +51,9 @@ func Merge(in Sources) []v1beta1.Revocation {
 		in.prune(merged)
 	}
 	for _, request := range in.Requests {
-		if _, exists := merged[request.PublicKey]; exists || len(merged) < Limit {
-			merged.add(request.RevokedKey, in.issuers(in.SigningKeys, request.External))
-		}
+		merged.add(request.RevokedKey, in.issuers(in.SigningKeys, request.External))
 	}
+	merged.dropCovered()
 	return slices.SortedFunc(maps.Values(merged), func(a, b v1beta1.Revocation) int {
 		return cmp.Compare(a.PublicKey, b.PublicKey)
 	})
@@ -97,6 +93,26 @@ func (r record) add(key v1beta1.RevokedKey, issuers []string) {
 		issuers = sets.List(sets.New(issuers...).Insert(existing.Issuers...))
 	}
 	r[key.PublicKey] = v1beta1.Revocation{RevokedKey: key, Issuers: issuers}
+}
+
+// dropCovered removes the entries that a revocation of all users covers. That revocation takes over their issuers, so
+// that it lasts as long as any of them would.
+func (r record) dropCovered() {
+	all, exists := r[jwt.All]
+	if !exists {
+		return
+	}
+	issuers, unknown := sets.New[string](), false
+	for key, entry := range r {
+		if !entry.At.After(all.At.Time) {
+			issuers, unknown = issuers.Insert(entry.Issuers...), unknown || len(entry.Issuers) == 0
+			delete(r, key)
+		}
+	}
+	if all.Issuers = nil; !unknown {
+		all.Issuers = sets.List(issuers)
+	}
+	r[jwt.All] = all
 }
 
 // List converts revocations to their form in an account JWT.

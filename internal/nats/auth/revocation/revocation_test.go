@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
 func revoked(key string, at int64) v1beta1.RevokedKey {
@@ -66,14 +70,115 @@ func TestRevocationSurvivesAnUnknownIdentity(t *testing.T) {
 	}
 }
 
-func TestFullListAcceptsOnlyKnownKeys(t *testing.T) {
-	var in Sources
-	for i := range Limit + 1 {
-		in.Requests = append(in.Requests, Request{RevokedKey: revoked(strconv.Itoa(i), 1)})
+func TestFullListIsReplacedByAWildcard(t *testing.T) {
+	list := func(count int, issuers ...string) []v1beta1.Revocation {
+		in := Sources{SigningKeys: issuers}
+		for i := range count {
+			in.Requests = append(in.Requests, Request{RevokedKey: revoked(strconv.Itoa(i), 1)})
+		}
+		return Merge(in)
 	}
-	in.Requests = append(in.Requests, Request{RevokedKey: revoked("0", 2)})
-	if got := List(Merge(in)); len(got) != Limit || got["0"] != 2 {
-		t.Errorf("got %d revocations and time %d, want %d and 2", len(got), got["0"], Limit)
+	many := strings.Split("a b c d e f g h i j k l m n o p", " ")
+	all := func(issuers ...string) []v1beta1.Revocation {
+		return []v1beta1.Revocation{{RevokedKey: revoked(jwt.All, 5), Issuers: issuers}}
+	}
+	for name, tc := range map[string]struct {
+		in       []v1beta1.Revocation
+		capacity int
+		want     []v1beta1.Revocation
+	}{
+		"exactly full":         {list(Limit, "a"), Limit, list(Limit, "a")},
+		"one too many":         {list(Limit+1, "a"), Limit, all("a")},
+		"too large for etcd":   {list(1000, many...), Limit, all(many...)},
+		"issuers are combined": {append(list(2, "a"), entry(5, "b")...), 2, all("a", "b")},
+		"an unknown issuer":    {append(list(2, "a"), entry(5)...), 2, all()},
+		"a later time stays":   {append(list(2, "a"), entry(6, "b")...), 2, append(all("a"), entry(6, "b")...)},
+		"unless it is too big": {append(list(2, "a"), entry(6, "b")...), 1, all("a")},
+		"nothing to revoke":    {nil, -1, nil},
+	} {
+		got, compacted := Compact(tc.in, tc.capacity, time.Unix(5, 0))
+		if fmt.Sprint(got) != fmt.Sprint(tc.want) || compacted != (len(tc.in) != len(tc.want)) {
+			t.Errorf("%s: got %.200s, %t", name, fmt.Sprint(got), compacted)
+		}
+	}
+	if got := Merge(Sources{Recorded: all("a"), JWTs: signed(5, "b")}); fmt.Sprint(got) != fmt.Sprint(all("a", "b")) {
+		t.Errorf("an older JWT brought back %v", got)
+	}
+}
+
+func TestAJWTAtItsCapacityFits(t *testing.T) {
+	account := jwt.NewAccountClaims(newKey(t, nkeys.PrefixByteAccount).Public)
+	const size = 64 << 10
+	for range Capacity(account, size) {
+		account.Revoke(newKey(t, nkeys.PrefixByteUser).Public)
+	}
+	account.Expires = time.Now().Unix()
+	token, err := account.Encode(newKey(t, nkeys.PrefixByteOperator).Pair)
+	if err != nil || len(token) > size || len(token) < size*9/10 {
+		t.Errorf("the JWT has %d of %d bytes: %v", len(token), size, err)
+	}
+}
+
+func newKey(t *testing.T, prefix nkeys.PrefixByte) keys.Key {
+	t.Helper()
+	key, err := keys.Generate(prefix)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+func TestDue(t *testing.T) {
+	key, other := newKey(t, nkeys.PrefixByteUser).Public, newKey(t, nkeys.PrefixByteUser).Public
+	token, err := jwt.NewUserClaims(key).Encode(newKey(t, nkeys.PrefixByteAccount).Pair)
+	if err != nil {
+		t.Fatal(err)
+	}
+	issued := claims.Header(token).IssuedAt
+	now := issued + 9
+	type (
+		spec   = v1beta1.NatsUserSpec
+		status = v1beta1.NatsUserStatus
+	)
+	generated, external := status{PublicKey: key, IssuedJWT: token}, status{PublicKey: key, JWT: token}
+	journalled := generated
+	journalled.ReplacedKeys = []v1beta1.RevokedKey{revoked(key, issued+1)}
+	allow := func(subject string) *v1beta1.Permissions {
+		return &v1beta1.Permissions{Publish: &v1beta1.SubjectPermission{Allow: []string{subject}}}
+	}
+	for name, tc := range map[string]struct {
+		spec             spec
+		status           status
+		denied, deleting bool
+		recorded         jwt.RevocationList
+		// want is the time of the revocation, or zero.
+		want int64
+	}{
+		"unchanged":              {status: generated},
+		"external, unchanged":    {spec: spec{PublicKey: key}, status: external},
+		"takes over its own key": {spec: spec{PublicKey: key}, status: generated},
+		"denied":                 {status: generated, denied: true, want: now},
+		"denied, never signed":   {spec: spec{PublicKey: key}, denied: true},
+		"deleted":                {status: generated, deleting: true, want: now},
+		"already journalled":     {status: journalled, deleting: true, want: issued + 1},
+		"already revoked":        {status: generated, denied: true, recorded: jwt.RevocationList{key: issued}},
+		"revoked too early":      {status: external, denied: true, recorded: jwt.RevocationList{key: issued - 1}, want: now},
+		"narrowed":               {spec: spec{Permissions: allow("a")}, status: generated, want: now},
+		"narrowed and invalid":   {spec: spec{Permissions: allow("a b")}, status: generated, want: now},
+		"external, narrowed":     {spec: spec{PublicKey: key, Permissions: allow("a")}, status: external, want: issued},
+		"JWT not recorded yet":   {spec: spec{Permissions: allow("a")}, status: status{PublicKey: key}},
+		"another key":            {spec: spec{PublicKey: other}, status: external, want: now},
+		"a malformed key":        {spec: spec{PublicKey: "U"}, status: generated, want: now},
+		"key removed":            {status: external, want: now},
+	} {
+		user := &v1beta1.NatsUser{ObjectMeta: metav1.ObjectMeta{Generation: 1}, Spec: tc.spec, Status: tc.status}
+		if tc.deleting {
+			user.DeletionTimestamp = new(metav1.Now())
+		}
+		got := Due(user, tc.denied, tc.recorded, time.Unix(now, 0))
+		if len(got) != int(min(tc.want, 1)) || len(got) == 1 && got[0].RevokedKey != revoked(key, tc.want) {
+			t.Errorf("%s: got %v, want time %d", name, got, tc.want)
+		}
 	}
 }
 
@@ -93,17 +198,21 @@ func TestDecide(t *testing.T) {
 		account Account
 		want    Phase
 	}{
-		"status lost":               {Account{}, Revoking},
-		"only recorded":             {Account{Recorded: both, Distributed: true}, Revoking},
-		"one key missing":           {Account{Signed: jwt.RevocationList{"u": 5}, Distributed: true}, Revoking},
-		"revoked too early":         {Account{Signed: jwt.RevocationList{"u": 5, "v": 4}, Distributed: true}, Revoking},
-		"server behind":             {Account{Signed: both}, Distributing},
-		"distributed":               {Account{Signed: both, Distributed: true}, Kicking},
-		"no connection, not signed": {Account{NoSystemConnection: true}, Revoking},
-		"no connection, signed":     {Account{NoSystemConnection: true, Signed: both}, Done},
-		"unsigned, not recorded":    {Account{Unsigned: true}, Revoking},
-		"unsigned, recorded":        {Account{Unsigned: true, Recorded: both}, Done},
-		"account deleted":           {Account{Gone: true}, Done},
+		"status lost":                {Account{}, Revoking},
+		"only recorded":              {Account{Recorded: both, Distributed: true}, Revoking},
+		"one key missing":            {Account{Signed: jwt.RevocationList{"u": 5}, Distributed: true}, Revoking},
+		"revoked too early":          {Account{Signed: jwt.RevocationList{"u": 5, "v": 4}, Distributed: true}, Revoking},
+		"server behind":              {Account{Signed: both}, Distributing},
+		"distributed":                {Account{Signed: both, Distributed: true}, Kicking},
+		"no connection, not signed":  {Account{NoSystemConnection: true}, Revoking},
+		"no connection, signed":      {Account{NoSystemConnection: true, Signed: both}, Done},
+		"unsigned, not recorded":     {Account{Unsigned: true}, Revoking},
+		"unsigned, recorded":         {Account{Unsigned: true, Recorded: both}, Done},
+		"system account deleted":     {Account{Gone: true, OnServers: true}, Abandoned},
+		"connection deleted":         {Account{NoSystemConnection: true, Signed: both, OnServers: true}, Abandoned},
+		"operator deleted":           {Account{OperatorGone: true, OnServers: true}, Revoking},
+		"operator deleted, recorded": {Account{OperatorGone: true, OnServers: true, Recorded: both}, Abandoned},
+		"account deleted":            {Account{Gone: true}, Done},
 	} {
 		if got := Decide(tc.account, pending); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)

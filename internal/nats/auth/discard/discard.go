@@ -1,0 +1,102 @@
+// Package discard describes the credentials and claims that an edit of an auth resource discards. The controller
+// reports them in events, and Preview predicts them for the kubectl plugin.
+package discard
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// The causes of a loss.
+const (
+	CauseSigningKeys = "the signing key is no longer listed"
+	CauseTakeover    = "spec.takeover.droppedClaims is Accept"
+	CauseSecret      = "the Secret in spec.credentials does not contain the key"
+)
+
+// UserKey returns the loss of the credentials that were issued for a user key.
+func UserKey(key string) loss.Loss { return loss.Loss{loss.Unknown("user key", key, "credential")} }
+
+// SigningKeys returns the loss of the JWTs whose signing key is in before and not in after. They cannot be counted,
+// because clients keep copies and anyone with the seed can issue more.
+func SigningKeys(before, after []string) loss.Loss {
+	var lost loss.Loss
+	for _, key := range sets.List(sets.New(before...).Delete(after...)) {
+		lost = append(lost, loss.Unknown("signing key", key, "JWT"))
+	}
+	return lost
+}
+
+// Claims returns the loss of the claims that an adoption drops.
+func Claims(paths []string) loss.Loss {
+	var lost loss.Loss
+	for _, path := range paths {
+		lost = append(lost, loss.Whole("claim", path))
+	}
+	return lost
+}
+
+// Preview predicts what the controller would discard for an edited object, which includes its live status.
+func Preview(ctx context.Context, reader client.Reader, object client.Object) (steps preview.Steps, err error) {
+	live, _ := reflect.New(reflect.TypeOf(object).Elem()).Interface().(client.Object)
+	if err := reader.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
+		return nil, client.IgnoreNotFound(err)
+	}
+	var listed []string
+	account := func(spec v1beta1.AccountSpec, status v1beta1.AccountStatus) {
+		if listed = status.SigningKeys; spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
+			steps.Discard(CauseTakeover, Claims(status.DroppedClaims))
+		}
+	}
+	switch o := object.(type) {
+	case *v1beta1.NatsUser:
+		before, _ := live.(*v1beta1.NatsUser)
+		return previewUser(before, o), nil
+	case *v1beta1.NatsAccount:
+		account(o.Spec.AccountSpec, o.Status.AccountStatus)
+	case *v1beta1.NatsSystemAccount:
+		account(o.Spec.AccountSpec, o.Status.AccountStatus)
+	case *v1beta1.NatsOperator:
+		if signed, err := jwt.DecodeOperatorClaims(strings.TrimSpace(o.Spec.JWT)); err == nil {
+			steps.Discard(CauseSigningKeys, SigningKeys(o.Status.SigningKeys, signed.SigningKeys))
+			return steps, nil
+		}
+		listed = o.Status.SigningKeys
+	}
+	if live.GetGeneration() == object.GetGeneration() || len(listed) == 0 ||
+		keys.OwnerOf(object).Role != keys.Operator &&
+			reflect.DeepEqual(keys.OwnerOf(live).Keys.Signing, keys.OwnerOf(object).Keys.Signing) {
+		return steps, nil
+	}
+	// A Secret that does not exist yet is assumed to get a new key.
+	signers, err := keys.NewStore(reader, nil).Signers(ctx, keys.OwnerOf(object))
+	if err == nil {
+		steps.Discard(CauseSigningKeys, SigningKeys(listed, signers.Public()))
+	}
+	return steps, err
+}
+
+func previewUser(live, edited *v1beta1.NatsUser) (steps preview.Steps) {
+	status := edited.Status
+	_, cause := revocation.Outdated(edited.Spec, status, time.Now())
+	if status.SecretName != "" && keys.CredentialsOf(live) != keys.CredentialsOf(edited) && edited.Spec.PublicKey == "" {
+		cause = cmp.Or(cause, CauseSecret)
+	}
+	if cause != "" && status.PublicKey != "" {
+		steps.Discard(cause, UserKey(status.PublicKey))
+	}
+	return steps
+}
