@@ -118,7 +118,7 @@ func TestSecretValuesStayInTheirSecrets(t *testing.T) {
 		{accountKind, l.operatorRef() + ", keys: {identity: {secretKeyRef: {name: shop-creds, key: " + pasted + "}}}",
 			"InvalidKeys"},
 		{userKind, l.accountRef("orders") + ", permissions: {publish: {allow: [a " + pasted + "]}}", "InvalidJWT"},
-		{userKind, l.accountRef("orders") + ", credentials: {secretKeyRef: {name: " + pasted + "}}", "ReconcileError"},
+		{userKind, l.accountRef("orders") + ", credentials: {secretKeyRef: {name: " + pasted + "}}", "InvalidKeys"},
 	} {
 		name := fmt.Sprint("pasted-", i)
 		if l.env.Client.Create(t.Context(), l.build(tc.kind, name, tc.spec)) != nil {

@@ -244,6 +244,9 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	l.awaitLockedOut(guestConn, guest)
 	l.Eventually(selfIssuedConn.IsClosed).Should(gomega.BeTrue(), "a stream must not keep the account open")
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
+	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": 'true'}}")
+	l.must(l.env.Client.Patch(t.Context(), team.object(accountKind, "data"), force))
+	team.awaitGone(accountKind, "data")
 	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())
 
 	t.Log("Without the NatsOperator nothing can be signed, so the keys are reported.")

@@ -126,6 +126,9 @@ func (u *userRun) writeSecret(ctx context.Context, api client.Client, creds cred
 		return err
 	}
 	name, dataKey := u.secretRef()
+	if len(validation.IsDNS1123Subdomain(name))+len(validation.IsConfigMapKey(dataKey)) > 0 {
+		return blocked.Errorf(v1beta1.ReasonInvalidKeys, "spec.credentials has an invalid Secret name or key. Correct it.")
+	}
 	if creds.secret != nil && ptr.Deref(creds.secret.Immutable, false) {
 		return blocked.Errorf(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date. Delete it.", name)
 	} else if creds.secret != nil {
