@@ -18,6 +18,7 @@ import (
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 const (
@@ -73,13 +74,13 @@ func (e *entry) describes(connection *natsv1beta1.NatsConnection) bool {
 func (e *entry) isConnected() bool { return e.conn != nil && !e.conn.IsClosed() }
 
 func (e *entry) mayRedial() bool {
-	if failure, ok := errors.AsType[*Error](e.err); ok && failure.Reason == natsv1beta1.ReasonLeafnodePort {
+	if resource.ReasonOf(e.err) == natsv1beta1.ReasonLeafnodePort {
 		return time.Since(e.failedAt) >= leafRedialAfter
 	}
 	return time.Since(e.failedAt) >= redialAfter
 }
 
-// Current returns the established connection, the *Error of the last attempt, or ErrConnecting. It does no I/O.
+// Current returns the established connection, the problem of the last attempt, or ErrConnecting. It does no I/O.
 func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, error) {
 	p.mu.Lock()
 	e := p.entries[client.ObjectKeyFromObject(connection)]
@@ -126,7 +127,7 @@ func (p *Pool) Get(ctx context.Context, connection *natsv1beta1.NatsConnection) 
 func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnection) (<-chan struct{}, error) {
 	settings, err := Resolve(ctx, p.Secrets, connection)
 	err = cmp.Or(checkURLs(connection.Spec.Servers), err)
-	if _, invalid := errors.AsType[*Error](err); err != nil && !invalid {
+	if resource.IgnoreProblem(err) != nil {
 		return nil, err // an API server outage leaves the connection open
 	}
 	key, sum := client.ObjectKeyFromObject(connection), digest.Of([]any{settings, err})
@@ -203,7 +204,7 @@ func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, er
 	return conn, err
 }
 
-func dialError(err error, wasConnected bool) *Error {
+func dialError(err error, wasConnected bool) error {
 	if network, ok := errors.AsType[*net.OpError](err); ok {
 		err = network.Err // drop the local port, which would change the message on every attempt
 	}
@@ -212,18 +213,14 @@ func dialError(err error, wasConnected bool) *Error {
 		err = errors.New("the host name of a server cannot be resolved: " + lookup.Err)
 	}
 	if wasConnected {
-		return &Error{natsv1beta1.ReasonDisconnected, fmt.Sprintf("The connection was lost. Cannot reconnect: %v.", err)}
+		return resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was lost. Cannot reconnect: %v.", err)
 	}
 	if strings.Contains(err.Error(), "attempted to connect to leaf node port") {
-		return &Error{
-			natsv1beta1.ReasonLeafnodePort,
-			"The URL is a leaf node port, which only leafRemotes can use. Other resources need the client port.",
-		}
+		return resource.Waiting(natsv1beta1.ReasonLeafnodePort,
+			"The URL is a leaf node port, which only leafRemotes can use. Other resources need the client port.")
 	}
-	return &Error{
-		natsv1beta1.ReasonConnectFailed,
-		fmt.Sprintf("Cannot connect: %v. Check the servers, the CA and the credentials.", err),
-	}
+	return resource.Waiting(natsv1beta1.ReasonConnectFailed,
+		"Cannot connect: %v. Check the servers, the CA and the credentials.", err)
 }
 
 func (p *Pool) notify(key types.NamespacedName) {

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // noSuchHost fails as the resolver does.
@@ -36,7 +37,7 @@ func TestErrorsDoNotQuoteURLs(t *testing.T) {
 		_, err := pool.Get(t.Context(), &natsv1beta1.NatsConnection{
 			Spec: natsv1beta1.NatsConnectionSpec{Servers: strings.Split(servers, "|")},
 		})
-		if failure, ok := errors.AsType[*Error](err); !ok || failure.Reason != want ||
+		if failure, ok := errors.AsType[*resource.Problem](err); !ok || failure.Reason != want ||
 			want == valid && !strings.Contains(failure.Message, "no such host") ||
 			strings.Contains(strings.ToUpper(failure.Message), "CANARY") {
 			t.Errorf("%s: got %#v, want reason %s", servers, err, want)

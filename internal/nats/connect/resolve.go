@@ -1,4 +1,5 @@
-// Package connect turns NatsConnections into pooled client connections.
+// Package connect turns NatsConnections into pooled client connections. It explains an unusable one with a
+// resource.Problem, which never contains Secret data or the credentials in a URL.
 package connect
 
 import (
@@ -16,18 +17,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
-
-// An Error explains why a NatsConnection is unusable. It never contains Secret data.
-type Error struct {
-	// Reason is a reason of the NatsConnection's Ready condition.
-	Reason string
-	// Message is the condition's message.
-	Message string
-}
-
-func (e *Error) Error() string { return e.Message }
 
 // Settings are the servers of a NatsConnection and the contents of its Secrets.
 type Settings struct {
@@ -36,7 +28,7 @@ type Settings struct {
 	CA, Credentials []byte
 }
 
-// Resolve reads the Secrets of connection, always from its own namespace. It returns an *Error if one is missing or
+// Resolve reads the Secrets of connection, always from its own namespace. It returns a problem if one is missing or
 // invalid. secrets must be an uncached reader.
 func Resolve(ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection) (Settings, error) {
 	read := func(name, key string, validate func([]byte) error) ([]byte, error) {
@@ -61,16 +53,16 @@ func readKey(
 	var secret corev1.Secret
 	switch err := secrets.Get(ctx, name, &secret); {
 	case apierrors.IsNotFound(err):
-		return nil, &Error{natsv1beta1.ReasonSecretNotFound, fmt.Sprintf("Secret %s does not exist.", name)}
+		return nil, resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", name)
 	case err != nil:
 		return nil, fmt.Errorf("read Secret %s: %w", name, err)
 	}
 	value, found := secret.Data[key]
 	if !found {
-		return nil, &Error{natsv1beta1.ReasonInvalidSecret, fmt.Sprintf("Secret %s has no key %s.", name, key)}
+		return nil, resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Secret %s has no key %s.", name, key)
 	}
 	if err := validate(value); err != nil {
-		return nil, &Error{natsv1beta1.ReasonInvalidSecret, fmt.Sprintf("Key %s of Secret %s: %v.", key, name, err)}
+		return nil, resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Key %s of Secret %s: %v.", key, name, err)
 	}
 	return value, nil
 }
@@ -82,7 +74,7 @@ func checkCA(bundle []byte) error {
 	return nil
 }
 
-// checkURLs returns an *Error for the first URL that nats.go would reject or misread. The errors of nats.go quote the
+// checkURLs returns a problem for the first URL that nats.go would reject or misread. The errors of nats.go quote the
 // URL, or the part of a password that it took for the host and port.
 func checkURLs(servers []string) error {
 	for i, server := range servers {
@@ -90,8 +82,8 @@ func checkURLs(servers []string) error {
 			server = "nats://" + server
 		}
 		if u, err := url.Parse(server); err != nil || strings.Contains(server, ",") || !isWellFormed(u) {
-			return &Error{natsv1beta1.ReasonInvalidURL, fmt.Sprintf("spec.servers[%d] is not a valid URL. Use the form "+
-				"nats://host:port, and percent-encode special characters in a password, such as %%2F for a slash.", i)}
+			return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] is not a valid URL. Use the form "+
+				"nats://host:port, and percent-encode special characters in a password, such as %%2F for a slash.", i)
 		}
 	}
 	return nil

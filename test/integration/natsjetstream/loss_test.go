@@ -226,6 +226,7 @@ func TestPasswordInURLWorksAndIsNeverReported(t *testing.T) {
 			NotTo(gomega.MatchRegexp("CANARY|REDACTED"))
 	}
 	check("InvalidURL", "percent-encode")
+	f.await(connection, "Stalled=True/InvalidURL")
 	f.edit(connection, servers("CANARY"))
 	check("ConnectFailed", "Authorization")
 	f.edit(connection, servers("ab%2FCANARY"))

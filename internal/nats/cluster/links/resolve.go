@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -147,7 +148,7 @@ func (r Resolver) connection(
 		return remote, nil
 	}
 	settings, err := connect.Resolve(ctx, r.Secrets, &connection)
-	if problem, is := errors.AsType[*connect.Error](err); is && problem.Reason == natsv1beta1.ReasonInvalidSecret {
+	if resource.ReasonOf(err) == natsv1beta1.ReasonInvalidSecret {
 		return remote, block(ofRemote.invalid, "NatsConnection %s: %v", remote.Connection, err)
 	} else if err != nil {
 		return remote, block(ofRemote.notReady, "NatsConnection %s: %v", remote.Connection, err)

@@ -129,9 +129,9 @@ func (b *balancer) trackPending(ctx context.Context, groups []*placement.Group, 
 	}
 	b.status.Pending = nil
 	if done {
-		b.events.Action(b.object, nil, eventMoveDone, "Move", "Moved "+describeMove(move)+".")
+		b.env.Events.Action(b.object, nil, eventMoveDone, "Move", "Moved "+describeMove(move)+".")
 	} else {
-		b.events.Action(b.object, nil, eventMoveCancelled, "Move", "The servers did not move "+describeMove(move)+".")
+		b.env.Events.Action(b.object, nil, eventMoveCancelled, "Move", "The servers did not move "+describeMove(move)+".")
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (b *balancer) start(ctx context.Context, move v1beta1.Move) (time.Duration,
 		return min(b.interval, recheckInterval), errors.Join(err, b.releaseLease(ctx))
 	}
 	if err == nil {
-		b.events.Action(b.object, nil, eventMoveStarted, "Move", pendingMessage(move))
+		b.env.Events.Action(b.object, nil, eventMoveStarted, "Move", pendingMessage(move))
 	}
 	return min(b.interval, movePollInterval), err
 }
@@ -237,7 +237,7 @@ func (b *balancer) keepInCluster(ctx context.Context, move v1beta1.Move, target 
 		return fmt.Errorf("%w, and the move to %s was not cancelled: %w",
 			errLeftCluster, target, cmp.Or(err, errors.New("it had already finished")))
 	}
-	b.events.Action(b.object, nil, eventMoveCancelled, "Move",
+	b.env.Events.Action(b.object, nil, eventMoveCancelled, "Move",
 		fmt.Sprintf("Cancelled the move of %s, because the servers chose NATS cluster %s.", placement.IDOf(move), target))
 	return errLeftCluster
 }

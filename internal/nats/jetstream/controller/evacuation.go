@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 )
@@ -61,7 +62,7 @@ func (e *evacuation) run(ctx context.Context) (time.Duration, error) {
 	}
 	e.announce(eventMoveDone, "Moved", e.progress.Done)
 	if ready := e.ready(); ready.Reason == v1beta1.ReasonTargetTagsInSource && ready.Reason != previous {
-		e.events.Warning(e.self, nil, eventEvacuationRefused, "Move", ready.Message)
+		e.env.Events.Warning(e.self, nil, eventEvacuationRefused, "Move", ready.Message)
 	}
 	if e.unverified != nil { // usually a replica that is still being removed
 		idle = min(idle, redialInterval)
@@ -87,12 +88,12 @@ func (e *evacuation) observe(ctx context.Context) error {
 		return err
 	}
 	if len(snapshot.Missing) > 0 {
-		return problemf(v1beta1.ReasonServersDown, "The evacuation is paused: %s. Restore the servers, or remove them "+
+		return resource.Waiting(v1beta1.ReasonServersDown, "The evacuation is paused: %s. Restore the servers, or remove them "+
 			"from the meta group.", msgfmt.Reasons(snapshot.Missing))
 	}
 	from, state := e.self.Spec.From.Cluster, &e.self.Status
 	if !slices.ContainsFunc(snapshot.Servers, func(s placement.Server) bool { return s.Cluster == from }) {
-		return problemf(v1beta1.ReasonServersDown, "No server belongs to NATS cluster %s. Check spec.from.cluster.", from)
+		return resource.Waiting(v1beta1.ReasonServersDown, "No server belongs to NATS cluster %s. Check spec.from.cluster.", from)
 	}
 	if err := e.resolveOwners(ctx, snapshot.Groups); err != nil {
 		return err
@@ -213,10 +214,10 @@ func (e *evacuation) finalize(ctx context.Context) error {
 		return nil
 	}
 	if err := e.cancelMoves(ctx); err != nil {
-		if !e.mayAbandon(ctx, e.key, err) {
+		if !e.access.MayAbandon(ctx, e.key.Namespace, err) {
 			return err
 		}
-		e.events.Warning(e.self, nil, "MoveNotCancelled", "Move", fmt.Sprintf("The requested moves continue: %v", err))
+		e.env.Events.Warning(e.self, nil, "MoveNotCancelled", "Move", fmt.Sprintf("The requested moves continue: %v", err))
 	}
 	return e.editFinalizer(ctx, controllerutil.RemoveFinalizer)
 }
@@ -241,13 +242,13 @@ func (e *evacuation) cancelMoves(ctx context.Context) error {
 }
 
 func (e *evacuation) editFinalizer(ctx context.Context, edit func(client.Object, string) bool) error {
-	_, err := apply.Patch(ctx, e.client, e.object, func(o client.Object) { edit(o, v1beta1.Finalizer) })
+	_, err := apply.Patch(ctx, e.env.Client, e.object, func(o client.Object) { edit(o, v1beta1.Finalizer) })
 	return client.IgnoreNotFound(err)
 }
 
 func (e *evacuation) announce(reason, verb string, streams []placement.ID) {
 	if len(streams) > 0 {
-		e.events.Action(e.self, nil, reason, "Move", verb+" "+streamNames(streams)+".")
+		e.env.Events.Action(e.self, nil, reason, "Move", verb+" "+streamNames(streams)+".")
 	}
 }
 

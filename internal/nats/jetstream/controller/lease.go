@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 const (
@@ -26,14 +28,14 @@ func LeaseName(cluster string) string {
 	return fmt.Sprintf("jetstream-moves-%d", crc32.ChecksumIEEE([]byte(cluster))%leaseCount)
 }
 
-func (b *balancer) identity() string { return b.kind.name + "/" + b.key.String() }
+func (b *balancer) identity() string { return b.kind.Name + "/" + b.key.String() }
 
 // readLease returns the move Lease of the NATS cluster, which may not exist yet, and its holder, if any.
 func (b *balancer) readLease(ctx context.Context) (lease *coordinationv1.Lease, holder string, err error) {
 	lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
 		Namespace: b.LeaseNamespace, Name: LeaseName(b.status.Cluster),
 	}}
-	err = client.IgnoreNotFound(b.live.Get(ctx, client.ObjectKeyFromObject(lease), lease))
+	err = client.IgnoreNotFound(b.env.Live.Get(ctx, client.ObjectKeyFromObject(lease), lease))
 	if renewed := lease.Spec.RenewTime; renewed != nil && time.Since(renewed.Time) < leaseDuration {
 		holder = ptr.Deref(lease.Spec.HolderIdentity, "")
 	}
@@ -54,10 +56,10 @@ func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 		LeaseDurationSeconds: new(int32(leaseDuration / time.Second)),
 	}
 	if lease.ResourceVersion != "" {
-		return "", b.client.Update(ctx, lease)
+		return "", b.env.Client.Update(ctx, lease)
 	}
-	if err = b.client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
-		err = errStale
+	if err = b.env.Client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
+		err = resource.ErrStale
 	}
 	return "", err
 }
@@ -68,5 +70,5 @@ func (b *balancer) releaseLease(ctx context.Context) error {
 		return err
 	}
 	lease.Spec = coordinationv1.LeaseSpec{}
-	return b.client.Update(ctx, lease)
+	return b.env.Client.Update(ctx, lease)
 }

@@ -43,7 +43,7 @@ func (m *moveMetrics) forget(kind string, key client.ObjectKey) {
 }
 
 func (p *pass) labelValues(more ...string) []string {
-	return append([]string{p.kind.name, p.key.Namespace, p.key.Name}, more...)
+	return append([]string{p.kind.Name, p.key.Namespace, p.key.Name}, more...)
 }
 
 func (p *pass) setGauge(gauge *prometheus.GaugeVec, value int32, more ...string) {

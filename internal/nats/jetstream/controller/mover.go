@@ -31,9 +31,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/status"
-	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
@@ -54,10 +56,13 @@ const (
 )
 
 // moverKinds are the kinds that move streams.
-var moverKinds = []kind{
-	{v1beta1.KindNatsBalancer, &v1beta1.NatsBalancer{}, &v1beta1.NatsBalancerList{}},
-	{v1beta1.KindNatsSystemBalancer, &v1beta1.NatsSystemBalancer{}, &v1beta1.NatsSystemBalancerList{}},
-	{v1beta1.KindNatsClusterEvacuation, &v1beta1.NatsClusterEvacuation{}, &v1beta1.NatsClusterEvacuationList{}},
+var moverKinds = []managed.Kind{
+	{Name: v1beta1.KindNatsBalancer, Object: &v1beta1.NatsBalancer{}, List: &v1beta1.NatsBalancerList{}},
+	{Name: v1beta1.KindNatsSystemBalancer, Object: &v1beta1.NatsSystemBalancer{}, List: &v1beta1.NatsSystemBalancerList{}},
+	{
+		Name:   v1beta1.KindNatsClusterEvacuation,
+		Object: &v1beta1.NatsClusterEvacuation{}, List: &v1beta1.NatsClusterEvacuationList{},
+	},
 }
 
 var (
@@ -80,7 +85,7 @@ var (
 type moverReconciler struct {
 	*Controller
 
-	kind      kind
+	kind      managed.Kind
 	series    *moveMetrics
 	histories sync.Map // client.ObjectKey to *history
 }
@@ -109,8 +114,8 @@ func (c *Controller) setupMovers(mgr ctrlmanager.Manager, options controller.Opt
 	for _, k := range moverKinds {
 		r := &moverReconciler{Controller: c, kind: k, series: series}
 		dependents := handler.EnqueueRequestsFromMapFunc(r.dependents)
-		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.name)).WithOptions(options).
-			For(k.newObject(), builder.WithPredicates(manager.IgnoreStatusUpdates)).
+		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(options).
+			For(k.NewObject(), builder.WithPredicates(manager.IgnoreStatusUpdates)).
 			Watches(&natsv1beta1.NatsConnection{}, dependents).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
 			Complete(r); err != nil {
@@ -133,9 +138,9 @@ func (r *moverReconciler) dependents(ctx context.Context, changed client.Object)
 }
 
 // visit calls do with each cached object of a kind. do must not modify it.
-func (c *Controller) visit(ctx context.Context, k kind, do func(client.Object)) error {
-	list := k.newList()
-	if err := c.client.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+func (c *Controller) visit(ctx context.Context, k managed.Kind, do func(client.Object)) error {
+	list := k.NewList()
+	if err := c.env.Client.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	return meta.EachListItem(list, func(item runtime.Object) error {
@@ -171,11 +176,11 @@ type pass struct {
 
 // Reconcile implements reconcile.Reconciler.
 func (r *moverReconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	key, object := request.NamespacedName, r.kind.newObject()
-	if err := r.client.Get(ctx, key, object); err != nil {
+	key, object := request.NamespacedName, r.kind.NewObject()
+	if err := r.env.Client.Get(ctx, key, object); err != nil {
 		r.histories.Delete(key)
-		r.Metrics.Forget(r.kind.name, key)
-		r.series.forget(r.kind.name, key)
+		r.Metrics.Forget(r.kind.Name, key)
+		r.series.forget(r.kind.Name, key)
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	p := &pass{
@@ -208,19 +213,18 @@ func (r *moverReconciler) historyOf(object client.Object) *history {
 		tried: sets.New[placement.ID](), exports: map[string]time.Time{},
 	}
 	r.histories.Store(key, h)
-	r.series.forget(r.kind.name, key) // the spec may have lost a pool
+	r.series.forget(r.kind.Name, key) // the spec may have lost a pool
 	return h
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
 	ref, _ := moverFields(p.object)
-	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: p.kind.name, Namespace: p.key.Namespace}
-	if p.conn, err = p.connection(ctx, from, ref); err != nil {
+	from := access.From(p.kind.Name, p.key.Namespace)
+	if p.conn, p.send, err = p.access.Connect(ctx, from, ref, natsv1beta1.ObjectReference{}); err != nil {
 		return err
 	}
-	p.send = p.transport(p.conn, from, ref, natsv1beta1.ObjectReference{})
 	if p.conn.ConnectedClusterName() == "" && !p.conn.IsClosed() {
-		return problemf(v1beta1.ReasonNotClustered, "The server is not part of a NATS cluster, so no stream can move.")
+		return resource.Waiting(v1beta1.ReasonNotClustered, "The server is not part of a NATS cluster, so no stream can move.")
 	}
 	return nil
 }
@@ -230,25 +234,25 @@ func (p *pass) system() survey.System {
 }
 
 func (p *pass) mover(account string) jsapi.Mover {
-	return jsapi.Mover{Transport: p.send, Account: account, System: p.kind.name != v1beta1.KindNatsBalancer}
+	return jsapi.Mover{Transport: p.send, Account: account, System: p.kind.Name != v1beta1.KindNatsBalancer}
 }
 
 // resolveOwners sets the owner of each group. The creation time identifies a stream whose marker a client has removed.
 func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) error {
 	type identity struct{ stream, proof string }
 	owners := map[identity]placement.Owner{}
-	for _, k := range kinds {
-		if k.name == v1beta1.KindNatsConsumer {
+	for _, k := range managed.Kinds {
+		if k.Name == v1beta1.KindNatsConsumer {
 			continue
 		}
 		if err := p.visit(ctx, k, func(o client.Object) {
-			r := view(o)
+			r := managed.View(o)
 			owner := placement.Owner{
-				PinnedObject: v1beta1.PinnedObject{Kind: k.name, Namespace: o.GetNamespace(), Name: o.GetName()},
-				Labels:       o.GetLabels(), Cluster: r.pinnedCluster(),
+				PinnedObject: v1beta1.PinnedObject{Kind: k.Name, Namespace: o.GetNamespace(), Name: o.GetName()},
+				Labels:       o.GetLabels(), Cluster: r.PinnedCluster(),
 			}
-			owners[identity{r.spec.ServerName(), r.uid()}] = owner
-			owners[identity{r.spec.ServerName(), string(r.status.Server.Created)}] = owner
+			owners[identity{r.Spec.ServerName(), r.UID()}] = owner
+			owners[identity{r.Spec.ServerName(), string(r.Status.Server.Created)}] = owner
 		}); err != nil {
 			return err
 		}
@@ -285,38 +289,46 @@ func (p *pass) publish(ctx context.Context, conditions ...metav1.Condition) erro
 	next.ObservedGeneration = new(p.object.GetGeneration())
 	next.Conditions = status.Set(last.Conditions, p.object.GetGeneration(), time.Now(), conditions...)
 	if !equality.Semantic.DeepEqual(p.stored, p.object) {
-		if err := p.client.Status().Update(ctx, p.object); err != nil {
+		if err := p.env.Client.Status().Update(ctx, p.object); err != nil {
 			return err
 		}
-		p.events.Report(p.object, events.Transitions(last.Conditions, next.Conditions, moverEvents))
+		p.env.Events.Report(p.object, events.Transitions(last.Conditions, next.Conditions, moverEvents))
 		p.stored = p.object.DeepCopyObject().(client.Object)
 	}
-	p.Metrics.Conditions(p.kind.name, p.key, next.Conditions)
+	p.Metrics.Conditions(p.kind.Name, p.key, next.Conditions)
 	return nil
 }
 
 // fail reports err in the status and schedules the next attempt.
 func (p *pass) fail(ctx context.Context, err error) outcome.Outcome {
-	if isMomentary(err) {
+	if access.IsMomentary(err) {
 		return outcome.Retry(pollInterval, err.Error())
 	}
-	cause, known := errors.AsType[*problem](err)
+	cause, known := errors.AsType[*resource.Problem](err)
 	if !known {
-		cause = problemf(v1beta1.ReasonPassFailed, "The reconcile failed: %v. The controller will retry.", err)
+		cause = resource.Waiting(v1beta1.ReasonPassFailed, "The reconcile failed: %v. The controller will retry.", err)
 	}
-	activity := condition(v1beta1.ConditionHolding, true, cause.reason, cause.message)
-	if p.kind.name == v1beta1.KindNatsClusterEvacuation {
-		activity = condition(v1beta1.ConditionProgressing, false, cause.reason, cause.message)
+	activity := condition(v1beta1.ConditionHolding, true, cause.Reason, cause.Message)
+	if p.kind.Name == v1beta1.KindNatsClusterEvacuation {
+		activity = condition(v1beta1.ConditionProgressing, false, cause.Reason, cause.Message)
 	}
-	if err := p.publish(ctx, condition(v1beta1.ConditionReady, false, cause.reason, cause.message), activity); err != nil {
+	if err := p.publish(ctx, condition(v1beta1.ConditionReady, false, cause.Reason, cause.Message), activity); err != nil {
 		return outcome.Failed(err)
 	}
 	if !known {
 		return outcome.Failed(err)
 	}
-	return outcome.Retry(min(recheckInterval, p.ResyncPeriod), cause.reason)
+	return outcome.Retry(min(recheckInterval, p.ResyncPeriod), cause.Reason)
 }
 
 func readyReason(s v1beta1.MoverStatus) string {
 	return ptr.Deref(meta.FindStatusCondition(s.Conditions, v1beta1.ConditionReady), metav1.Condition{}).Reason
+}
+
+func condition(conditionType string, isTrue bool, reason, message string) metav1.Condition {
+	c := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, Reason: reason, Message: message}
+	if isTrue {
+		c.Status = metav1.ConditionTrue
+	}
+	return c
 }

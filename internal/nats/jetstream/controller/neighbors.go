@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // neighbors are the balancers and evacuations in all watched namespaces. They coordinate through their status.
@@ -21,7 +22,8 @@ type neighbors struct {
 }
 
 func (c *Controller) listNeighbors(ctx context.Context) (n neighbors, err error) {
-	err = errors.Join(c.client.List(ctx, &n.systems), c.client.List(ctx, &n.accounts), c.client.List(ctx, &n.evacuations))
+	api := c.env.Client
+	err = errors.Join(api.List(ctx, &n.systems), api.List(ctx, &n.accounts), api.List(ctx, &n.evacuations))
 	slices.SortFunc(n.systems.Items, func(a, b v1beta1.NatsSystemBalancer) int { return compareAge(&a, &b) })
 	slices.SortFunc(n.accounts.Items, func(a, b v1beta1.NatsBalancer) int { return compareAge(&a, &b) })
 	return n, err
@@ -69,6 +71,6 @@ func (n neighbors) isEvacuating(serverID string) bool {
 }
 
 func (p *pass) duplicateOf(older client.Object) error {
-	return problemf(v1beta1.ReasonDuplicateBalancer, "%s %s already balances these streams. Delete one of the two.",
-		p.kind.name, client.ObjectKeyFromObject(older))
+	return resource.Waiting(v1beta1.ReasonDuplicateBalancer,
+		"%s %s already balances these streams. Delete one of the two.", p.kind.Name, client.ObjectKeyFromObject(older))
 }

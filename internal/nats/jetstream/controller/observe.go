@@ -32,7 +32,7 @@ type observation struct {
 
 func observe(info *jsapi.Info) observation {
 	server := v1beta1.ServerStatus{
-		Created:  v1beta1.Timestamp(info.Created.UTC().Format(time.RFC3339Nano)),
+		Created:  info.CreatedAt(),
 		Leader:   msgfmt.Truncate(info.Cluster.Leader, maxName),
 		Messages: info.State.Messages,
 	}

@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -11,12 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
 // Preview returns what reconciling a stream, consumer or bucket would do. It only reads, so it cannot report whether
@@ -24,67 +25,52 @@ import (
 func Preview(ctx context.Context, c client.Client, pool *connect.Pool, object client.Object) preview.Steps {
 	s := &session{
 		reconciler: &reconciler{
-			Controller: &Controller{client: unindexed{c}, pool: pool},
-			kind:       kind{name: object.GetObjectKind().GroupVersionKind().Kind},
+			access: access.Connector{Client: unindexed{c}, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
+			kind:   managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind}, slots: newSlots(1, nil),
 		},
-		resource: view(object), key: client.ObjectKeyFromObject(object),
+		Resource: managed.View(object), key: client.ObjectKeyFromObject(object),
 	}
 	steps, err := s.preview(ctx)
-	if err == nil {
+	switch resource.ReasonOf(err) {
+	case "", v1beta1.ReasonStreamNotFound, v1beta1.ReasonStreamNotReady, v1beta1.ReasonConnectionNotFound,
+		v1beta1.ReasonConnectionFailed:
+		if err != nil {
+			return preview.Only(preview.Unknown, err.Error())
+		}
 		return steps
 	}
-	if p, ok := errors.AsType[*problem](err); ok &&
-		p.reason != v1beta1.ReasonStreamNotFound && p.reason != v1beta1.ReasonStreamNotReady {
-		return preview.Only(preview.Blocked, p.message)
-	}
-	return preview.Only(preview.Unknown, err.Error())
+	return preview.Only(preview.Blocked, err.Error())
 }
 
-func (s *session) preview(ctx context.Context) (preview.Steps, error) {
-	if _, err := s.declared(); cmp.Or(err, s.spec.CheckName()) != nil {
-		return nil, problemf(v1beta1.ReasonRejected, "%v", cmp.Or(err, s.spec.CheckName()))
-	}
-	if err := s.connectOnce(ctx); err != nil {
+func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) {
+	_, invalid := s.Declared()
+	if err := cmp.Or(invalid, s.connect(ctx)); err != nil {
 		return nil, err
 	}
-	next, err := s.plan(ctx)
+	state, err := s.read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var steps preview.Steps
-	switch next.action {
-	case lifecycle.Create:
-		steps.Note(preview.Create, s.title())
-	case lifecycle.Recreate:
-		steps.Note(preview.Replace, s.title()+" is recreated and loses its position")
-	case lifecycle.Import:
-		steps.Note(preview.Adopt, s.title()+" keeps its configuration")
+	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
+	switch {
+	case err != nil:
+		return nil, err
+	case next.Action == lifecycle.Create:
+		steps.Note(preview.Create, s.Title())
+	case next.Action == lifecycle.Recreate:
+		steps.Note(preview.Replace, s.Title()+" is recreated and loses its position")
+	case next.Action == lifecycle.Import:
+		steps.Note(preview.Adopt, s.Title()+" keeps its configuration")
 	default:
-		owner, adopting := s.marker()
-		if adopting {
-			steps.Note(preview.Adopt, s.title())
+		if next.Adopts {
+			steps.Note(preview.Adopt, s.Title())
 		}
-		if changed := config.Diff(next.current.Config.OwnedBy(owner), next.desired); len(changed) > 0 {
-			steps.Note(preview.Update, s.title()+": "+s.spec.FieldNames(changed))
+		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
+			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed))
 		}
 	}
-	steps.Discard(next.cause, next.lost)
+	steps.Discard(next.Cause, next.Loss)
 	return steps, nil
-}
-
-// connectOnce sets s.api, and waits for the connection.
-func (s *session) connectOnce(ctx context.Context) error {
-	stream, ref, err := s.resolveStream(ctx)
-	if err != nil {
-		return err
-	}
-	connection := &natsv1beta1.NatsConnection{}
-	if err := s.follow(ctx, s.referrer(), ref, connection); err != nil {
-		return err
-	}
-	conn, err := s.pool.Get(ctx, connection)
-	s.api = jsapi.Client{Transport: jsapi.Over(conn), Stream: stream}
-	return err
 }
 
 // unindexed answers lookups by UID without the manager's cache.

@@ -1,21 +1,20 @@
 package controller
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
 const (
@@ -30,16 +29,16 @@ const (
 	catchUpWindow = 30 * time.Second
 )
 
-var (
-	errNoSlot = errors.New("waiting for other reconciles on this connection")
-	errStale  = errors.New("the resource changed during the reconcile")
-)
+var errReconfiguring = resource.Waiting(v1beta1.ReasonReconfiguring,
+	"The servers are moving or scaling the stream. The rest of the change is applied when they finish.",
+).After(2 * pollInterval)
 
-// reconciler runs the shared lifecycle for one kind.
+// A reconciler has what the sessions of one kind share.
 type reconciler struct {
-	*Controller
+	access   access.Connector
+	listings *listings
 
-	kind  kind
+	kind  managed.Kind
 	slots *slots
 	memos sync.Map // client.ObjectKey to memo
 	// backoff is reset when a resource has synced or no longer exists.
@@ -61,7 +60,8 @@ type memo struct {
 // A session is one reconcile of one resource.
 type session struct {
 	*reconciler
-	resource
+	*resource.Session
+	managed.Resource
 
 	key  client.ObjectKey
 	memo memo
@@ -76,96 +76,69 @@ type session struct {
 	transfer v1beta1.Transfer
 }
 
-// Reconcile implements reconcile.Reconciler.
-func (r *reconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	key, object := request.NamespacedName, r.kind.newObject()
-	defer r.slots.release(key)
-	if err := r.client.Get(ctx, key, object); err != nil {
-		r.memos.Delete(key)
-		r.backoff.Forget(request)
-		r.Metrics.Forget(r.kind.name, key)
-		return reconcile.Result{}, client.IgnoreNotFound(err)
-	}
-	s := &session{reconciler: r, resource: view(object), key: key}
-	stored, _ := r.memos.Load(key)
-	if m, _ := stored.(memo); m.uid == s.uid() && m.generation == object.GetGeneration() {
+// start returns the handler for one reconcile of a resource.
+func (r *reconciler) start(loop *resource.Session, object client.Object) resource.Handler {
+	s := &session{reconciler: r, Session: loop, Resource: managed.View(object), key: client.ObjectKeyFromObject(object)}
+	stored, _ := r.memos.Load(s.key)
+	if m, _ := stored.(memo); m.uid == s.UID() && m.generation == object.GetGeneration() {
 		s.memo = m
 	}
-	out := s.run(ctx)
-	r.Metrics.Conditions(r.kind.name, key, s.status.Conditions)
-	return outcome.Result(out)
+	previous := s.Status.DeepCopy()
+	return resource.Handler{
+		Sync: s.sync, Finalize: s.finalize, Explain: s.explain,
+		Report: func(p *resource.Problem) { s.report(p, previous) },
+	}
 }
 
-func (s *session) run(ctx context.Context) outcome.Outcome {
-	if s.isDeleting() {
-		if err := s.finalize(ctx); err != nil {
-			return s.fail(ctx, err)
-		}
-		return outcome.Continue()
-	}
-	if s.has(v1beta1.ConditionTerminal) {
-		if s.TerminalPolicy != v1beta1.TerminalRetry {
-			return outcome.Wait("a spec change")
-		}
-		if next := s.status.NextCheckTime; next != nil && time.Until(next.Time) > 0 {
-			return outcome.Retry(time.Until(next.Time), "terminal")
-		}
-	}
-	if err := s.sync(ctx); err != nil {
-		return s.fail(ctx, err)
-	}
-	if err := s.writeStatus(ctx, nil); err != nil {
-		return outcome.Failed(err)
-	}
-	s.backoff.Forget(reconcile.Request{NamespacedName: s.key})
-	return s.scheduleResync()
+func (r *reconciler) forget(key client.ObjectKey) {
+	r.memos.Delete(key)
+	r.backoff.Forget(reconcile.Request{NamespacedName: key})
 }
 
 // scheduleResync aligns resyncs to multiples of the period, so that the resources of a connection can share a list.
-func (s *session) scheduleResync() outcome.Outcome {
-	period := s.ResyncPeriod
-	if s.api.Stream == "" && s.status.Server.HadMessages == nil || ptr.Deref(s.RecreateOnLoss, false) {
+func (s *session) scheduleResync() {
+	s.backoff.Forget(reconcile.Request{NamespacedName: s.key})
+	now, period := s.Clock.Now(), s.ResyncPeriod
+	if s.api.Stream == "" && s.Status.Server.HadMessages == nil || ptr.Deref(s.RecreateOnLoss, false) {
 		period = min(period, unusedInterval)
 	}
-	s.memo.uid, s.memo.generation, s.memo.digest = s.uid(), s.object.GetGeneration(), s.seen.digest
-	s.memo.due = time.Now().Truncate(period).Add(period)
+	s.memo.uid, s.memo.generation, s.memo.digest = s.UID(), s.Object.GetGeneration(), s.seen.digest
+	s.memo.due = now.Truncate(period).Add(period)
 	s.memos.Store(s.key, s.memo)
 	switch {
 	case s.transfer.To != "":
-		return outcome.Retry(min(period, movePollInterval), "the stream is moving")
-	case s.drift != "":
-		return outcome.Retry(period, "keep DriftCorrected visible")
-	case isCatchingUp(s.status.Server) && time.Since(s.memo.changed) < catchUpWindow:
-		return outcome.Retry(pollInterval, "replicas are catching up")
+		s.RequeueAfter(2 * pollInterval)
+	case s.drift != "": // keeps DriftCorrected visible
+		s.RequeueAfter(period)
+	case isCatchingUp(s.Status.Server) && now.Sub(s.memo.changed) < catchUpWindow:
+		s.RequeueAfter(pollInterval)
+	default:
+		s.RequeueAfter(s.memo.due.Sub(now))
 	}
-	return outcome.Retry(time.Until(s.memo.due), "resync")
 }
 
-// isMomentary reports whether err resolves by itself and is not worth a status update.
-func isMomentary(err error) bool {
-	return errors.Is(err, errNoSlot) || errors.Is(err, errStale) || errors.Is(err, connect.ErrConnecting) ||
-		errors.Is(err, nats.ErrConnectionClosed) || apierrors.IsConflict(err) || apierrors.IsNotFound(err)
-}
-
-// fail reports err in the status and schedules the next attempt.
-func (s *session) fail(ctx context.Context, err error) outcome.Outcome {
-	if errors.Is(err, errNoSlot) {
-		return outcome.Wait("a slot")
-	}
-	if isMomentary(err) {
-		return outcome.Retry(pollInterval, err.Error())
-	}
-	p := s.explain(err)
-	if err := s.writeStatus(ctx, p); err != nil {
-		return outcome.Failed(err)
-	}
+// explain converts the error of a reconcile to a problem.
+func (s *session) explain(err error) error {
+	p, known := errors.AsType[*resource.Problem](err)
 	switch {
-	case p.reason == v1beta1.ReasonSyncFailed:
-		return outcome.Failed(err)
-	case p.reason == v1beta1.ReasonReconfiguring:
-		return outcome.Retry(2*pollInterval, p.reason)
-	case p.isTerminal():
-		return outcome.Retry(s.ResyncPeriod, p.reason) // run applies the terminal policy
+	case access.IsMomentary(err):
+		return resource.Skip(pollInterval, err.Error())
+	case known:
+	case s.IsDeleting():
+		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot delete %s: %v.", s.Title(), err).Because(err)
+	case jsapi.IsReconfiguring(err):
+		p = errReconfiguring
+	case jsapi.IsRejected(err):
+		p = resource.Stalled(v1beta1.ReasonRejected, "The server rejected the configuration: %v. Correct the spec.", err)
+	case jsapi.IsStreamNotFound(err) && s.IsConsumer():
+		p = resource.Waiting(v1beta1.ReasonStreamNotFound, "Stream %s does not exist on the server.", s.api.Stream)
+	default:
+		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot sync %s: %v. The controller will retry.",
+			s.Title(), err).Because(err)
 	}
-	return outcome.Retry(min(recheckInterval, s.ResyncPeriod), p.reason)
+	if s.IsDeleting() {
+		return resource.Waiting(p.Reason,
+			"%s To finish the deletion without the server, set spec.deletionPolicy to Retain.", p).Because(p.Cause)
+	}
+	return p
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -28,8 +29,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
 // Owner is the controller's field manager, event source and NATS user preset.
@@ -45,8 +48,8 @@ const (
 // ManagerOptions returns the manager settings that the controller needs, and its default resync period.
 func ManagerOptions() manager.Options {
 	cached := map[client.Object]cache.ByObject{&natsv1beta1.NatsConnection{}: {}, &natsv1beta1.NatsReferenceGrant{}: {}}
-	for _, k := range slices.Concat(kinds, moverKinds) {
-		cached[k.newObject()] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
+	for _, k := range slices.Concat(managed.Kinds, moverKinds) {
+		cached[k.NewObject()] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
 	}
 	return manager.Options{
 		FieldOwner: Owner, Cached: cached, ResyncPeriod: 10 * time.Minute,
@@ -66,22 +69,23 @@ type Controller struct {
 	// Transport is jsapi.Over, or a wrapper around it.
 	Transport func(*nats.Conn) jsapi.Transport
 
-	client   client.Client
-	live     client.Reader
-	events   events.Recorder
-	pool     *connect.Pool
+	env      resource.Env
+	access   access.Connector
 	listings listings
 }
 
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
 func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options controller.Options) error {
-	c.client, c.live = mgr.GetClient(), mgr.GetAPIReader()
-	c.events = events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()}
+	c.env = resource.Env{
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Metrics: c.Metrics, Clock: clock.RealClock{},
+		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
+		ResyncPeriod: c.ResyncPeriod, RetryPeriod: recheckInterval,
+	}
 	if err := c.setupConnections(mgr, options); err != nil {
 		return err
 	}
-	for _, k := range kinds {
-		if err := mgr.GetFieldIndexer().IndexField(ctx, k.newObject(), index, indexKeys); err != nil {
+	for _, k := range managed.Kinds {
+		if err := mgr.GetFieldIndexer().IndexField(ctx, k.NewObject(), index, indexKeys); err != nil {
 			return err
 		}
 		if err := c.setupKind(mgr, options, k); err != nil {
@@ -91,25 +95,35 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 	return c.setupMovers(mgr, options)
 }
 
-func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k kind) error {
+func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k managed.Kind) error {
 	wake := &trigger{}
-	r := &reconciler{Controller: c, kind: k, slots: newSlots(options.MaxConcurrentReconciles, wake.enqueue)}
-	r.backoff = manager.RateLimiter()
+	r := &reconciler{
+		access: c.access, listings: &c.listings, kind: k, backoff: manager.RateLimiter(),
+		slots: newSlots(options.MaxConcurrentReconciles, wake.enqueue),
+	}
+	loop := resource.NewReconciler(c.env, resource.Kind[client.Object]{
+		Name: k.Name, Object: k.Object, Finalizer: v1beta1.Finalizer,
+		EventRules: eventRules, Start: r.start, Forget: r.forget,
+	})
+	inner := reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		defer r.slots.release(request.NamespacedName)
+		return loop.Reconcile(ctx, request)
+	})
 	options.RateLimiter = manualReset{r.backoff}
 	options.MaxConcurrentReconciles *= workersPerSlot
 	// Deletion also changes the generation. The controller's own status and finalizer updates are ignored.
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
 		predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }})
 	dependents := handler.EnqueueRequestsFromMapFunc(r.dependents)
-	build := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.name)).WithOptions(options).
-		For(k.newObject(), builder.WithPredicates(edited)).
+	build := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(options).
+		For(k.NewObject(), builder.WithPredicates(edited)).
 		Watches(&natsv1beta1.NatsConnection{}, dependents).
 		Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
 		WatchesRawSource(wake)
-	if k.name == v1beta1.KindNatsConsumer {
+	if k.Name == v1beta1.KindNatsConsumer {
 		build.Watches(&v1beta1.NatsStream{}, dependents, builder.WithPredicates(predicate.Funcs{UpdateFunc: streamChanged}))
 	}
-	runner := &background{inner: r, hasSlot: r.slots.has, wake: wake, jobs: map[reconcile.Request]*job{}}
+	runner := &background{inner: inner, hasSlot: r.slots.has, wake: wake, jobs: map[reconcile.Request]*job{}}
 	if err := mgr.Add(runner); err != nil {
 		return err
 	}
@@ -118,16 +132,16 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 
 // streamChanged reports whether a NatsStream's readiness changed or its stream was recreated.
 func streamChanged(e event.UpdateEvent) bool {
-	before, after := view(e.ObjectOld), view(e.ObjectNew)
-	return before.has(v1beta1.ConditionReady) != after.has(v1beta1.ConditionReady) ||
-		before.status.Server.Created != after.status.Server.Created
+	before, after := managed.View(e.ObjectOld), managed.View(e.ObjectNew)
+	return before.Has(v1beta1.ConditionReady) != after.Has(v1beta1.ConditionReady) ||
+		before.Status.Server.Created != after.Status.Server.Created
 }
 
 // indexKeys returns a resource's UID, and a key for each object that it depends on.
 func indexKeys(object client.Object) []string {
-	r := view(object)
-	keys := []string{r.uid()}
-	for prefix, ref := range map[string]natsv1beta1.ObjectReference{"connection": r.ConnectionRef, "stream": r.streamRef} {
+	r := managed.View(object)
+	keys := []string{r.UID()}
+	for prefix, ref := range map[string]natsv1beta1.ObjectReference{"connection": r.ConnectionRef, "stream": r.StreamRef} {
 		namespace := ref.NamespaceFrom(object.GetNamespace())
 		if ref.Name != "" {
 			keys = append(keys, prefix+"/"+namespace+"/"+ref.Name)
@@ -157,9 +171,9 @@ func (r *reconciler) dependents(ctx context.Context, object client.Object) []rec
 }
 
 // lookup returns the cached resources of one kind that have the index key.
-func (c *Controller) lookup(ctx context.Context, k kind, key string) (found []reconcile.Request, err error) {
-	list := k.newList()
-	if err := c.client.List(ctx, list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy); err != nil {
+func (r *reconciler) lookup(ctx context.Context, k managed.Kind, key string) (found []reconcile.Request, err error) {
+	list := k.NewList()
+	if err := r.access.Client.List(ctx, list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
 	err = meta.EachListItem(list, func(item runtime.Object) error {

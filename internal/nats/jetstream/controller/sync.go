@@ -5,30 +5,40 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"time"
+	"reflect"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
 // sync brings the server object in line with the spec.
 func (s *session) sync(ctx context.Context) error {
+	if s.Has(v1beta1.ConditionTerminal) {
+		if s.TerminalPolicy != v1beta1.TerminalRetry {
+			return resource.Skip(0, "waiting for a spec change")
+		}
+		if next, now := s.Status.NextCheckTime, s.Clock.Now(); next != nil && next.After(now) {
+			return resource.Skip(next.Sub(now), "the next check is not due")
+		}
+	}
+	if _, err := s.Declared(); err != nil {
+		return err
+	}
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	if !controllerutil.ContainsFinalizer(s.object, v1beta1.Finalizer) {
-		if err := s.patch(ctx, func(o client.Object) { controllerutil.AddFinalizer(o, v1beta1.Finalizer) }); err != nil {
-			return err
-		}
+	if err := s.AddFinalizer(ctx); err != nil {
+		return err
 	}
 	if !s.isListedUnchanged(ctx) {
 		info, err := s.converge(ctx)
@@ -36,24 +46,26 @@ func (s *session) sync(ctx context.Context) error {
 			return err
 		}
 		s.transfer = s.observeTransfer(ctx, info.Cluster)
-		if s.needsLateInit() {
+		if s.NeedsLateInit() {
 			if err := s.fillSpec(ctx, info.Config); err != nil {
 				return err
 			}
 		}
 	}
-	if _, set := s.object.GetAnnotations()[v1beta1.AnnotationRecreate]; set {
-		return s.patch(ctx, func(o client.Object) { delete(o.GetAnnotations(), v1beta1.AnnotationRecreate) })
+	if _, set := s.Object.GetAnnotations()[v1beta1.AnnotationRecreate]; set {
+		return apply.Edit(ctx, s.Client, s.Object, func(o client.Object) {
+			delete(o.GetAnnotations(), v1beta1.AnnotationRecreate)
+		})
 	}
 	return nil
 }
 
 // isListedUnchanged reports whether a resync is due and the shared list shows the configuration of the last sync.
 func (s *session) isListedUnchanged(ctx context.Context) bool {
-	if s.memo.digest == "" || time.Now().Before(s.memo.due) || !s.has(v1beta1.ConditionSynced) {
+	if s.memo.digest == "" || s.Clock.Now().Before(s.memo.due) || !s.Has(v1beta1.ConditionSynced) {
 		return false
 	}
-	listed := s.listings.get(ctx, listingKey{s.conn, s.api.Stream, s.memo.due.UnixNano()}, s.api, s.spec.ServerName())
+	listed := s.listings.get(ctx, listingKey{s.conn, s.api.Stream, s.memo.due.UnixNano()}, s.api, s.Spec.ServerName())
 	if listed.digest != s.memo.digest {
 		return false
 	}
@@ -61,121 +73,126 @@ func (s *session) isListedUnchanged(ctx context.Context) bool {
 	return true
 }
 
-// converge reads the server object, takes the next step of its lifecycle and returns the resulting state.
-func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
-	next, err := s.plan(ctx)
-	if err != nil {
-		return nil, err
+// read returns the state of the server object.
+func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
+	state.Resource = s.Resource
+	if state.Current, err = s.api.Get(ctx, s.Spec.ServerName()); state.Current != nil {
+		s.seen = observe(state.Current)
+		state.UpToDate = s.seen.digest == s.memo.digest
+		state.OwnerExists, err = s.ownerExists(ctx, s.seen.owner.UID)
 	}
-	switch next.action {
-	case lifecycle.Create:
-		return s.create(ctx, next.declared)
-	case lifecycle.Recreate:
-		return s.recreate(ctx, next)
-	case lifecycle.Import:
-		if err := s.fillSpec(ctx, next.current.Config); err != nil {
-			return nil, err
-		}
-		return s.update(ctx, next)
-	default:
-		return s.update(ctx, next)
-	}
+	return state, err
 }
 
-func (s *session) create(ctx context.Context, declared config.Config) (*jsapi.Info, error) {
-	owner := v1beta1.Ownership{UID: s.uid(), Origin: v1beta1.OriginCreated}
-	info, err := s.api.Create(ctx, s.spec.ServerName(), config.Merge(s.spec.Defaults(), declared).OwnedBy(owner))
+// decide calls a decision of package lifecycle, and reads a consumer's stream only if the decision needs it.
+func decide[T any](
+	ctx context.Context, api jsapi.Client, state lifecycle.State, decision func(lifecycle.State) (T, error),
+) (T, error) {
+	result, err := decision(state)
+	if errors.Is(err, lifecycle.ErrNeedsStream) {
+		if state.Parent, err = api.Parent(ctx); err == nil {
+			return decision(state)
+		}
+	}
+	return result, err
+}
+
+// converge reads the server object, takes the next step of its lifecycle and returns the resulting state.
+func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
+	state, err := s.read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.recordChange(info, declared)
+	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
 	switch {
-	case ptr.Deref(s.status.Server.HadMessages, false):
-		s.events.Warning(s.object, nil, "Recreated", "Create",
-			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.title()))
-		return info, nil
-	case s.has(v1beta1.ConditionReady):
-		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.title())
+	case err != nil:
+	case next.Action == lifecycle.Import:
+		err = s.fillSpec(ctx, state.Current.Config)
+	case next.Action == lifecycle.Recreate:
+		if err = s.api.ValidateConsumer(ctx, next.Desired); err == nil {
+			err = s.deleteIfOwned(ctx, next.Cause)
+		}
 	}
-	s.events.Action(s.object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.title()))
+	if err != nil {
+		return nil, err
+	}
+	if next.Action == lifecycle.Create || next.Action == lifecycle.Recreate {
+		return s.create(ctx, next)
+	}
+	return s.update(ctx, state.Current, next)
+}
+
+func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info, error) {
+	info, err := s.api.Create(ctx, s.Spec.ServerName(), next.Desired)
+	if err != nil {
+		return nil, err
+	}
+	s.recordChange(info, next.Declared)
+	switch {
+	case ptr.Deref(s.Status.Server.HadMessages, false):
+		s.Events.Warning(s.Object, nil, "Recreated", "Create",
+			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
+		return info, nil
+	case s.Has(v1beta1.ConditionReady):
+		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
+	}
+	s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
 	return info, nil
 }
 
-func (s *session) recreate(ctx context.Context, next step) (*jsapi.Info, error) {
-	if err := s.api.ValidateConsumer(ctx, config.Merge(s.spec.Defaults(), next.declared)); err != nil {
-		return nil, err
-	}
-	if err := s.deleteIfOwned(ctx, next.cause); err != nil {
-		return nil, err
-	}
-	return s.create(ctx, next.declared)
-}
-
 // update applies the declared fields and the ownership marker to an existing object.
-func (s *session) update(ctx context.Context, next step) (*jsapi.Info, error) {
-	current, request := next.current, next.desired
+func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycle.Step) (*jsapi.Info, error) {
+	request := next.Desired
 	if len(config.Diff(current.Config, request)) == 0 {
 		return current, nil
 	}
 	if current.Cluster.Name != "" {
 		request = config.NextUpdate(current.Config, request)
 	}
-	_, adopting := s.marker()
-	info, err := s.api.Update(ctx, s.spec.ServerName(), request)
+	info, err := s.api.Update(ctx, s.Spec.ServerName(), request)
 	if !jsapi.IsRefused(err) {
-		s.events.Discard(s.object, nil, next.cause, next.lost)
+		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.recordChange(info, next.declared)
-	switch changed := s.spec.FieldNames(config.Diff(current.Config, info.Config)); {
-	case adopting:
-		s.events.Action(s.object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.title()))
+	s.recordChange(info, next.Declared)
+	switch changed := s.Spec.FieldNames(config.Diff(current.Config, info.Config)); {
+	case next.Adopts:
+		s.Events.Action(s.Object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.Title()))
 	case changed == "":
-	case s.has(v1beta1.ConditionReady):
-		s.drift = fmt.Sprintf("The %s was changed outside Kubernetes. The controller restored: %s.", s.title(), changed)
+	case s.Has(v1beta1.ConditionReady):
+		s.drift = fmt.Sprintf("The %s was changed outside Kubernetes. The controller restored: %s.", s.Title(), changed)
 	default:
-		s.events.Action(s.object, nil, "Updated", "Update", fmt.Sprintf("Updated %s: %s.", s.title(), changed))
+		s.Events.Action(s.Object, nil, "Updated", "Update", fmt.Sprintf("Updated %s: %s.", s.Title(), changed))
 	}
-	if len(config.Diff(request, next.desired)) > 0 {
+	if len(config.Diff(request, next.Desired)) > 0 {
 		return nil, errReconfiguring
 	}
 	return info, nil
 }
 
-// marker returns the ownership marker for an existing object, and whether writing it adopts the object.
-func (s *session) marker() (owner v1beta1.Ownership, adopting bool) {
-	switch {
-	case s.seen.owner.UID == s.uid():
-		return s.seen.owner, false
-	case s.status.Ownership.UID == s.uid() && s.status.Server.Created == s.seen.server.Created:
-		return s.status.Ownership, false
-	}
-	return v1beta1.Ownership{UID: s.uid(), Origin: v1beta1.OriginAdopted}, true
-}
-
 func (s *session) recordChange(info *jsapi.Info, declared config.Config) {
-	s.seen, s.memo.changed = observe(info), time.Now()
-	s.memo.overridden = s.spec.FieldNames(config.Differences(info.Config, declared))
+	s.seen, s.memo.changed = observe(info), s.Clock.Now()
+	s.memo.overridden = s.Spec.FieldNames(config.Differences(info.Config, declared))
 }
 
 // fillSpec sets the spec's omitted fields to the server's values. A field whose value the schema rejects stays
 // unmanaged, which preserves its value on the server.
 func (s *session) fillSpec(ctx context.Context, current config.Config) error {
 	err := s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) })
-	if skipped := s.spec.Omittable(invalidPaths(err)); len(skipped) > 0 {
+	if skipped := s.Spec.Omittable(invalidPaths(err)); len(skipped) > 0 {
 		current = maps.Clone(current)
 		for _, field := range skipped {
 			delete(current, field)
 		}
 		if err = s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) }); err == nil {
-			s.events.Warning(s.object, nil, "FieldsUnmanaged", "Adopt", fmt.Sprintf(
-				"The spec cannot express the server's value of: %s. The server keeps that value.", s.spec.FieldNames(skipped)))
+			s.Events.Warning(s.Object, nil, "FieldsUnmanaged", "Adopt", fmt.Sprintf(
+				"The spec cannot express the server's value of: %s. The server keeps that value.", s.Spec.FieldNames(skipped)))
 		}
 	}
 	if apierrors.IsInvalid(err) {
-		return problemf(v1beta1.ReasonRejected, "Cannot copy the server's configuration into the spec: %v. "+
+		return resource.Stalled(v1beta1.ReasonRejected, "Cannot copy the server's configuration into the spec: %v. "+
 			"Change that value on the server and set spec.terminalPolicy to Retry.", err)
 	}
 	return err
@@ -193,32 +210,13 @@ func invalidPaths(err error) (paths []string) {
 
 // editSpec patches the configuration in the spec, unless change has no effect.
 func (s *session) editSpec(ctx context.Context, change func(config.Spec)) error {
-	preview := view(s.object.DeepCopyObject().(client.Object)).spec
-	if change(preview); equality.Semantic.DeepEqual(preview, s.spec) {
+	preview := managed.View(s.Object.DeepCopyObject().(client.Object)).Spec
+	if change(preview); equality.Semantic.DeepEqual(preview, s.Spec) {
 		return nil
 	}
-	return s.patch(ctx, func(o client.Object) { change(view(o).spec) })
-}
-
-// patch changes the resource, unless it was modified since it was read.
-func (s *session) patch(ctx context.Context, change func(client.Object)) error {
-	next, err := apply.Patch(ctx, s.client, s.object, change)
-	if err == nil {
-		s.resource = view(next)
+	next, err := apply.Patch(ctx, s.Client, s.Object, func(o client.Object) { change(managed.View(o).Spec) })
+	if err == nil { // the loop and s.Resource point to the object
+		reflect.ValueOf(s.Object).Elem().Set(reflect.ValueOf(next).Elem())
 	}
 	return err
-}
-
-// declared returns the server fields that the spec sets.
-func (s *session) declared() (config.Config, error) {
-	declared, err := s.spec.Declared()
-	if err != nil {
-		return nil, problemf(v1beta1.ReasonRejected, "The spec is invalid: %v.", err)
-	}
-	// Omitting deliverSubject declares a pull consumer, except in a manifest that adopts: it can be applied again.
-	adopts := s.mayAdopt() && s.status.Ownership.Origin != v1beta1.OriginCreated
-	if s.kind.name == v1beta1.KindNatsConsumer && !adopts {
-		declared["deliver_subject"] = declared.Text("deliver_subject")
-	}
-	return declared, nil
 }

@@ -14,7 +14,7 @@ import (
 
 // observeTransfer returns the progress of a stream's move to another NATS cluster, or the zero value.
 func (s *session) observeTransfer(ctx context.Context, group jsapi.Cluster) v1beta1.Transfer {
-	desired, transfer := group.Desired, s.status.Transfer
+	desired, transfer := group.Desired, s.Status.Transfer
 	if desired == nil || s.api.Stream != "" {
 		return v1beta1.Transfer{}
 	}
@@ -38,7 +38,7 @@ func (s *session) observeTransfer(ctx context.Context, group jsapi.Cluster) v1be
 		transfer.Replicas = append(transfer.Replicas, replicaStatus(peer))
 	}
 	var moved, total int32
-	consumers := jsapi.Client{Transport: s.api.Transport, Stream: s.spec.ServerName()}
+	consumers := jsapi.Client{Transport: s.api.Transport, Stream: s.Spec.ServerName()}
 	if err := consumers.List(ctx, func(_ string, info *jsapi.Info) {
 		if total++; info.Cluster.Name == desired.Name && info.Cluster.Desired == nil {
 			moved++

@@ -16,6 +16,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 )
 
@@ -88,6 +89,11 @@ type Info struct {
 
 // Name returns the name of the stream or consumer.
 func (i *Info) Name() string { return cmp.Or(i.Config.Text("name"), i.Config.Text("durable_name")) }
+
+// CreatedAt returns the creation time as a resource's status has it.
+func (i *Info) CreatedAt() v1beta1.Timestamp {
+	return v1beta1.Timestamp(i.Created.UTC().Format(time.RFC3339Nano))
+}
 
 // State describes the contents of a stream.
 type State struct {

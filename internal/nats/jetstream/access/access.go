@@ -1,0 +1,105 @@
+// Package access resolves the references of JetStream resources, balancers and evacuations to NATS connections, as far
+// as NatsReferenceGrants allow. It reports what is missing as a resource.Problem.
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/nats-io/nats.go"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// A Connector gives resources their connections.
+type Connector struct {
+	// Client reads from the cache, and Live from the API server.
+	Client client.Client
+	Live   client.Reader
+	Pool   *connect.Pool
+	// Transport is jsapi.Over, or a wrapper around it.
+	Transport func(*nats.Conn) jsapi.Transport
+	// Dial makes Connect establish the connection, instead of relying on the NatsConnection's reconciler.
+	Dial bool
+}
+
+// From identifies the resources of one kind in a namespace.
+func From(kind, namespace string) grants.Referrer {
+	return grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: kind, Namespace: namespace}
+}
+
+// Get reads the object that ref names, if from may use it. If it does not exist, the problem has the reason missing.
+func (c Connector) Get(
+	ctx context.Context, from grants.Referrer, ref natsv1beta1.ObjectReference, target client.Object, missing string,
+) error {
+	err := grants.Get(ctx, c.Client, c.Client.Scheme(), from, ref, target)
+	if apierrors.IsNotFound(err) {
+		kind, _ := c.Client.GroupVersionKindFor(target)
+		return resource.Waiting(missing, "%s %s/%s does not exist.", kind.Kind, ref.NamespaceFrom(from.Namespace), ref.Name)
+	}
+	return explainDenial(err)
+}
+
+// Connect returns the established connection of a NatsConnection. stream is a consumer's streamRef, or empty.
+//
+// The transport checks both grants again before every request that can change something. It bypasses the cache, which
+// can learn of a deleted resource before it learns of a withdrawn grant.
+func (c Connector) Connect(
+	ctx context.Context, from grants.Referrer, ref, stream natsv1beta1.ObjectReference,
+) (*nats.Conn, jsapi.Transport, error) {
+	connection := &natsv1beta1.NatsConnection{}
+	if err := c.Get(ctx, from, ref, connection, v1beta1.ReasonConnectionNotFound); err != nil {
+		return nil, nil, err
+	}
+	conn, err := c.Pool.Current(connection)
+	if c.Dial {
+		conn, err = c.Pool.Get(ctx, connection)
+	}
+	if resource.ReasonOf(err) != "" {
+		err = resource.Waiting(v1beta1.ReasonConnectionFailed, "NatsConnection %s is not ready. %v",
+			client.ObjectKeyFromObject(connection), err)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return conn, c.Transport(conn).Guarded(func(ctx context.Context) error {
+		return explainDenial(cmp.Or(grants.Check(ctx, c.Live, c.Client.Scheme(), from, ref, connection),
+			grants.Check(ctx, c.Live, c.Client.Scheme(), from, stream, &v1beta1.NatsStream{})))
+	}), nil
+}
+
+func explainDenial(err error) error {
+	if denied, ok := errors.AsType[*grants.DeniedError](err); ok {
+		return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "%v", denied)
+	}
+	return err
+}
+
+// IsMomentary reports whether err resolves by itself and is not worth a status update.
+func IsMomentary(err error) bool {
+	return resource.IsSkip(err) || errors.Is(err, connect.ErrConnecting) || errors.Is(err, nats.ErrConnectionClosed) ||
+		apierrors.IsConflict(err) || apierrors.IsNotFound(err)
+}
+
+// MayAbandon reports whether a deleted resource is released although its finalizer failed. That is the case if it no
+// longer has a usable reference, if its policy does not cover the loss, or if waiting would block the deletion of its
+// namespace.
+func (c Connector) MayAbandon(ctx context.Context, namespace string, cause error) bool {
+	switch resource.ReasonOf(cause) {
+	case v1beta1.ReasonConnectionNotFound, v1beta1.ReasonStreamNotFound, v1beta1.ReasonReferenceNotPermitted,
+		v1beta1.ReasonRejected, v1beta1.ReasonWouldDiscard:
+		return true
+	}
+	var live corev1.Namespace
+	return !IsMomentary(cause) && c.Live.Get(ctx, client.ObjectKey{Name: namespace}, &live) == nil &&
+		live.DeletionTimestamp != nil
+}

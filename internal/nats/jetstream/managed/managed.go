@@ -1,0 +1,129 @@
+// Package managed gives streams, consumers, key-value buckets and object stores one shape.
+package managed
+
+import (
+	"cmp"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+)
+
+// A Kind is one of the resource kinds that share the lifecycle.
+type Kind struct {
+	Name   string
+	Object client.Object
+	List   client.ObjectList
+}
+
+// Kinds lists the kinds that View accepts.
+var Kinds = []Kind{
+	{v1beta1.KindNatsStream, &v1beta1.NatsStream{}, &v1beta1.NatsStreamList{}},
+	{v1beta1.KindNatsConsumer, &v1beta1.NatsConsumer{}, &v1beta1.NatsConsumerList{}},
+	{v1beta1.KindNatsKeyValue, &v1beta1.NatsKeyValue{}, &v1beta1.NatsKeyValueList{}},
+	{v1beta1.KindNatsObjectStore, &v1beta1.NatsObjectStore{}, &v1beta1.NatsObjectStoreList{}},
+}
+
+// NewObject returns an empty object of the kind.
+func (k Kind) NewObject() client.Object { return k.Object.DeepCopyObject().(client.Object) }
+
+// NewList returns an empty list of the kind.
+func (k Kind) NewList() client.ObjectList { return k.List.DeepCopyObject().(client.ObjectList) }
+
+// A Resource is a uniform view of an object of any kind. Spec.Fields and Status point into the object.
+type Resource struct {
+	v1beta1.StreamLifecycle
+
+	Object client.Object
+	Noun   string
+	Spec   config.Spec
+	Status *v1beta1.ResourceStatus
+
+	// Only consumers have these fields.
+	Stream      string
+	StreamRef   natsv1beta1.ObjectReference
+	MayRecreate bool
+}
+
+// View returns the view of an object of one of Kinds.
+func View(object client.Object) Resource {
+	of := func(noun string, policies v1beta1.StreamLifecycle, fields any, status *v1beta1.ResourceStatus) Resource {
+		spec := config.Spec{Name: cmp.Or(policies.Name, object.GetName()), Fields: fields}
+		return Resource{StreamLifecycle: policies, Object: object, Noun: noun, Spec: spec, Status: status}
+	}
+	switch o := object.(type) {
+	case *v1beta1.NatsStream:
+		return of("stream", o.Spec.StreamLifecycle, &o.Spec.StreamConfig, &o.Status)
+	case *v1beta1.NatsKeyValue:
+		return of("bucket", o.Spec.StreamLifecycle, &o.Spec.KeyValueConfig, &o.Status)
+	case *v1beta1.NatsObjectStore:
+		return of("bucket", o.Spec.StreamLifecycle, &o.Spec.ObjectStoreConfig, &o.Status)
+	case *v1beta1.NatsConsumer:
+		r := of("consumer", v1beta1.StreamLifecycle{
+			Lifecycle: o.Spec.Lifecycle, ConnectionRef: o.Spec.ConnectionRef, DeletionPolicy: o.Spec.DeletionPolicy,
+		}, &o.Spec.ConsumerConfig, &o.Status)
+		r.Stream, r.StreamRef = o.Spec.Stream, o.Spec.StreamRef
+		r.MayRecreate = ptr.Deref(o.Spec.RecreateOnImmutableChange, false)
+		return r
+	}
+	panic(fmt.Sprintf("%T is not a JetStream resource", object))
+}
+
+// PinnedCluster returns spec.placement.cluster, or "".
+func (r Resource) PinnedCluster() string {
+	var placement *v1beta1.Placement
+	switch fields := r.Spec.Fields.(type) {
+	case *v1beta1.StreamConfig:
+		placement = fields.Placement
+	case *v1beta1.KeyValueConfig:
+		placement = fields.Placement
+	case *v1beta1.ObjectStoreConfig:
+		placement = fields.Placement
+	}
+	return ptr.Deref(placement, v1beta1.Placement{}).Cluster
+}
+
+// Title names the server object in messages.
+func (r Resource) Title() string { return r.Noun + " " + r.Spec.Name }
+
+// UID returns metadata.uid.
+func (r Resource) UID() string { return string(r.Object.GetUID()) }
+
+// IsDeleting reports whether the resource has a deletion timestamp.
+func (r Resource) IsDeleting() bool { return r.Object.GetDeletionTimestamp() != nil }
+
+// Has reports whether a condition is true for the current generation.
+func (r Resource) Has(conditionType string) bool {
+	c := meta.FindStatusCondition(r.Status.Conditions, conditionType)
+	return c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == r.Object.GetGeneration()
+}
+
+// IsConsumer reports whether the resource is a NatsConsumer.
+func (r Resource) IsConsumer() bool { return r.Noun == "consumer" }
+
+// Declared returns the server fields that the spec sets, or a problem if one is invalid.
+func (r Resource) Declared() (config.Config, error) {
+	declared, err := r.Spec.Declared()
+	if err != nil {
+		return nil, resource.Stalled(v1beta1.ReasonRejected, "The spec is invalid: %v.", err)
+	}
+	// Omitting deliverSubject declares a pull consumer, except in a manifest that adopts: it can be applied again.
+	adopts := r.AdoptionPolicy != v1beta1.AdoptionNever && r.Status.Ownership.Origin != v1beta1.OriginCreated
+	if r.IsConsumer() && !adopts {
+		declared["deliver_subject"] = declared.Text("deliver_subject")
+	}
+	return declared, nil
+}
+
+// NeedsLateInit reports whether omitted fields are still to be filled in from the server. That happens once, so that
+// the user can remove a field again.
+func (r Resource) NeedsLateInit() bool {
+	return r.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate && r.Status.LastSyncedTime == nil
+}
