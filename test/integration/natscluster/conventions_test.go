@@ -92,6 +92,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonExpandingVolumes: metav1.ConditionTrue, v1beta1.ReasonReplacingServer: metav1.ConditionTrue,
 
 		v1beta1.ReasonGatewayWithoutTLS:            metav1.ConditionFalse,
+		v1beta1.ReasonWaitingForMembers:            metav1.ConditionTrue,
 		v1beta1.ReasonOwnMetaGroup:                 metav1.ConditionFalse,
 		v1beta1.ReasonAccountTrustNotReady:         metav1.ConditionFalse,
 		v1beta1.ReasonLeafRemoteNotFound:           metav1.ConditionFalse,

@@ -327,7 +327,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 		l.create(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.SetAnnotations(map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "true"})
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "join:west"})
 	})
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit) })
 	l.untilSteady("demo")

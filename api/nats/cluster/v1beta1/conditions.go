@@ -106,6 +106,8 @@ const (
 	ReasonWebSocketCertificateNotReady = "WebSocketCertificateNotReady"
 	// ReasonMQTTCertificateNotReady (True) means that spec.mqtt.tls has no usable certificate yet.
 	ReasonMQTTCertificateNotReady = "MQTTCertificateNotReady"
+	// ReasonWaitingForMembers (True) means that only one server runs until it has joined the supercluster.
+	ReasonWaitingForMembers = "WaitingForMembers"
 	// ReasonClaimTerminating (True) means that a server cannot be created until its previous PVC is deleted.
 	ReasonClaimTerminating = "ClaimTerminating"
 	// ReasonCreating (True) means that servers are being created.

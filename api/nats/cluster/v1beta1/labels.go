@@ -47,8 +47,9 @@ const (
 	AnnotationRestartPod = "cluster.nats.mikluko.io/restart-pod"
 	// AnnotationForceDelete allows a NatsCluster to be deleted although it still has streams. Its value is ignored.
 	AnnotationForceDelete = "cluster.nats.mikluko.io/force-delete"
-	// AnnotationAllowMetaGroupChange, set to "true" on a NatsCluster, lets JetStream servers that have data join or leave
-	// a supercluster. If two meta groups meet, the streams of one are deleted.
+	// AnnotationAllowMetaGroupChange on a NatsCluster overrides a check that protects the meta group of a supercluster.
+	// Its value is a comma-separated list of join:MEMBER, leave:MEMBER and start:UID, which the Progressing message
+	// provides. If two meta groups meet, the streams of one are deleted.
 	AnnotationAllowMetaGroupChange = "cluster.nats.mikluko.io/allow-meta-group-change"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"

@@ -27,7 +27,7 @@ import (
 func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
 	rc := newReconciliation(r, cluster)
 	out := outcome.RunSteps(ctx,
-		rc.readDeleting, rc.readServers, rc.readTrust, rc.resolveLinks, rc.readExtraConfig, rc.validate)
+		rc.readDeleting, rc.readServers, rc.observeLinks, rc.readTrust, rc.resolveLinks, rc.readExtraConfig, rc.validate)
 	servers, known := rc.report.Servers.Get()
 	if out.Stops() || !known {
 		return rc.previewStop()
@@ -53,6 +53,7 @@ func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) 
 	}
 	plan := rc.plan()
 	steps.Add(preview.Create, "", slices.Concat(plan.Create, plan.Terminating)...)
+	steps.Note(preview.Wait, plan.Held)
 	if len(plan.Discard) > 0 {
 		return preview.Only(preview.Replace, "The servers have never been ready and are created again.")
 	}

@@ -17,6 +17,7 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -247,7 +248,7 @@ func (rc *reconciliation) planOn(servers fact.Fact[observe.Servers]) workload.Pl
 		CannotRemove: removal.Unsupported(rc.cluster, ""), CannotReplace: rc.cannotReplace(),
 		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{}, Routes: render.RoutesSecret(rc.cluster),
 		Created: rc.cluster.CreationTimestamp.Time, MetaPeers: rc.report.Settled.MetaPeers,
-		AllowMetaGroupChange: rc.cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange] == "true",
+		Supercluster: links.Supercluster(rc.cluster, rc.report.Resolved, rc.report.Links),
 	}
 	for _, server := range rc.cluster.Status.Servers {
 		in.LastVersion[server.Name] = server.Version
@@ -341,8 +342,8 @@ func (rc *reconciliation) ensureWorkloads(ctx context.Context) outcome.Outcome {
 	if err != nil {
 		return rc.failed(err)
 	}
-	if len(plan.Discard) > 0 {
-		return outcome.Retry(busyInterval, "recreating servers")
+	if len(plan.Discard) > 0 || plan.Held != "" {
+		return outcome.Retry(busyInterval, "creating servers")
 	}
 	if len(rc.certs.Waiting) > 0 { // do not restart servers while a certificate is missing
 		return outcome.Retry(unsettledInterval, rc.certs.Waiting[0].Message)

@@ -34,6 +34,8 @@ type Resolved struct {
 	Remotes []render.LeafRemote
 	// Preloads maps account public keys to JWTs.
 	Preloads map[string]string
+	// Neighbors is workload.Supercluster.Neighbors.
+	Neighbors map[string]*v1beta1.NatsCluster
 }
 
 // A Resolver reads the references of one NatsCluster.
@@ -88,7 +90,9 @@ func (r Resolver) Resolve(ctx context.Context) (Resolved, *workload.Blocker) {
 		}
 		out.Remotes = append(out.Remotes, remote)
 	}
-	return out, nil
+	var blocker *workload.Blocker
+	out.Neighbors, blocker = r.neighbors(ctx)
+	return out, blocker
 }
 
 // Denied returns the remotes whose NatsConnection no grant admits. It needs neither Secrets nor Trust.

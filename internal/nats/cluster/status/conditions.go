@@ -84,6 +84,8 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 		return is(metav1.ConditionTrue, r.Waiting[0].Reason, msgfmt.Reasons(messages))
 	case len(r.Workload.Discard) > 0:
 		return is(metav1.ConditionTrue, v1beta1.ReasonCreating, "Recreating servers that have no data with the new spec.")
+	case r.Workload.Held != "":
+		return is(metav1.ConditionTrue, v1beta1.ReasonWaitingForMembers, r.Workload.Held)
 	case len(r.Workload.Terminating) > 0:
 		return is(metav1.ConditionTrue, v1beta1.ReasonClaimTerminating, fmt.Sprintf(
 			"Waiting for the PVC of %s to be deleted. To see what still uses it, run: kubectl describe pvc data-%s-0 -n %s",

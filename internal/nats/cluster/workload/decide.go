@@ -34,6 +34,8 @@ type Plan struct {
 	Create []string
 	// Terminating lists the servers whose creation waits for their old PVC to be deleted.
 	Terminating []string
+	// Held explains why further servers wait for the other members of the supercluster, or is "".
+	Held string
 	// Discard lists objects without data that must be deleted before any server is created.
 	Discard []client.Object
 }
@@ -62,7 +64,7 @@ func Decide(in Input) Plan {
 			plan.Create = append(plan.Create, wanted.Name)
 		}
 	}
-	return plan
+	return in.holdBack(plan, servers)
 }
 
 func findBlocker(in Input, servers observe.Servers) *Blocker {

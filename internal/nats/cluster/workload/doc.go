@@ -3,7 +3,8 @@
 // deleted and created again. Its PVC is deleted only if it was never bound.
 //
 // Before anything is written, it blocks changes that could lose data: switching between standalone and clustered mode,
-// skipping a minor version, and scaling down or changing volumes if streams cannot be moved.
+// skipping a minor version, and scaling down or changing volumes if streams cannot be moved. It keeps a
+// supercluster to one meta group: a member starts with one server, and a gateway change cannot connect two groups.
 //
 // # Safety
 //

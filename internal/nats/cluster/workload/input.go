@@ -40,8 +40,8 @@ type Input struct {
 	Created time.Time
 	// MetaPeers lists the known members of the meta group. It is empty if no server with a gateway reported them.
 	MetaPeers []string
-	// AllowMetaGroupChange lets servers with data join or leave a supercluster.
-	AllowMetaGroupChange bool
+	// Supercluster describes the other members, if spec.gateway is set.
+	Supercluster Supercluster
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
 }

@@ -1,51 +1,199 @@
 package workload
 
 import (
+	"fmt"
+	"maps"
 	"reflect"
 	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
+// Supercluster is what the controller knows about the other members.
+type Supercluster struct {
+	// Name and UID identify this NatsCluster.
+	Name, UID string
+	// Consent is the value of the allow-meta-group-change annotation.
+	Consent string
+	// Neighbors holds the other NatsClusters in the namespace that have a gateway, by name. Other namespaces are
+	// ignored, because their owners could imitate a member.
+	Neighbors map[string]*v1beta1.NatsCluster
+	// Connected lists the members to which a server has an outbound gateway connection.
+	Connected []string
+}
+
 // gatewayConfig is the part of the gateway configuration that determines which clusters the servers connect to.
 type gatewayConfig struct {
-	Gateways      []struct{ Name, URL string } `json:"gateways"`
-	RejectUnknown bool                         `json:"reject_unknown"`
-	Advertise     string                       `json:"advertise"`
+	Gateways      []gatewayRemote `json:"gateways"`
+	RejectUnknown bool            `json:"reject_unknown"`
+	Advertise     string          `json:"advertise"`
 }
+
+type gatewayRemote struct{ Name, URL string }
 
 // open reports whether servers can connect to another cluster. g may be nil.
 func (g *gatewayConfig) open() bool { return g != nil && (len(g.Gateways) > 0 || !g.RejectUnknown) }
 
-// checkMetaGroup blocks a gateway change that could connect servers with their own meta group to a supercluster. Two
-// meta groups do not merge: the servers of one delete every stream that the other does not list. A list of remotes
-// proves nothing, because new servers that cannot reach them may elect a leader alone.
-//
-// It also blocks leaving a shared meta group, after which the servers may lack its quorum.
-func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
-	const override = "set the annotation " + v1beta1.AnnotationAllowMetaGroupChange + "=true."
-	anyServer := func(has func(*gatewayConfig) bool) bool {
-		return slices.ContainsFunc(servers, func(server observe.Server) bool {
-			config, known := in.running(server)
-			return known && has(config.Gateway)
-		})
+// names returns the listed members. g may be nil.
+func (g *gatewayConfig) names() (names []string) {
+	for _, remote := range ptr.Deref(g, gatewayConfig{}).Gateways {
+		names = append(names, remote.Name)
 	}
-	wanted, shared := in.wantedMode().Gateway, in.sharesMetaGroup(servers)
-	begun := anyServer(func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) })
+	return names
+}
+
+// reachable returns the given members and, recursively, those that the Neighbors among them list, sorted.
+func (s Supercluster) reachable(listed []string) []string {
+	found := map[string]bool{}
+	for queue := slices.Clone(listed); len(queue) > 0; queue = queue[1:] {
+		name := queue[0]
+		if found[name] || name == s.Name {
+			continue
+		}
+		found[name] = true
+		if neighbor := s.Neighbors[name]; neighbor != nil {
+			for _, remote := range render.RemoteGateways(neighbor) {
+				queue = append(queue, remote.Name)
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}
+
+// lacksJetStream reports whether the member is a neighbor without JetStream.
+func (s Supercluster) lacksJetStream(member string) bool {
+	return s.Neighbors[member] != nil && s.Neighbors[member].Spec.JetStream == nil
+}
+
+// isNew reports whether the member is a neighbor that has never been ready. If it has retained PVCs, its own
+// reconcile blocks it.
+func (s Supercluster) isNew(member string) bool {
+	neighbor := s.Neighbors[member]
+	return neighbor != nil && ptr.Deref(neighbor.Status.NeverReady, false)
+}
+
+// missingConsent returns "" if the annotation permits the action for every target. Otherwise it returns the annotation
+// that does.
+func (s Supercluster) missingConsent(action string, targets ...string) string {
+	given, missing := strings.Split(s.Consent, ","), false
+	var needed []string
+	for _, target := range targets {
+		needed = append(needed, action+":"+target)
+		missing = missing || !slices.Contains(given, action+":"+target)
+	}
+	if !missing {
+		return ""
+	}
+	return v1beta1.AnnotationAllowMetaGroupChange + "=" + strings.Join(needed, ",")
+}
+
+// checkMetaGroup blocks a gateway change that could connect two meta groups. They do not merge: the servers of one
+// delete every stream that the other does not list. It also blocks leaving a shared meta group, after which the
+// servers may lack its quorum.
+func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
+	var running []*gatewayConfig
+	for _, server := range servers {
+		if config, known := in.running(server); known {
+			running = append(running, config.Gateway)
+		}
+	}
+	wanted := in.wantedMode().Gateway
 	switch {
-	case in.AllowMetaGroupChange || begun || !in.mayHaveMetaGroup(servers):
-	case wanted.open() && !shared:
-		return &Blocker{v1beta1.ReasonOwnMetaGroup, "The servers or their retained PVCs may have their own JetStream " +
-			"meta group, and meeting another one deletes the streams of one side. Revert spec.gateway. If the other " +
-			"members have no JetStream data, or these servers already belong to the supercluster, " + override}
-	case !wanted.open() && anyServer((*gatewayConfig).open) && (shared || len(in.MetaPeers) == 0):
+	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }):
+		return nil // unchanged, or the rollout has begun
+	case !in.mayHaveMetaGroup(servers):
+		return in.Supercluster.checkBridge(wanted.names())
+	case wanted.open():
+		return in.checkJoin(servers, running, wanted)
+	}
+	i := slices.IndexFunc(running, (*gatewayConfig).open)
+	if i < 0 || len(in.MetaPeers) > 0 && !in.sharesMetaGroup(servers) {
+		return nil
+	}
+	if consent := in.Supercluster.missingConsent("leave", orAny(running[i].names())...); consent != "" {
 		return &Blocker{v1beta1.ReasonUnsupportedSpec, "spec.gateway has no other member left, but JetStream needs a " +
 			"majority of all servers of the supercluster. Revert the change, or remove the other members' servers from " +
-			"the meta group. To skip this check, " + override}
+			"the meta group. To skip this check, set the annotation " + consent}
 	}
 	return nil
+}
+
+// orAny substitutes the target that stands for members found through gossip if none is listed.
+func orAny(members []string) []string {
+	if len(members) == 0 {
+		return []string{"*"}
+	}
+	return members
+}
+
+// checkJoin blocks connecting servers that have a meta group to members that may have another.
+func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wanted *gatewayConfig) *Blocker {
+	strangers := orAny(wanted.names())
+	if in.sharesMetaGroup(servers) {
+		strangers = in.strangers(running, wanted)
+	}
+	consent := in.Supercluster.missingConsent("join", strangers...)
+	if consent == "" {
+		return nil
+	}
+	return &Blocker{v1beta1.ReasonOwnMetaGroup, "The servers or their retained PVCs may have their own JetStream " +
+		"meta group, and meeting another one deletes the streams of one side. Revert spec.gateway. If the added " +
+		"members have never run JetStream, or already share this meta group, set the annotation " + consent}
+}
+
+// strangers returns the members that the change adds to a supercluster and that may have another meta group.
+func (in Input) strangers(running []*gatewayConfig, wanted *gatewayConfig) []string {
+	var added []string
+	for _, remote := range wanted.Gateways {
+		listed := func(g *gatewayConfig) bool { return g != nil && slices.Contains(g.Gateways, remote) }
+		if !slices.ContainsFunc(running, listed) && !in.isMember(remote.Name) {
+			added = append(added, remote.Name)
+		}
+	}
+	return slices.DeleteFunc(in.Supercluster.reachable(added), func(name string) bool {
+		return in.isMember(name) || in.Supercluster.isNew(name) || in.Supercluster.lacksJetStream(name)
+	})
+}
+
+// isMember reports whether the cluster is connected, or its first server is in the meta group.
+func (in Input) isMember(cluster string) bool {
+	return slices.Contains(in.Supercluster.Connected, cluster) || slices.ContainsFunc(in.MetaPeers,
+		func(peer string) bool { return monitorapi.IsPeer(peer, render.ServerName(cluster, 0)) })
+}
+
+// checkBridge blocks a cluster without a meta group from listing neighbors that have different ones. Its gossip would
+// introduce them to each other.
+func (s Supercluster) checkBridge(listed []string) *Blocker {
+	var first *v1beta1.NatsCluster
+	for _, name := range s.reachable(listed) {
+		switch next := s.Neighbors[name]; {
+		case next == nil || metaLeader(next) == "":
+		case first == nil:
+			first = next
+		case metaLeader(first) != metaLeader(next) && !connected(first, next) && !connected(next, first):
+			return &Blocker{v1beta1.ReasonOwnMetaGroup, fmt.Sprintf("%s have different JetStream meta groups, and "+
+				"connecting them deletes the streams of one side. List only the members of one supercluster in "+
+				"spec.gateway.remotes.", msgfmt.Names([]string{first.Name, next.Name}))}
+		}
+	}
+	return nil
+}
+
+func metaLeader(cluster *v1beta1.NatsCluster) string {
+	return ptr.Deref(cluster.Status.JetStream, v1beta1.JetStreamStatus{}).MetaLeader
+}
+
+func connected(from, to *v1beta1.NatsCluster) bool {
+	return slices.ContainsFunc(from.Status.Gateways, func(member v1beta1.GatewayStatus) bool {
+		return member.Name == to.Name && ptr.Deref(member.Outbound, 0) > 0
+	})
 }
 
 // sharesMetaGroup reports whether the meta group is known to include a server of another cluster.
@@ -58,7 +206,10 @@ func (in Input) sharesMetaGroup(servers observe.Servers) bool {
 
 // mayHaveMetaGroup reports whether a server has been ready or has a PVC from an earlier NatsCluster.
 func (in Input) mayHaveMetaGroup(servers observe.Servers) bool {
-	return slices.ContainsFunc(servers, func(server observe.Server) bool {
-		return !in.NeverReady || server.PVC != nil && server.PVC.CreationTimestamp.Time.Before(in.Created)
-	})
+	return slices.ContainsFunc(servers, func(server observe.Server) bool { return !in.NeverReady || in.retained(server) })
+}
+
+// retained reports whether the server's PVC is from an earlier NatsCluster.
+func (in Input) retained(server observe.Server) bool {
+	return server.PVC != nil && server.PVC.CreationTimestamp.Time.Before(in.Created)
 }

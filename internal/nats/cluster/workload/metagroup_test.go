@@ -1,8 +1,13 @@
 package workload
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -17,6 +22,8 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		gossip = `{}`
 		west   = `{"reject_unknown":true,"gateways":[{"name":"west","url":"tls://west:7222"}]}`
 		typo   = `{"reject_unknown":true,"gateways":[{"name":"west","url":"tls://wset:7222"}]}`
+		south  = `{"reject_unknown":true,"gateways":[{"name":"south","url":"tls://south:7222"},` +
+			`{"name":"west","url":"tls://west:7222"}]}`
 
 		joins, leaves = v1beta1.ReasonOwnMetaGroup, v1beta1.ReasonUnsupportedSpec
 	)
@@ -30,6 +37,9 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 	own := Input{MetaPeers: []string{"demo-1", "unknown (peerID: " + monitorapi.PeerID("demo-0") + ")"}}
 	shared := Input{MetaPeers: []string{"demo-0", "west-0"}}
 	pvcOnly := observe.Servers{server(0, bare, withPVC(nil, false))}
+	between := func(southLeader string) Input {
+		return beside(Input{NeverReady: true}, neighbor("west", "west-1"), neighbor("south", southLeader))
+	}
 	for name, tc := range map[string]struct {
 		in           Input
 		servers      observe.Servers
@@ -41,7 +51,21 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		"first remote":               {Input{}, running(none), west, joins},
 		"gossip without a remote":    {own, running(closed), gossip, joins},
 		"gateway that admits no one": {Input{}, running(none), closed, ""},
-		"override":                   {Input{AllowMetaGroupChange: true}, running(none), west, ""},
+		"override":                   {consenting(Input{}, "join:west"), running(none), west, ""},
+		"override without a target":  {consenting(Input{}, "true"), running(none), west, joins},
+		"another supercluster":       {shared, running(west), south, joins},
+		"earlier consent":            {consenting(shared, "join:west"), running(west), south, joins},
+		"consent to the new member":  {consenting(shared, "join:south"), running(west), south, ""},
+		"new neighbor":               {beside(shared, neighbor("south", "", "demo", "west")), running(west), south, ""},
+		"neighbor with a meta group": {beside(shared, neighbor("south", "south-1")), running(west), south, joins},
+		"new neighbor of a stranger": {beside(shared, neighbor("south", "", "far")), running(west), south, joins},
+		"neighbor without JetStream": {beside(shared, core("south")), running(west), south, ""},
+		"member found by gossip":     {Input{MetaPeers: []string{"west-0", "south-0"}}, running(west), south, ""},
+		"removes one of two remotes": {shared, running(south), west, ""},
+		"bridges two meta groups":    {between("south-1"), nil, south, joins},
+		"joins one meta group":       {between("west-1"), nil, south, ""},
+		"leaves with consent":        {consenting(shared, "leave:west"), running(west), none, ""},
+		"leaves, consent to join":    {consenting(shared, "join:west"), running(west), none, leaves},
 		"unchanged":                  {own, running(west), west, ""},
 		"rollout has begun":          {own, running(none, west), west, ""},
 		"new URL, own meta group":    {own, running(typo), west, joins},
@@ -55,12 +79,105 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		in := tc.in
 		in.Rendered, in.JetStream, in.Servers = rendered(2), true, fact.Known(tc.servers)
 		in.Rendered.Servers[0].Config = []byte(text(tc.wanted))
+		in.Supercluster.Name = "demo"
 		var got Blocker
 		if blocker := Decide(in).Blocker; blocker != nil {
 			got = *blocker
 		}
 		if got.Reason != tc.want {
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func consenting(in Input, consent string) Input {
+	in.Supercluster.Consent = consent
+	return in
+}
+
+// neighbor returns a NatsCluster with JetStream. Without a leader, it has never been ready.
+func neighbor(name, leader string, remotes ...string) *v1beta1.NatsCluster {
+	cluster := core(name)
+	for _, remote := range remotes {
+		cluster.Spec.Gateway.Remotes = append(cluster.Spec.Gateway.Remotes, v1beta1.GatewayRemote{Name: remote})
+	}
+	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Status.JetStream, cluster.Status.NeverReady = &v1beta1.JetStreamStatus{MetaLeader: leader}, new(leader == "")
+	return cluster
+}
+
+// core returns a NatsCluster without JetStream.
+func core(name string) *v1beta1.NatsCluster {
+	return &v1beta1.NatsCluster{
+		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1beta1.NatsClusterSpec{Gateway: &v1beta1.Gateway{}},
+	}
+}
+
+func beside(in Input, neighbors ...*v1beta1.NatsCluster) Input {
+	in.Supercluster.Neighbors = map[string]*v1beta1.NatsCluster{}
+	for _, cluster := range neighbors {
+		in.Supercluster.Neighbors[cluster.Name] = cluster
+	}
+	return in
+}
+
+func TestMemberStartsWithOneServer(t *testing.T) {
+	ready := func(s *observe.Server) {
+		s.Pod = &corev1.Pod{Status: corev1.PodStatus{
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+		}}
+	}
+	outdated := func(s *observe.Server) {
+		s.StatefulSet.Spec.Template.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "old"}
+	}
+	const rest = "demo-1 demo-2"
+	fresh, recreated := Input{NeverReady: true}, Input{NeverReady: true, Created: time.Unix(1, 0)}
+	first := func() observe.Servers { return observe.Servers{server(0)} }
+	kept := func() observe.Servers {
+		return append(first(), server(1, bare, withPVC(nil, false)), server(2, bare, withPVC(nil, false)))
+	}
+	for name, tc := range map[string]struct {
+		in                 Input
+		servers            observe.Servers
+		remotes, connected string
+		create, held       string
+	}{
+		"nothing exists":            {fresh, nil, "west", "", "demo-0", "connected to west"},
+		"gateway unreachable":       {fresh, first(), "west", "", "", "connected to west"},
+		"the only other member":     {fresh, first(), "a", "a", rest, ""},
+		"one of two unreachable":    {fresh, first(), "south west", "south", "", "connected to west"},
+		"founder":                   {fresh, first(), "south west", "south west", rest, ""},
+		"another member founds":     {fresh, first(), "a west", "a west", "", "status of a"},
+		"first has no JetStream":    {beside(fresh, core("a")), first(), "a west", "a west", rest, ""},
+		"remote of a remote":        {beside(fresh, neighbor("b", "", "far")), first(), "b", "b", "", "connected to far"},
+		"gossip seed alone":         {fresh, first(), "", "", "", "another member connects"},
+		"gossip seed found":         {fresh, first(), "", "west", rest, ""},
+		"joined, one member down":   {Input{}, observe.Servers{server(0, ready)}, "a west", "a", rest, ""},
+		"PVCs of a failed attempt":  {fresh, kept(), "a west", "a west", "", "status of a"},
+		"retained PVCs":             {recreated, kept(), "a west", "a west", rest, ""},
+		"retained PVCs, cut off":    {recreated, kept(), "a west", "a", "", "connected to west"},
+		"StatefulSets were deleted": {Input{}, kept(), "west", "", rest, ""},
+		"PVCs were deleted too":     {Input{}, nil, "west", "", "demo-0", "connected to west"},
+		"consent":                   {consenting(fresh, "start:uid"), first(), "west", "", rest, ""},
+		"consent for a predecessor": {consenting(fresh, "start:old"), first(), "west", "", "", "change=start:uid"},
+		"corrected certificate":     {fresh, observe.Servers{server(0, outdated)}, "west", "", "again", "connected to west"},
+	} {
+		var remotes []string
+		for remote := range strings.FieldsSeq(tc.remotes) {
+			remotes = append(remotes, fmt.Sprintf(`{"name":%q}`, remote))
+		}
+		text := `{"cluster":{},"jetstream":{},"gateway":{"gateways":[` + strings.Join(remotes, ",") + `]}}`
+		for _, s := range tc.servers.Existing() {
+			config(text)(&s)
+		}
+		in := tc.in
+		in.Rendered, in.JetStream, in.Servers = rendered(3), true, fact.Known(tc.servers)
+		in.Rendered.Servers[0].Config = []byte(text)
+		in.Supercluster.Name, in.Supercluster.UID, in.Supercluster.Connected = "demo", "uid", strings.Fields(tc.connected)
+		plan := Decide(in)
+		create := strings.Join(plan.Create, " ") + strings.Repeat("again", len(plan.Discard))
+		if create != tc.create || (plan.Held == "") != (tc.held == "") || !strings.Contains(plan.Held, tc.held) {
+			t.Errorf("%s: got %+v, want to create %q and wait for %q", name, plan, tc.create, tc.held)
 		}
 	}
 }
