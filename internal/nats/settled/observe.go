@@ -193,6 +193,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 	byName := func(a, b loss.Item) int { return cmp.Compare(a.Name, b.Name) }
 	slices.SortFunc(into.Unreplicated, byName)
 	slices.SortFunc(into.InMemory, byName)
+	slices.SortFunc(into.StandaloneConsumers, byName)
 	return nil
 }
 
@@ -216,6 +217,10 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 			a.InMemory = append(a.InMemory, loss.Exactly("memory stream", name, count, "message"))
 		}
 		for _, consumer := range stream.Consumers {
+			if !a.clustered() {
+				a.StandaloneConsumers = append(a.StandaloneConsumers,
+					loss.Whole("consumer", account.Name+"/"+stream.Name+"/"+consumer.Name))
+			}
 			group.Consumer = consumer.Name
 			a.addGroup(group, account.Name, consumer.WantedReplicas(stream), consumer.Cluster)
 		}

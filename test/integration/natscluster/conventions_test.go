@@ -93,6 +93,8 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 
 		v1beta1.ReasonGatewayWithoutTLS:            metav1.ConditionFalse,
 		v1beta1.ReasonWaitingForMembers:            metav1.ConditionTrue,
+		v1beta1.ReasonEncryptionKeyNotReady:        metav1.ConditionFalse,
+		v1beta1.ReasonEncryptionKeyChanged:         metav1.ConditionFalse,
 		v1beta1.ReasonOwnMetaGroup:                 metav1.ConditionFalse,
 		v1beta1.ReasonAccountTrustNotReady:         metav1.ConditionFalse,
 		v1beta1.ReasonLeafRemoteNotFound:           metav1.ConditionFalse,

@@ -396,11 +396,13 @@ func TestLeafRemoteGrants(t *testing.T) {
 	l.delete(forTrust)
 	l.until("edge", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonNoGrant))
 	l.Expect(copied()).To(gomega.ContainSubstring("BEGIN NATS USER JWT"))
+	l.Expect(l.config("edge-0")).To(gomega.Equal(config))
 
 	l.delete(forConnection)
 	l.until("edge", "denied", denied)
 	l.Expect(copied()).To(gomega.BeEmpty())
-	l.Expect(l.config("edge-0")).To(gomega.Equal(config))
+	l.Expect(l.config("edge-0")).To(gomega.HaveKeyWithValue(render.Leafnodes, gomega.HaveKeyWithValue("remotes",
+		gomega.BeEmpty())))
 	l.Expect(l.processes()).To(gomega.Equal(before))
 
 	// The server can still start, and serves its preloaded account without the hub.

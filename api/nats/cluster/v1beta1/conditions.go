@@ -84,6 +84,10 @@ const (
 	ReasonLeafRemoteInvalid = "LeafRemoteInvalid"
 	// ReasonExtraConfigNotReady (False) means that the Secret key named by spec.extraConfig cannot be read.
 	ReasonExtraConfigNotReady = "ExtraConfigNotReady"
+	// ReasonEncryptionKeyNotReady (False) means that a Secret key named by spec.jetstream.encryption cannot be read.
+	ReasonEncryptionKeyNotReady = "EncryptionKeyNotReady"
+	// ReasonEncryptionKeyChanged (False) means that a new or removed encryption key would lose stored data.
+	ReasonEncryptionKeyChanged = "EncryptionKeyChanged"
 	// ReasonOwnMetaGroup (False) means that joining a supercluster could delete existing streams.
 	ReasonOwnMetaGroup = "OwnMetaGroup"
 	// ReasonUnsupportedSpec (False) means that the controller cannot apply the spec as written.

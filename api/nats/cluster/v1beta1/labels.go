@@ -51,6 +51,12 @@ const (
 	// Its value is a comma-separated list of join:MEMBER, leave:MEMBER and start:UID, which the Progressing message
 	// provides. If two meta groups meet, the streams of one are deleted.
 	AnnotationAllowMetaGroupChange = "cluster.nats.mikluko.io/allow-meta-group-change"
+	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
+	// keys that its data may have. The controller refuses to start a server that lacks one of them.
+	AnnotationEncryptionKey = "cluster.nats.mikluko.io/encryption-key"
+	// AnnotationWithdrawn records on a ConfigMap when and which leaf remotes were removed for lack of a grant. It stays
+	// until the server has closed their connections.
+	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
 	// AnnotationStandalone marks the PVC of a standalone server. A clustered server would delete the streams on that

@@ -171,7 +171,8 @@ type LeafRemote struct {
 // ExtraConfig holds nats-server settings that have no field. Keys that the controller manages are rejected.
 // +kubebuilder:validation:MinProperties=1
 type ExtraConfig struct {
-	// inline is merged into the generated configuration, which is stored in ConfigMaps.
+	// inline is merged into the generated configuration, which is stored in ConfigMaps. Settings that contain a
+	// password, token or encryption key are stored in the Secret NAME-extra-config instead.
 	// +optional
 	// +kubebuilder:validation:Type=object
 	// +kubebuilder:validation:Schemaless

@@ -262,7 +262,36 @@ type JetStream struct {
 	// cannot expand, replace the servers one at a time, which needs auth.systemCredentials and at least three servers.
 	// +optional
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
+	// encryption encrypts the stored data. Disabled by default. Adding it restarts the servers one at a time, and each
+	// encrypts its existing data. The controller blocks removing it from servers with PVCs.
+	// +optional
+	Encryption *JetStreamEncryption `json:"encryption,omitempty"`
 }
+
+// JetStreamEncryption configures encryption at rest.
+type JetStreamEncryption struct {
+	// keySecretRef selects the key, which should be at least 32 random bytes. Every byte counts, including a final
+	// newline. With PVCs, the key can change only on a single server that has no consumers.
+	// +required
+	KeySecretRef SecretKeyReference `json:"keySecretRef,omitzero"`
+	// previousKeySecretRef selects the key that keySecretRef replaces. Remove it once the rollout is complete.
+	// +optional
+	PreviousKeySecretRef SecretKeyReference `json:"previousKeySecretRef,omitzero"`
+	// cipher defaults to ChaCha. Changing it restarts the servers one at a time, and each converts its data.
+	// +optional
+	Cipher Cipher `json:"cipher,omitempty"`
+}
+
+// Cipher is an algorithm for encryption at rest.
+// +kubebuilder:validation:Enum=ChaCha;AES
+type Cipher string
+
+const (
+	// CipherChaCha is ChaCha20-Poly1305.
+	CipherChaCha Cipher = "ChaCha"
+	// CipherAES is AES-GCM.
+	CipherAES Cipher = "AES"
+)
 
 // JetStreamLimits are the JetStream storage limits of each server.
 // +kubebuilder:validation:MinProperties=1

@@ -417,8 +417,9 @@ spec:
                 minProperties: 1
                 properties:
                   inline:
-                    description: inline is merged into the generated configuration,
-                      which is stored in ConfigMaps.
+                    description: |-
+                      inline is merged into the generated configuration, which is stored in ConfigMaps. Settings that contain a
+                      password, token or encryption key are stored in the Secret NAME-extra-config instead.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   secretKeyRef:
@@ -647,6 +648,58 @@ spec:
                     - message: domain cannot be renamed, because servers ignore peers
                         in another domain
                       rule: self == oldSelf
+                  encryption:
+                    description: |-
+                      encryption encrypts the stored data. Disabled by default. Adding it restarts the servers one at a time, and each
+                      encrypts its existing data. The controller blocks removing it from servers with PVCs.
+                    properties:
+                      cipher:
+                        description: cipher defaults to ChaCha. Changing it restarts
+                          the servers one at a time, and each converts its data.
+                        enum:
+                        - ChaCha
+                        - AES
+                        type: string
+                      keySecretRef:
+                        description: |-
+                          keySecretRef selects the key, which should be at least 32 random bytes. Every byte counts, including a final
+                          newline. With PVCs, the key can change only on a single server that has no consumers.
+                        properties:
+                          key:
+                            description: key is the key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      previousKeySecretRef:
+                        description: previousKeySecretRef selects the key that keySecretRef
+                          replaces. Remove it once the rollout is complete.
+                        properties:
+                          key:
+                            description: key is the key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                    required:
+                    - keySecretRef
+                    type: object
                   limits:
                     description: |-
                       limits overrides the per-server storage limits that are derived from the memory limit and PVC size. An increase

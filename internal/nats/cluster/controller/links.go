@@ -1,19 +1,20 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -65,36 +66,26 @@ func (rc *reconciliation) resolveLinks(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-// withdrawWhileBlocked deletes the copied credentials of leaf remotes that lost their grant, if the reconcile stopped
-// before it could. One grant often covers both the NatsConnection and a trust, whose loss blocks the cluster.
-func (rc *reconciliation) withdrawWhileBlocked(ctx context.Context) {
-	if rc.report.Blocker == nil {
-		return
-	}
-	for _, remote := range (links.Resolver{Client: rc.Client, Cluster: rc.cluster}).Denied(ctx) {
-		if !slices.ContainsFunc(rc.report.Resolved.Remotes, remote.SameConnection) {
-			rc.report.Resolved.Remotes = append(rc.report.Resolved.Remotes, remote)
+// withdrawGrants closes the leaf remotes that lost their grant. It never stops the reconcile.
+func (rc *reconciliation) withdrawGrants(ctx context.Context) outcome.Outcome {
+	step := withdraw.Step{Applier: rc.applier(), Events: rc.Events, Cluster: rc.cluster}
+	step.Observe = func(ctx context.Context, servers observe.Servers) (settled.Verdict, reload.Reloader) {
+		servers.FindCauses(ctx, rc.Live)
+		switch verdict := rc.observe(ctx, servers); {
+		case !rc.hasSystemUser():
+			return verdict, nil
+		case verdict.Known:
+			return verdict, timedReloader{rc.system, rc.timeouts.reloads / time.Duration(len(servers))}
 		}
-		if err := rc.deleteCredentials(ctx, remote); err != nil {
-			log.FromContext(ctx).Error(err, "Cannot delete the credentials of a leaf remote", "connection", remote.Connection)
-		}
+		// Broken system credentials must not keep a connection open.
+		return settled.Check(ctx, rc.Monitor, monitorTargets(servers), rc.cluster.Spec.JetStream != nil), nil
 	}
-}
-
-func (rc *reconciliation) deleteCredentials(ctx context.Context, remote render.LeafRemote) error {
-	var live corev1.Secret
-	key := client.ObjectKey{Namespace: rc.cluster.Namespace, Name: render.LeafSecretName(rc.cluster)}
-	if err := rc.Live.Get(ctx, key, &live); err != nil || live.Data[remote.CredentialsKey()] == nil {
-		return client.IgnoreNotFound(err)
+	var err error
+	if rc.report.Withdrawal, err = step.Run(ctx, rc.Clock.Now()); err != nil {
+		log.FromContext(ctx).Error(err, "Cannot withdraw a leaf remote")
+		rc.report.Withdrawal.Open = cmp.Or(rc.report.Withdrawal.Open, "A withdrawn remote may still be connected.")
 	}
-	delete(live.Data, remote.CredentialsKey())
-	secret := render.Secret(rc.cluster, live.Name, live.Data)
-	if err := rc.applier().ApplyAt(ctx, rc.cluster, secret, apply.At(&live)); err != nil {
-		return err
-	}
-	rc.Events.Action(rc.cluster, secret, "CredentialsWithdrawn", "Apply",
-		"Deleted the copied credentials of NatsConnection "+remote.Connection.String())
-	return nil
+	return outcome.Continue()
 }
 
 // linksDown reports whether a configured gateway or leaf remote is not known to be connected.

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/encryption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -42,6 +43,23 @@ func (rc *reconciliation) readExtraConfig(ctx context.Context) outcome.Outcome {
 			Message: fmt.Sprintf("Key %s of Secret %s is missing or empty. Create it, or correct spec.extraConfig.",
 				ref.Key, ref.Name),
 		})
+	}
+	return outcome.Continue()
+}
+
+// recordEncryptionKeys runs before any step that can block, because the record decides whether a key may be dropped.
+func (rc *reconciliation) recordEncryptionKeys(ctx context.Context) outcome.Outcome {
+	servers, _ := rc.report.Servers.Get()
+	if err := encryption.Record(ctx, rc.Client, Owner, servers, rc.report.Settled); err != nil {
+		return rc.failed(err)
+	}
+	return outcome.Continue()
+}
+
+func (rc *reconciliation) readEncryptionKeys(ctx context.Context) outcome.Outcome {
+	var blocker *workload.Blocker
+	if rc.keys, blocker = encryption.ReadKeys(ctx, rc.Live, rc.cluster); blocker != nil {
+		return rc.block(*blocker)
 	}
 	return outcome.Continue()
 }

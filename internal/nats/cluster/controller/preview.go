@@ -27,7 +27,8 @@ import (
 func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
 	rc := newReconciliation(r, cluster)
 	out := outcome.RunSteps(ctx,
-		rc.readDeleting, rc.readServers, rc.observeLinks, rc.readTrust, rc.resolveLinks, rc.readExtraConfig, rc.validate)
+		rc.readDeleting, rc.readServers, rc.observeLinks, rc.readTrust, rc.resolveLinks, rc.readExtraConfig,
+		rc.readEncryptionKeys, rc.validate)
 	servers, known := rc.report.Servers.Get()
 	if out.Stops() || !known {
 		return rc.previewStop()

@@ -93,14 +93,17 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 	stepsCtx, cancel := withTimeout(ctx, rc.timeouts.steps)
 	defer cancel()
 	steps := []func(context.Context) outcome.Outcome{
+		rc.withdrawGrants, // first, so that no other step can delay it
 		rc.readDeleting,
 		rc.syncFinalizer, // before any server is created
 		rc.readServers,
 		rc.syncBudget,
+		rc.recordEncryptionKeys,
 		rc.observeLinks,
 		rc.readTrust,
 		rc.resolveLinks,
 		rc.readExtraConfig,
+		rc.readEncryptionKeys,
 		rc.validate,
 		rc.ensureCertificates,
 		rc.render,
@@ -113,7 +116,6 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 	}
 	out := outcome.RunSteps(stepsCtx, steps...)
 	rc.renewWhileBlocked(stepsCtx)
-	rc.withdrawWhileBlocked(stepsCtx)
 	if discarded := rc.discardForceStep(ctx, out); discarded.Stops() {
 		return outcome.Result(discarded)
 	}

@@ -37,7 +37,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ReasonGatewayWithoutTLS, v1beta1.ReasonOwnMetaGroup, v1beta1.ReasonMembersUnreachable,
 			v1beta1.ReasonRemotesDisconnected, v1beta1.ReasonLeafRemoteNotFound, v1beta1.ReasonLeafRemoteInvalid,
 			v1beta1.ReasonAccountTrustInvalid, v1beta1.ReasonExtraConfigNotReady, v1beta1.ReasonPodMonitorUnavailable,
-			v1beta1.ReasonNeededForQuorum,
+			v1beta1.ReasonNeededForQuorum, v1beta1.ReasonEncryptionKeyNotReady, v1beta1.ReasonEncryptionKeyChanged,
 		},
 	},
 }
@@ -58,6 +58,8 @@ func (rc *reconciliation) failed(err error) outcome.Outcome {
 // requeueAfter returns the delay until the next poll.
 func (rc *reconciliation) requeueAfter() time.Duration {
 	switch {
+	case rc.report.Withdrawal.Open != "":
+		return busyInterval
 	case rc.report.Removal != nil:
 		return rc.removalInterval()
 	case len(rc.report.Workload.Create) > 0 || len(rc.report.Reload.Pending()) > 0 || rc.budgetStale:

@@ -17,6 +17,7 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/encryption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
@@ -38,6 +39,7 @@ type reconciliation struct {
 	trust   *render.Trust
 	// secretConfig is the value that spec.extraConfig.secretKeyRef selects.
 	secretConfig []byte
+	keys         render.Keys
 	// released is true if the NatsCluster is being deleted and this controller no longer blocks that.
 	released bool
 	system   System // nil until connected to the system account
@@ -265,6 +267,9 @@ func (rc *reconciliation) planOn(servers fact.Fact[observe.Servers]) workload.Pl
 	if blocker := storage.CheckLimits(rc.cluster.Spec, in.Rendered.Limits, known, rc.report.Settled); blocker != nil {
 		return workload.Plan{Blocker: blocker}
 	}
+	if blocker := encryption.Check(in.Rendered, known, rc.report.Settled, in.NeverReady); blocker != nil {
+		return workload.Plan{Blocker: blocker}
+	}
 	return workload.Decide(in)
 }
 
@@ -305,7 +310,7 @@ func (rc *reconciliation) render(context.Context) outcome.Outcome {
 		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter,
 		ClientTLS: rc.certs.Client, RoutesTLS: rc.certs.Routes, Trust: rc.trust,
 		Expanding: storage.SmallestUndersized(rc.cluster, servers), Leaving: leaving, Cordoned: rc.cordoned(),
-		ListenerTLS: rc.certs.Listeners, SecretConfig: rc.secretConfig,
+		ListenerTLS: rc.certs.Listeners, SecretConfig: rc.secretConfig, Keys: rc.keys,
 		LeafRemotes: rc.report.Resolved.Remotes, Preloads: rc.report.Resolved.Preloads,
 	})
 	var unsupported *render.UnsupportedError

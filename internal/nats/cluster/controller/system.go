@@ -65,24 +65,28 @@ func (rc *reconciliation) streams(ctx context.Context, servers observe.Servers) 
 func (rc *reconciliation) api(
 	ctx context.Context, servers observe.Servers,
 ) (settled.MonitorAPI, []settled.Target, error) {
-	var targets []settled.Target
 	if !rc.hasSystemUser() {
-		for _, server := range servers.Running() {
-			targets = append(targets, settled.Target{
-				Name: server.Name, At: address(server, "http", render.PortMonitor), ContainerStart: server.ContainerStart(),
-			})
-		}
-		return rc.Monitor, targets, nil
+		return rc.Monitor, monitorTargets(servers), nil
 	}
 	system, err := rc.connect(ctx, servers)
 	if err != nil {
 		return nil, nil, err
 	}
 	rc.system = system
+	var targets []settled.Target
 	for _, server := range servers.Running() {
 		targets = append(targets, settled.Target{Name: server.Name, At: server.Name, ContainerStart: server.ContainerStart()})
 	}
 	return system, targets, nil
+}
+
+func monitorTargets(servers observe.Servers) (targets []settled.Target) {
+	for _, server := range servers.Running() {
+		targets = append(targets, settled.Target{
+			Name: server.Name, At: address(server, "http", render.PortMonitor), ContainerStart: server.ContainerStart(),
+		})
+	}
+	return targets
 }
 
 // address returns a URL with the Pod's IP, which works before its DNS name resolves, or "" if it has no IP.

@@ -1,8 +1,8 @@
 // Package links resolves a NatsCluster's leaf remotes and preloaded accounts, and reports the state of its gateway and
 // leaf node connections. It writes nothing.
 //
-// A remote whose NatsConnection is not granted is dropped, because it carries credentials. Every other problem keeps
-// the servers on their last configuration.
+// A remote whose NatsConnection is not granted is dropped, because it carries credentials. Package withdraw closes
+// its connections. Every other problem keeps the servers on their last configuration.
 package links
 
 import (
@@ -93,18 +93,6 @@ func (r Resolver) Resolve(ctx context.Context) (Resolved, *workload.Blocker) {
 	var blocker *workload.Blocker
 	out.Neighbors, blocker = r.neighbors(ctx)
 	return out, blocker
-}
-
-// Denied returns the remotes whose NatsConnection no grant admits. It needs neither Secrets nor Trust.
-func (r Resolver) Denied(ctx context.Context) []render.LeafRemote {
-	var denied []render.LeafRemote
-	for _, spec := range r.Cluster.Spec.LeafRemotes {
-		blocker := r.get(ctx, spec.ConnectionRef, ofRemote, &natsv1beta1.NatsConnection{})
-		if blocker != nil && blocker.Reason == v1beta1.ReasonNoGrant {
-			denied = append(denied, render.LeafRemote{Connection: r.key(spec.ConnectionRef), Denied: blocker.Message})
-		}
-	}
-	return denied
 }
 
 func (r Resolver) key(ref natsv1beta1.ObjectReference) client.ObjectKey {

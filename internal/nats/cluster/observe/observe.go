@@ -119,7 +119,7 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 		}
 	}
 	for i := range pods.Items {
-		at(pods.Items[i].Name, "", "-0").Pod = &pods.Items[i]
+		at(pods.Items[i].Name, "", "-0").Pod = hideConfigErrors(&pods.Items[i])
 	}
 	for i := range pvcs.Items {
 		at(pvcs.Items[i].Name, "data-", "-0").PVC = &pvcs.Items[i]
@@ -209,7 +209,8 @@ func FindPVCs(
 		case err != nil:
 			return fact.Unknown[Servers](fmt.Sprintf("cannot read the PVC of %s: %v", name, err))
 		}
-		if pvc.Annotations[v1beta1.AnnotationStandalone] == "" && pvc.Annotations[v1beta1.AnnotationSystemAccount] == "" {
+		if cmp.Or(pvc.Annotations[v1beta1.AnnotationStandalone], pvc.Annotations[v1beta1.AnnotationSystemAccount],
+			pvc.Annotations[v1beta1.AnnotationEncryptionKey]) == "" {
 			continue
 		}
 		server.PVC = pvc
@@ -233,7 +234,7 @@ func (s *Server) readNamed(ctx context.Context, reader client.Reader, cluster *v
 	case client.IgnoreNotFound(err) != nil:
 		return err
 	case err == nil:
-		s.Pod = pod
+		s.Pod = hideConfigErrors(pod)
 	}
 	return nil
 }

@@ -1,9 +1,11 @@
 package reload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -81,7 +83,7 @@ func (a Actor) applyChange(
 		}
 		a.Events.Action(cluster, config, "ObjectApplied", "Apply", "Applied ConfigMap "+config.Name)
 	case Reload:
-		if err := a.put(ctx, cluster, toReload(config, now), server); err != nil {
+		if err := a.put(ctx, cluster, ToReload(config, now), server); err != nil {
 			return err
 		}
 		note := fmt.Sprintf("Reloading server %s to revision %s", server.Name, in.Rendered.Revision)
@@ -114,9 +116,20 @@ func (a Actor) requestReload(ctx context.Context, in Input, server string) error
 	if a.Reloader == nil || !answers {
 		return nil
 	}
-	err := a.Reloader.Reload(ctx, process.ID)
+	err := withoutValues(a.Reloader.Reload(ctx, process.ID), in.Servers.Get(server))
 	log.FromContext(ctx).V(1).Info("Sent reload request", "server", server, "error", err)
 	return err
+}
+
+// restartOnly matches the part of a server's refusal that precedes the old and new values.
+var restartOnly = regexp.MustCompile(`config reload not supported for [\w ]+`)
+
+// withoutValues removes the settings that a refusal may quote, if the server reads any from a Secret.
+func withoutValues(err error, server observe.Server) error {
+	if !errors.Is(err, sysapi.ErrRefused) || server.Pod != nil && render.ExtraConfigKey(server.Pod.Spec) == "" {
+		return err
+	}
+	return fmt.Errorf("%w: %s", sysapi.ErrRefused, cmp.Or(restartOnly.FindString(err.Error()), "see its log"))
 }
 
 // confirm requests a pending reload. An unanswered request is retried on the next reconcile until the window ends. A
@@ -157,7 +170,8 @@ func WithApplyState(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 	return out
 }
 
-func toReload(rendered *corev1.ConfigMap, now time.Time) *corev1.ConfigMap {
+// ToReload returns a copy of the ConfigMap that is marked as awaiting a reload.
+func ToReload(rendered *corev1.ConfigMap, now time.Time) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
 	annotate(out, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyReload))
 	annotate(out, v1beta1.AnnotationReloadSince, now.UTC().Format(time.RFC3339))

@@ -100,13 +100,13 @@ func TestDecideOnCertificates(t *testing.T) {
 			world: newInput(t, renewed).reloadRequested(time.Second).loaded().process(old), want: Confirm,
 		},
 		"not loaded at the end of the window": {
-			world: newInput(t, renewed).reloadRequested(window).loaded().process(old), want: Confirm,
+			world: newInput(t, renewed).reloadRequested(Window).loaded().process(old), want: Confirm,
 		},
 		"not loaded after the window": {
-			world: newInput(t, renewed).reloadRequested(window + time.Second).loaded().process(old), want: Restart, reason: late,
+			world: newInput(t, renewed).reloadRequested(Window + time.Second).loaded().process(old), want: Restart, reason: late,
 		},
 		"client certificate not loaded after the window": {
-			world: withClientTLS(t, clientRenewed).reloadRequested(window + time.Second).loaded().process(oldClient),
+			world: withClientTLS(t, clientRenewed).reloadRequested(Window + time.Second).loaded().process(oldClient),
 			want:  Restart, reason: late,
 		},
 		"loaded":      {world: newInput(t, renewed).reloadRequested(time.Hour).loaded(), want: Nothing},

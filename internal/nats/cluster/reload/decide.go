@@ -15,9 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// window is the time allowed for a reload before falling back to a restart. It includes up to two minutes for the
+// Window is the time allowed for a reload before falling back to a restart. It includes up to two minutes for the
 // kubelet to update the mounted ConfigMap.
-const window = 3 * time.Minute
+const Window = 3 * time.Minute
 
 // Decide returns the change that each existing, planned server needs.
 func Decide(in Input, now time.Time) Plan {
@@ -259,7 +259,7 @@ func (in Input) version(server observe.Server) string {
 func (in Input) confirm(server observe.Server, state applyState, now time.Time) (Need, string) {
 	process, answers := in.Processes[server.Name]
 	current := in.certificatesCurrent(process)
-	late := answers && now.Sub(state.since) > window
+	late := answers && now.Sub(state.since) > Window
 	switch {
 	case answers && current && hasLoaded(server, process, server.ConfigMap):
 		return Nothing, ""
@@ -269,7 +269,7 @@ func (in Input) confirm(server observe.Server, state applyState, now time.Time) 
 		return Restart, "reload failed: the server did not load its new certificate within three minutes"
 	case !in.Credentials:
 		return Nothing, "" // a reload cannot be requested
-	case in.unreachable(server) && now.Sub(state.since) > window:
+	case in.unreachable(server) && now.Sub(state.since) > Window:
 		return Restart, "reload failed: the controller cannot reach any server"
 	}
 	return Confirm, ""

@@ -87,7 +87,7 @@ func newInput(t *testing.T, changes ...func(*render.Input)) Input {
 // reloadRequested updates the first server's ConfigMap as if a reload was requested since ago.
 func (in Input) reloadRequested(since time.Duration) Input {
 	server := &in.Servers[0]
-	server.ConfigMap = toReload(in.Rendered.Servers[0].ConfigMap, now.Add(-since))
+	server.ConfigMap = ToReload(in.Rendered.Servers[0].ConfigMap, now.Add(-since))
 	in.Configs[server.Name] = true
 	return in
 }
@@ -292,9 +292,9 @@ func TestDecide(t *testing.T) {
 		"reload just requested":           {world: newInput(t, tags).reloadRequested(time.Second), want: Confirm},
 		"reload complete":                 {world: newInput(t, tags).reloadRequested(time.Second).loaded(), want: Nothing},
 		"reload completed long ago":       {world: newInput(t, tags).reloadRequested(time.Hour).loaded(), want: Nothing},
-		"reload at the end of the window": {world: newInput(t, tags).reloadRequested(window), want: Confirm},
+		"reload at the end of the window": {world: newInput(t, tags).reloadRequested(Window), want: Confirm},
 		"reload timed out": {
-			world: newInput(t, tags).reloadRequested(window + time.Second), want: Restart,
+			world: newInput(t, tags).reloadRequested(Window + time.Second), want: Restart,
 			reason: "reload failed: the server did not load its new configuration within three minutes",
 		},
 		"server unresponsive during a reload": {world: func() Input {
@@ -303,10 +303,10 @@ func TestDecide(t *testing.T) {
 			return in
 		}(), want: Confirm},
 		"no server reachable after the window": {
-			world: unreachable(t, window+time.Second, corev1.ConditionTrue), want: Restart,
+			world: unreachable(t, Window+time.Second, corev1.ConditionTrue), want: Restart,
 			reason: "reload failed: the controller cannot reach any server",
 		},
-		"no server reachable within the window": {world: unreachable(t, window, corev1.ConditionTrue), want: Confirm},
+		"no server reachable within the Window": {world: unreachable(t, Window, corev1.ConditionTrue), want: Confirm},
 		"no server reachable and Pod not ready": {world: unreachable(t, time.Hour, corev1.ConditionFalse), want: Confirm},
 		"credentials removed during a reload": {
 			world: func() Input {

@@ -23,13 +23,19 @@ func Cordon(from *corev1.ConfigMap) (*corev1.ConfigMap, error) {
 	if tags, _ := settings["server_tags"].([]any); !slices.Contains(tags, any(monitorapi.TagCordoned)) {
 		settings["server_tags"] = append(tags, monitorapi.TagCordoned)
 	}
+	return withSettings(from, settings), nil
+}
+
+// withSettings returns a ConfigMap to apply in place of from.
+func withSettings(from *corev1.ConfigMap, settings object) *corev1.ConfigMap {
 	annotations := maps.Clone(from.Annotations)
 	delete(annotations, v1beta1.AnnotationSpecDigest)
+	delete(annotations, v1beta1.AnnotationWithdrawn)
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: from.Namespace, Name: from.Name, Labels: maps.Clone(from.Labels), Annotations: annotations,
 		},
 		Data: map[string]string{ConfigKey: string(encodeJSON(settings))},
-	}, nil
+	}
 }

@@ -21,7 +21,7 @@ type object = map[string]any
 const (
 	volumeExtra = "extra-config"
 	dirExtra    = "/etc/nats-extra-config"
-	// fileExtra holds the settings from the user's Secret and includes nats.conf.
+	// fileExtra holds the secret settings and includes nats.conf.
 	fileExtra = "extra.conf"
 
 	pathInline = "spec.extraConfig.inline"
@@ -44,7 +44,7 @@ var (
 		domain store store_dir storedir max_mem max_mem_store max_memory_store max_file max_file_store sync sync_interval`)
 )
 
-// planSections sets the configuration that is merged over config, and the file for the user's Secret.
+// planSections sets the configuration that is merged over config, and the file with the secret settings.
 func (p *plan) planSections(in Input) error {
 	spec := p.cluster.Spec
 	p.sections = object{}
@@ -56,39 +56,57 @@ func (p *plan) planSections(in Input) error {
 		mergeInto(p.sections, object{Leafnodes: object{"remotes": remotes}})
 		p.secrets = append(p.secrets, Secret(p.cluster, LeafSecretName(p.cluster), files))
 	}
+	var inline object
 	if spec.ExtraConfig.Inline != nil {
-		inline, err := p.parseExtra(pathInline, spec.ExtraConfig.Inline.Raw)
-		if err != nil {
+		var err error
+		if inline, err = p.parseExtra(pathInline, spec.ExtraConfig.Inline.Raw); err != nil {
 			return err
 		}
-		mergeInto(p.sections, inline)
 	}
+	if err := p.planEncryption(in.Keys, inline); err != nil {
+		return err
+	}
+	secret := takeSecrets(inline)
+	mergeInto(p.sections, inline)
 	if spec.ExtraConfig.SecretKeyRef.Name != "" {
-		return p.planSecretConfig(in.SecretConfig)
+		if err := p.addSecretConfig(secret, in.SecretConfig); err != nil {
+			return err
+		}
+	} else if len(secret) == 0 && p.keys == (Keys{}) {
+		return nil
 	}
+	p.planSecretFile(secret)
 	return nil
 }
 
-// planSecretConfig copies the user's settings to a Secret key that is named after its content. An edit therefore
-// changes the Pod template, and a server that restarts before its turn keeps the previous settings.
-func (p *plan) planSecretConfig(text []byte) error {
+// addSecretConfig adds the settings from the user's Secret to secret.
+func (p *plan) addSecretConfig(secret object, text []byte) error {
 	extra, err := p.parseExtra(pathSecret, text)
 	if err != nil {
 		return err
 	}
-	file := fmt.Appendf(nil, "include %q\n", "../.."+dirConfig+"/"+ConfigKey)
 	generated := p.merged(configFor(*p, 0))
 	for _, key := range slices.Sorted(maps.Keys(extra)) {
-		if generated[key] != nil {
+		if generated[key] != nil || secret[key] != nil {
 			return &UnsupportedError{
 				Path: pathSecret, Message: key + " is already set, and a Secret can only add top-level keys",
 			}
 		}
-		file = fmt.Appendf(file, "%q: %s", key, encodeJSON(extra[key]))
+		secret[key] = extra[key]
 	}
+	return nil
+}
+
+// planSecretFile copies the secret settings to a Secret key that is named after its content. An edit therefore changes
+// the Pod template, and a server that restarts before its turn keeps the previous settings.
+func (p *plan) planSecretFile(secret object) {
+	file := fmt.Appendf(nil, "include %q\n", "../.."+dirConfig+"/"+ConfigKey)
+	for _, key := range slices.Sorted(maps.Keys(secret)) {
+		file = fmt.Appendf(file, "%q: %s", key, encodeJSON(secret[key]))
+	}
+	file = append(file, p.keys.encode()...)
 	p.extraKey = digest.Of([]any{p.cluster.UID, file})[:digestLength] + ".conf"
 	p.secrets = append(p.secrets, Secret(p.cluster, p.extraSecretName(), map[string][]byte{p.extraKey: file}))
-	return nil
 }
 
 func (p plan) extraSecretName() string { return p.cluster.Name + "-" + volumeExtra }
@@ -120,23 +138,27 @@ func (p plan) parseExtra(path string, text []byte) (object, error) {
 	}
 	generated := p.merged(configFor(p, 0))
 	for _, key := range slices.Sorted(maps.Keys(extra)) {
-		if problem := extraProblem(key, extra[key], generated); problem != "" {
+		if problem := extraProblem(path, key, extra[key], generated); problem != "" {
 			return nil, &UnsupportedError{Path: path, Message: problem}
 		}
 	}
 	return extra, nil
 }
 
-func extraProblem(key string, value any, generated object) string {
+func extraProblem(path, key string, value any, generated object) string {
 	const managed = " is managed by the controller; remove it"
+	name := key
+	if path == pathSecret { // a misplaced password can parse as a key
+		name = "a top-level key"
+	}
 	section, isObject := value.(object)
 	switch {
 	case key != strings.ToLower(key): // nats-server ignores case, so two spellings would compete
-		return key + " must be in lower case"
+		return name + " must be in lower case"
 	case slices.Contains(managedKeys, key):
 		return key + managed
 	case hasNull(value):
-		return key + " contains null, which nats-server would read as a string"
+		return name + " contains null, which nats-server would read as a string"
 	case !slices.Contains(sections, key):
 		return ""
 	case !isObject || generated[key] == nil:

@@ -40,6 +40,8 @@ type Input struct {
 	Preloads map[string]string
 	// SecretConfig is the value that spec.extraConfig.secretKeyRef selects.
 	SecretConfig []byte
+	// Keys are the values that spec.jetstream.encryption selects.
+	Keys Keys
 }
 
 // Trust is a NATS operator and its system account.
@@ -88,6 +90,8 @@ type Output struct {
 	ListenerTLS map[string]*Certificate
 	// Optional are the Services and Secrets of optional features.
 	Optional []client.Object
+	// KeyFingerprints identifies the servers' encryption keys.
+	KeyFingerprints Keys
 }
 
 // Server returns the named server and whether it is planned.

@@ -2,8 +2,14 @@ package render
 
 import (
 	"cmp"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kjson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -63,6 +69,61 @@ func leafRemotes(remotes []LeafRemote) ([]object, map[string][]byte) {
 		entries = append(entries, entry)
 	}
 	return entries, files
+}
+
+// leafFile matches the keys of the leaf remotes Secret, and captures the NatsConnection's namespace and name.
+var leafFile = regexp.MustCompile(`^([^_]+)_(.+)(\.creds|\.[0-9a-f]+\.ca\.crt)$`)
+
+// ConnectionOfFile returns the NatsConnection that a key of the leaf remotes Secret was copied from, if any.
+func ConnectionOfFile(key string) client.ObjectKey {
+	if match := leafFile.FindStringSubmatch(key); match != nil {
+		return client.ObjectKey{Namespace: match[1], Name: match[2]}
+	}
+	return client.ObjectKey{}
+}
+
+// A ConfiguredRemote is a leaf remote in a server's ConfigMap.
+type ConfiguredRemote struct {
+	// Connection is empty if the remote has neither credentials nor a CA.
+	Connection client.ObjectKey
+	URLs       []string
+}
+
+// WithoutRemotes returns a live ConfigMap without the leaf remotes that drop selects, and their names. The result has
+// its own revision, which the server reports once it has loaded it. It is nil if no remote is selected.
+func WithoutRemotes(from *corev1.ConfigMap, drop func(ConfiguredRemote) bool) (*corev1.ConfigMap, []string) {
+	var settings object
+	_ = kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings) // invalid JSON has no remotes
+	section, _ := settings[Leafnodes].(object)
+	entries, _ := section["remotes"].([]any)
+	var dropped []string
+	entries = slices.DeleteFunc(entries, func(entry any) bool {
+		var parsed struct {
+			URLs        []string  `json:"urls"`
+			Credentials string    `json:"credentials"`
+			TLS         tlsConfig `json:"tls"`
+		}
+		_ = kjson.Unmarshal(encodeJSON(entry), &parsed) // a manually edited field stays empty
+		connection := ConnectionOfFile(path.Base(cmp.Or(parsed.Credentials, parsed.TLS.CAFile)))
+		switch {
+		case !drop(ConfiguredRemote{connection, parsed.URLs}):
+			return false
+		case connection.Name == "":
+			dropped = append(dropped, strings.Join(parsed.URLs, ","))
+		default:
+			dropped = append(dropped, connection.String())
+		}
+		return true
+	})
+	if len(dropped) == 0 {
+		return nil, nil
+	}
+	section["remotes"] = entries
+	revision := digest.Of(settings)[:digestLength]
+	settings["server_metadata"] = object{metadataRevision: revision}
+	next := withSettings(from, settings)
+	metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1beta1.AnnotationConfigRevision, revision)
+	return next, dropped
 }
 
 // configVolume returns the volume with nats.conf. A leaf node's credentials share it, so that the kubelet updates both

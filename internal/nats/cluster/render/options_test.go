@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -22,6 +23,14 @@ func TestExtraConfigRejectsManagedKeysByName(t *testing.T) {
 		{`{}`, `system_account: s3cret`, "secretKeyRef: system_account is managed"},
 		{`{}`, `jetstream: {key: s3cret}`, "jetstream is already set"},
 		{`{"debug":true}`, `debug: false`, "debug is already set"},
+		{`{"jetstream":{"EK":"s3cret","prev_key":"s3cret","tpm":{"srk_password":"s3cret"}}}`, `{}`, ""},
+		{`{"jetstream":{"key":"s3cret","ek":"s3cret"}}`, `{}`, "must be one string"},
+		{`{"authorization":{"users":[{"user":"a","Pass":"s3cret"}]}}`, `{}`, ""},
+		{`{"cluster":{"no_advertise":true,"authorization":{"user":"a","password":"s3cret"}}}`, `{}`, ""},
+		{`{"ocsp":{"url":"https://a:s3cret@host"}}`, `{}`, ""},
+		{`{"authorization":{"token":"s3cret"}}`, `authorization: {timeout: 1}`, "authorization is already set"},
+		{`{}`, `Xs3cret: 1`, "a top-level key must be in lower case"},
+		{`{}`, `s3cret:`, "a top-level key contains null"},
 		{`{}`, `authorization { token = s3cret }`, "must be a YAML or JSON mapping"},
 	} {
 		out, err := render.Render(with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
@@ -87,5 +96,29 @@ func TestCordonChangesOnlyOneConfigMap(t *testing.T) {
 	cordoned.ConfigMap.Data = before.Servers[1].ConfigMap.Data
 	if diff := cmp.Diff(string(documents(t, before)), string(documents(t, after))); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestWithoutRemotesKeepsTheOthers(t *testing.T) {
+	remotes := []render.LeafRemote{
+		{Connection: client.ObjectKey{Namespace: "hub", Name: "a.creds"}, URLs: []string{"tls://a"}, Credentials: []byte{}},
+		{Connection: client.ObjectKey{Namespace: "hub", Name: "b.1"}, URLs: []string{"tls://b"}, CA: []byte("x")},
+		{Connection: client.ObjectKey{Namespace: "hub", Name: "c"}, URLs: []string{"tls://c"}},
+	}
+	out, err := render.Render(with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+		spec.LeafRemotes, in.LeafRemotes = make([]v1beta1.LeafRemote, len(remotes)), remotes
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []string{"hub/a.creds", "hub/b.1", "tls://c"} {
+		next, dropped := render.WithoutRemotes(out.Servers[0].ConfigMap, func(r render.ConfiguredRemote) bool {
+			return r.URLs[0] == remotes[i].URLs[0]
+		})
+		text := next.Data[render.ConfigKey]
+		if !cmp.Equal(dropped, []string{want}) || strings.Count(text, "tls://") != 2 ||
+			strings.Contains(text, remotes[i].URLs[0]) || strings.Contains(text, out.Revision) {
+			t.Errorf("dropped %v, want %s: %s", dropped, want, text)
+		}
 	}
 }

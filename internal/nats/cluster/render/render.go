@@ -38,6 +38,8 @@ type plan struct {
 	// secrets have the files of leaf remotes and of the extra configuration. extraKey names the latter, or is "".
 	secrets  []client.Object
 	extraKey string
+	// keys are the encryption keys, from Input.Keys or the inline configuration.
+	keys Keys
 }
 
 // clustered reports whether there is more than one server. A single server must run standalone, because clustered
@@ -101,6 +103,8 @@ func Render(in Input) (Output, error) {
 		RoutesTLS:   p.routesTLS,
 		ListenerTLS: p.listenerTLS,
 		Optional:    append(listenerServices(p), p.secrets...),
+
+		KeyFingerprints: p.keys.Fingerprints(),
 	}, nil
 }
 

@@ -75,6 +75,9 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationPreloads,
 			digest.Of(p.preloads)[:digestLength])
 	}
+	if key := p.keys.Fingerprints().Current; key != "" {
+		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationEncryptionKey, key)
+	}
 	if p.pvc() != nil {
 		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{pvcTemplate(p, server)}
 	}

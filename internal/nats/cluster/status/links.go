@@ -1,6 +1,8 @@
 package status
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -18,7 +20,12 @@ func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Conditio
 		conditions = append(conditions, connected)
 	}
 	if len(r.Cluster.Spec.LeafRemotes) > 0 {
-		next.LeafRemotes, connected = r.Links.LeafStatus(r.Resolved.Remotes, render.Size(r.Cluster))
+		remotes := r.Resolved.Remotes
+		if remotes == nil { // the reconcile stopped before it resolved them
+			remotes = r.Withdrawal.Denied
+		}
+		next.LeafRemotes, connected = r.Links.LeafStatus(remotes, render.Size(r.Cluster))
+		connected.Message = strings.TrimPrefix(r.Withdrawal.Open+" "+connected.Message, " ")
 		conditions = append(conditions, connected)
 	}
 	if r.PodMonitor != nil {

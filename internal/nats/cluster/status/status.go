@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -60,6 +61,8 @@ type Report struct {
 	// Links holds the gateway and leaf node connections, and Resolved the remotes that should be connected.
 	Links    links.Observation
 	Resolved links.Resolved
+	// Withdrawal describes the leaf remotes that have no grant.
+	Withdrawal withdraw.Result
 	// PodMonitor is the PodMonitorReady condition, or nil.
 	PodMonitor *metav1.Condition
 	// Inventory lists the optional objects. nil preserves status.inventory.

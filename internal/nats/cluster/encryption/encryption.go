@@ -1,0 +1,144 @@
+// Package encryption reads the JetStream encryption keys, and blocks a change of key that would lose stored data.
+//
+// nats-server encrypts plain data and converts between ciphers when it starts. It cannot decrypt, and its conversion
+// to a new key is incomplete: it loses every consumer, and a clustered server then fails to start. A key can therefore
+// change only on a standalone server without consumers.
+//
+// # Safety
+//
+// A fingerprint of each key that may have been used is recorded on the PVC, so the check outlives the NatsCluster. The
+// Pod and its template also count, which covers the time before the record is written. Servers read a copy of the keys
+// that is named after its content, so an edit of the user's Secret reaches no server while it is blocked.
+package encryption
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// ReadKeys returns the keys that spec.jetstream.encryption selects. secrets must bypass the cache.
+func ReadKeys(
+	ctx context.Context, secrets client.Reader, cluster *v1beta1.NatsCluster,
+) (render.Keys, *workload.Blocker) {
+	js := cluster.Spec.JetStream
+	if js == nil || js.Encryption == nil {
+		return render.Keys{}, nil
+	}
+	var keys [2]string
+	for i, ref := range []v1beta1.SecretKeyReference{js.Encryption.KeySecretRef, js.Encryption.PreviousKeySecretRef} {
+		if ref.Name == "" {
+			continue
+		}
+		var secret corev1.Secret
+		err := secrets.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, &secret)
+		if err == nil && len(bytes.TrimSpace(secret.Data[ref.Key])) == 0 {
+			err = errors.New("it is missing or empty")
+		}
+		if err != nil {
+			return render.Keys{}, &workload.Blocker{Reason: v1beta1.ReasonEncryptionKeyNotReady, Message: fmt.Sprintf(
+				"Cannot read key %s of Secret %s: %v. Create it, or correct spec.jetstream.encryption.", ref.Key, ref.Name, err)}
+		}
+		keys[i] = string(secret.Data[ref.Key])
+	}
+	return render.Keys{Current: keys[0], Previous: keys[1]}, nil
+}
+
+// Check returns a Blocker if a server could not read all its data with the rendered keys. If neverReady is true, a Pod
+// that has not started can still get another key.
+func Check(out render.Output, servers observe.Servers, verdict settled.Verdict, neverReady bool) *workload.Blocker {
+	for _, server := range servers {
+		if _, planned := out.Server(server.Name); !planned || server.PVC == nil {
+			continue
+		}
+		used := usedKeys(server)
+		if server.StatefulSet != nil && !neverReady {
+			used = with(used, server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationEncryptionKey])
+		}
+		if problem := problem(out, server, used, verdict); problem != "" {
+			return &workload.Blocker{Reason: v1beta1.ReasonEncryptionKeyChanged, Message: problem}
+		}
+	}
+	return nil
+}
+
+func problem(out render.Output, server observe.Server, used []string, verdict settled.Verdict) string {
+	const migrate = "Restore the key. To change it, create a new NatsCluster and mirror or restore the streams."
+	wanted, name := out.KeyFingerprints, server.Name
+	unreadable := slices.ContainsFunc(used, func(k string) bool { return k != wanted.Current && k != wanted.Previous })
+	switch consumers := verdict.Servers[name].StandaloneConsumers; {
+	case len(used) == 0, !unreadable && slices.Contains(used, wanted.Current):
+		return ""
+	case wanted.Current == "":
+		return "The data of " + name + " is encrypted, and nats-server cannot decrypt it. " + migrate
+	case len(out.Servers) > 1:
+		return "The data of " + name + " has another encryption key, which a clustered server cannot change. " + migrate
+	case unreadable:
+		return "The data of " + name + " has another encryption key. Restore that key, or select it with " +
+			"spec.jetstream.encryption.previousKeySecretRef until the server has restarted and is Settled."
+	case !verdict.Settled:
+		return "A new encryption key would discard every consumer, and " + name + " has not reported its consumers. " +
+			"Run it with the previous key until it is Settled."
+	case len(consumers) > 0:
+		return fmt.Sprintf("A new encryption key would discard %s, which nats-server cannot convert. "+
+			"Restore the key, or delete the consumers first.", consumers.Objects())
+	}
+	return ""
+}
+
+// usedKeys returns the fingerprints of the keys with which the server may have written to its PVC, sorted.
+func usedKeys(server observe.Server) []string {
+	used := strings.Fields(server.PVC.Annotations[v1beta1.AnnotationEncryptionKey])
+	if server.HasRun() {
+		used = with(used, server.Pod.Annotations[v1beta1.AnnotationEncryptionKey])
+	}
+	return with(used, render.InlineKeyFingerprint(server.ConfigMap))
+}
+
+func with(keys []string, key string) []string {
+	if key == "" {
+		return keys
+	}
+	return slices.Compact(slices.Sorted(slices.Values(append(keys, key))))
+}
+
+// Record updates the fingerprints on the PVCs. It forgets an earlier key once the server has converted its data.
+func Record(
+	ctx context.Context, c client.Client, owner string, servers observe.Servers, verdict settled.Verdict,
+) error {
+	var errs []error
+	for _, server := range servers {
+		if server.PVC == nil || server.PVCTerminating() {
+			continue
+		}
+		if record := recordFor(server, verdict); record != server.PVC.Annotations[v1beta1.AnnotationEncryptionKey] {
+			errs = append(errs, apply.Edit(ctx, c, server.PVC, func(pvc *corev1.PersistentVolumeClaim) {
+				metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta1.AnnotationEncryptionKey, record)
+			}, client.FieldOwner(owner+"-encryption")))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func recordFor(server observe.Server, verdict settled.Verdict) string {
+	if server.NotReady() == "" && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == "" {
+		if key := server.Pod.Annotations[v1beta1.AnnotationEncryptionKey]; key != "" {
+			return key
+		}
+	}
+	return strings.Join(usedKeys(server), " ")
+}

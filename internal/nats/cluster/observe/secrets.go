@@ -1,0 +1,31 @@
+package observe
+
+import (
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+// hideConfigErrors replaces the output of a failed server that reads settings from a Secret, because nats-server quotes
+// the values that it rejects. It keeps a fatal log line, which the server writes only after accepting its settings.
+func hideConfigErrors(pod *corev1.Pod) *corev1.Pod {
+	if render.ExtraConfigKey(pod.Spec) == "" {
+		return pod
+	}
+	for _, status := range pod.Status.ContainerStatuses {
+		for _, exit := range []*corev1.ContainerStateTerminated{
+			status.State.Terminated, status.LastTerminationState.Terminated,
+		} {
+			if exit == nil || status.Name != Container {
+				continue
+			}
+			output := strings.TrimSpace(exit.Message)
+			if !strings.Contains(output[strings.LastIndex(output, "\n")+1:], " [FTL] ") {
+				exit.Message = "the error may quote a Secret, so see kubectl logs " + pod.Name + " -n " + pod.Namespace
+			}
+		}
+	}
+	return pod
+}
