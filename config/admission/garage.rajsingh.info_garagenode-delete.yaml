@@ -27,7 +27,8 @@ spec:
   - name: dataLossAccepted
     expression: |-
       !oldObject.?status.?inLayout.orValue(false) &&
-      oldObject.metadata.?annotations[?'garage.rajsingh.info/allow-missing-data'].orValue('') == 'true'
+      oldObject.metadata.?annotations[?'garage.rajsingh.info/allow-missing-data'].orValue('').lowerAscii() ==
+      oldObject.?status.?nodeId.orValue(oldObject.spec.?nodeId.orValue(dyn(oldObject.metadata).uid)).lowerAscii()
   - name: replacedAsLost
     expression: |-
       oldObject.metadata.?annotations[?'garage.rajsingh.info/acknowledge-lost-source'].hasValue() &&

@@ -140,8 +140,8 @@ spec:
                     type: object
                   traceSink:
                     description: |-
-                      traceSink is the URL of an OpenTelemetry collector. Tracing is disabled by default. Changing it restarts the
-                      nodes one at a time.
+                      traceSink is the URL of an OpenTelemetry collector. Tracing is disabled by default. Garage cannot authenticate to
+                      the collector, so a user, password or query in the URL is dropped. Changing it restarts the nodes one at a time.
                     maxLength: 512
                     minLength: 1
                     pattern: ^https?://[^\s"\\]+$

@@ -1266,6 +1266,7 @@ spec:
                       existingClaim:
                         description: |-
                           existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
+                          It adds the annotation garage.rajsingh.info/disk-settings.
                           Immutable once the node has started.
                         maxLength: 253
                         minLength: 1
@@ -1380,6 +1381,7 @@ spec:
                         existingClaim:
                           description: |-
                             existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
+                            It adds the annotation garage.rajsingh.info/disk-settings.
                             Immutable once the node has started.
                           maxLength: 253
                           minLength: 1
@@ -1516,6 +1518,7 @@ spec:
                       existingClaim:
                         description: |-
                           existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
+                          It adds the annotation garage.rajsingh.info/disk-settings.
                           Immutable once the node has started.
                         maxLength: 253
                         minLength: 1

@@ -57,6 +57,7 @@ type NodeStorage struct {
 // NodeVolumeShape contains the settings common to all volumes of a GarageNode.
 type NodeVolumeShape struct {
 	// existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
+	// It adds the annotation garage.rajsingh.info/disk-settings.
 	// Immutable once the node has started.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

@@ -40,6 +40,9 @@ const (
 	AnnotationClusterUID = "garage.rajsingh.info/cluster-uid"
 	// AnnotationDatabaseEngine records on a PVC the engine that wrote its metadata. Other engines cannot read it.
 	AnnotationDatabaseEngine = "garage.rajsingh.info/database-engine"
+	// AnnotationDiskSettings records on a PVC the settings with which Garage wrote the node's disks. A Kubernetes Node
+	// has it with a suffix for each GarageCluster whose pool stores data there. It is removed when the node is drained.
+	AnnotationDiskSettings = "garage.rajsingh.info/disk-settings"
 	// AnnotationDrain requests a drain when set to "true" on a GarageNode. The node's data moves to the other nodes,
 	// after which it can be deleted. Removing the annotation cancels the drain. On a GarageCluster, it retires the site.
 	AnnotationDrain = "garage.rajsingh.info/drain"
@@ -73,8 +76,9 @@ const (
 	// permanently down.
 	AnnotationSkipDeadNodes = "garage.rajsingh.info/skip-dead-nodes"
 	// AnnotationAllowMissingData accepts possible data loss. On a GarageCluster, its value is a layout version, and
-	// skip-dead-nodes then proceeds even if data is not synced or the nodes could return. Set to "true" on a lost
-	// GarageNode that no longer has a layout role, it allows deletion without a drain.
+	// skip-dead-nodes then proceeds even if data is not synced or the nodes could return. On a GarageNode, the
+	// node ID allows the deletion of a lost node that has no layout role, and the UIDs of deleted data PVCs release them
+	// even if they may have the last replica.
 	AnnotationAllowMissingData = "garage.rajsingh.info/allow-missing-data"
 )
 

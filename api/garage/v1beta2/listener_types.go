@@ -109,8 +109,8 @@ type AdminSpec struct {
 	// nodes one at a time.
 	// +optional
 	MetricsRequireToken *bool `json:"metricsRequireToken,omitempty"`
-	// traceSink is the URL of an OpenTelemetry collector. Tracing is disabled by default. Changing it restarts the
-	// nodes one at a time.
+	// traceSink is the URL of an OpenTelemetry collector. Tracing is disabled by default. Garage cannot authenticate to
+	// the collector, so a user, password or query in the URL is dropped. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512

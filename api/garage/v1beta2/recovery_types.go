@@ -5,6 +5,9 @@ const (
 	// AnnotationAcknowledgeLostSource on a GarageNode, set to its node ID together with AnnotationDrain, declares the
 	// node permanently lost. It cannot be withdrawn once the operator has accepted it.
 	AnnotationAcknowledgeLostSource = "garage.rajsingh.info/acknowledge-lost-source"
+	// AnnotationLostSourceRefused marks a GarageNode that was running after it was declared lost. The operator does not
+	// accept that declaration during a later outage.
+	AnnotationLostSourceRefused = "garage.rajsingh.info/lost-source-refused"
 	// AnnotationRemoveLostRole on a GarageNode, set to its node ID, lets the operator remove the layout role of a node
 	// that is acknowledged as lost.
 	AnnotationRemoveLostRole = "garage.rajsingh.info/remove-lost-role"

@@ -108,6 +108,7 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 	r.Title, r.Confirmation = "Declare "+node.Name+" lost", node.Name
 	r.Effect = "The operator stops the node, removes its role, and restores its replicas from the other nodes."
 	r.Danger = "This cannot be undone. Data that exists only on this node is lost, and its disks must never rejoin."
+	r.Loss = observe.ReplicasOf(node.Name)
 	r.Outcome = "Delete the GarageNode, then provide empty volumes for its replacement."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		entry, lost := observe.Lost(c.Object.(*v1beta2.GarageCluster), id)
@@ -115,5 +116,6 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 	}
 	return r.annotating(node, fields{
 		v1beta2.AnnotationDrain: "true", v1beta2.AnnotationAcknowledgeLostSource: id, v1beta2.AnnotationRemoveLostRole: id,
+		v1beta2.AnnotationLostSourceRefused: nil,
 	}), nil
 }

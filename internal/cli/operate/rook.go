@@ -12,6 +12,9 @@ import (
 )
 
 func (r *Request) replaceOSD(name string, d *appsv1.Deployment, o Options) (*Request, error) {
+	if o.Lost {
+		return nil, fmt.Errorf("%w: an OSD is destroyed only once Ceph no longer needs its data; omit --lost", ErrRefused)
+	}
 	r.Done = func(c *status.Cluster) (bool, error) {
 		member := c.Member(name)
 		if member == nil {

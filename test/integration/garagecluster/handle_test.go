@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
@@ -72,7 +73,8 @@ func TestHandleAddsAndDrainsExternalNode(t *testing.T) {
 	}
 }
 
-// An external node is accepted as lost only after its process has stopped. It has the only replica of its data.
+// An external node is accepted as lost only if it is declared lost after its process has stopped. It has the only
+// replica of its data.
 func TestHandleRemovesLostExternalNode(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -82,6 +84,10 @@ func TestHandleRemovesLostExternalNode(t *testing.T) {
 	l.Expect(l.acknowledgeLoss("second", l.nodes()["second"].Spec.NodeID)).To(gomega.Succeed())
 	l.Eventually(l.reportsLoss(v1beta2.ReasonRecoveryBlocked)).Should(gomega.Succeed())
 	l.Expect(second.Kill()).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) []metav1.Condition { return l.getCluster(g).Status.Conditions }).
+		Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring("it was running after"))))
+	l.Expect(l.mergePatch(new(l.nodes()["second"]),
+		"metadata: {annotations: {"+v1beta2.AnnotationLostSourceRefused+": null}}")).To(gomega.Succeed())
 	for _, reason := range []string{"WaitingForRoleRemoval", "SettlingLayout", "Completed"} {
 		l.followAdvice(reason)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -85,8 +86,8 @@ func (l *fixture) userPVC(name string) v1beta1.NodeVolume {
 }
 
 // The cluster has an operator-created node, a user-managed node with its own PVCs, and an external node. Switching to
-// the Manual policy restarts nothing, recreating the cluster keeps the node IDs, and the user's PVCs are never
-// modified.
+// the Manual policy restarts nothing, recreating the cluster keeps the node IDs, and the user's PVCs only get the
+// record of their settings.
 func TestUserManagedNodes(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -153,7 +154,7 @@ func TestUserManagedNodes(t *testing.T) {
 }
 
 // A cluster on user-managed PVCs is deleted with its GarageNodes and recreated from the same manifests. Only the layout
-// on the disks still shows which cluster they belong to.
+// on the disks still shows which cluster they belong to. With another engine or factor, no node starts.
 func TestClusterOnUserPVCsCanBeRecreated(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -172,7 +173,17 @@ func TestClusterOnUserPVCsCanBeRecreated(t *testing.T) {
 		}
 		cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
 			cluster.Spec.LayoutPolicy, cluster.Spec.Storage.Replicas = v1beta2.LayoutPolicyManual, nil
+			if before != nil {
+				cluster.Spec.Database = &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseSQLite}
+				cluster.Spec.Replication.Factor = 2
+			}
 		})
+		if before != nil {
+			l.expectNoStart("PVC a-metadata was written with spec.database.engine lmdb")
+			l.Expect(l.mergePatch(cluster, "spec: {database: null}")).To(gomega.Succeed())
+			l.expectNoStart("was written with spec.replication.factor 3")
+			l.Expect(l.mergePatch(cluster, "spec: {replication: {factor: 3}}")).To(gomega.Succeed())
+		}
 		l.waitReady(cluster)
 		if before == nil {
 			before = l.identities()
@@ -189,6 +200,19 @@ func TestClusterOnUserPVCsCanBeRecreated(t *testing.T) {
 	}
 }
 
+// expectNoStart waits for the message in the Ready condition, and checks that no workload exists.
+func (l *fixture) expectNoStart(message string) {
+	l.Helper()
+	l.Eventually(func() ([]metav1.Condition, error) {
+		var cluster v1beta2.GarageCluster
+		err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: clusterName}, &cluster)
+		return cluster.Status.Conditions, err
+	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(message))))
+	var sets appsv1.StatefulSetList
+	l.Expect(l.client.List(l.Context(), &sets, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	l.Expect(sets.Items).To(gomega.BeEmpty())
+}
+
 // deleteUserNodes deletes the remaining GarageNodes and checks that the PVCs and the external server survive.
 func (l *fixture) deleteUserNodes(outside *realgarage.Server) {
 	l.Helper()
@@ -197,6 +221,7 @@ func (l *fixture) deleteUserNodes(outside *realgarage.Server) {
 	}
 	l.waitDeleted("known")
 	for name, pvc := range l.pvcs() {
+		delete(pvc.Annotations, v1beta2.AnnotationDiskSettings)
 		if strings.HasPrefix(name, "mine-") && (len(pvc.Labels) > 0 || len(pvc.Annotations) > 0) {
 			l.Errorf("the user's PVC %s was modified: %v %v", name, pvc.Labels, pvc.Annotations)
 		}

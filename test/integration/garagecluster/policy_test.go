@@ -30,9 +30,10 @@ func TestDeletePolicy(t *testing.T) {
 	}
 	cases := map[string]struct {
 		external bool
-		givenUp  bool
-		status   v1beta1.GarageNodeStatus
-		refused  bool
+		// givenUp is the value of allow-missing-data, with "uid" for the UID of the GarageNode.
+		givenUp string
+		status  v1beta1.GarageNodeStatus
+		refused bool
 	}{
 		"new":    {},
 		"known":  {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false)}},
@@ -53,10 +54,12 @@ func TestDeletePolicy(t *testing.T) {
 		"outside": {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true)}, refused: true},
 		"emptied": {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}},
 		"lost": {
-			givenUp: true, status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)},
+			givenUp: id, status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)},
 		},
+		"lost-no-id": {givenUp: "uid", status: v1beta1.GarageNodeStatus{EverInLayout: new(true)}},
+		"unnamed":    {givenUp: "true", status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true)}, refused: true},
 		"too-early": {
-			givenUp: true, status: v1beta1.GarageNodeStatus{
+			givenUp: id, status: v1beta1.GarageNodeStatus{
 				NodeID: id, InLayout: new(true), EverInLayout: new(true),
 			}, refused: true,
 		},
@@ -74,8 +77,8 @@ func TestDeletePolicy(t *testing.T) {
 			spec.Storage = &v1beta1.NodeStorage{Metadata: folder, Data: &folder}
 		})
 		node := l.nodes()[name]
-		if c.givenUp {
-			node.Annotations = map[string]string{v1beta2.AnnotationAllowMissingData: "true"}
+		if value := strings.Replace(c.givenUp, "uid", string(node.UID), 1); value != "" {
+			node.Annotations = map[string]string{v1beta2.AnnotationAllowMissingData: value}
 			l.Expect(l.client.Update(t.Context(), &node)).To(gomega.Succeed())
 		}
 		node.Status = c.status

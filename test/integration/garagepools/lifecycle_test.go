@@ -83,6 +83,7 @@ func TestReplacementJoinsBeforeMemberDrains(t *testing.T) {
 	f.untilReady()
 	f.expectMembers(1, 2, 3)
 	f.Expect([]int{f.garage.Blocks(0), f.garage.Blocks(3)}).To(gomega.Equal([]int{0, 4}))
+	f.Expect(f.host(0).Annotations).To(gomega.HaveLen(1), "the record of a drained member's disks must be removed")
 }
 
 func TestRemovedPoolDrainsOneMemberAtATime(t *testing.T) {

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 )
@@ -90,7 +91,11 @@ func (p *pipeline) converge(ctx context.Context, retained workload.Retained) {
 		return
 	}
 	objects, ok := p.renderSpec(ctx, secrets, retained)
-	if !ok || !p.observeMembers(ctx) {
+	if !ok {
+		return
+	}
+	holders, ok := p.checkDiskSettings(ctx, objects)
+	if !ok || !p.observeMembers(ctx) || !p.out.proceed(disksettings.Record(ctx, p.env, p.snap.Cluster, holders)) {
 		return
 	}
 	volumes, ok := p.expandPVCs(ctx)
@@ -184,6 +189,17 @@ func (p *pipeline) renderSpec(
 		p.warnAboutTags()
 	}
 	return objects, p.out.proceed(result) && p.syncPublicEndpoints(ctx)
+}
+
+// checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data.
+func (p *pipeline) checkDiskSettings(ctx context.Context, objects workload.Objects) ([]disksettings.Holder, bool) {
+	holders, err := workload.SettingsHolders(ctx, p.env, p.snap, objects.Nodes)
+	if err != nil {
+		return nil, p.out.proceed(step.Fail(p.snap.Cluster, err))
+	}
+	holders = append(holders, p.pools.SettingsHolders()...)
+	problem := disksettings.Check(holders)
+	return holders, problem == "" || p.out.proceed(step.Block(problem))
 }
 
 // syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/tuning"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
@@ -26,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -66,7 +68,11 @@ func (r *Reconciler) Preview(
 		p.steps.Note(preview.Migrate, fmt.Sprintf("Changing the replication factor from %d to %d stops all nodes, "+
 			"so S3 is unavailable. It starts once the annotation %s confirms it and its checks pass.",
 			render.Factor(cluster), render.DesiredFactor(cluster), v1beta2.AnnotationPurgeClusterLayout))
+		lost, consent := factor.Discards(cluster, render.Factor(cluster), render.DesiredFactor(cluster))
+		p.steps.Discard(consent, lost)
 	}
+	p.steps = slices.Concat(p.steps, operations.Preview(cluster.Annotations, layoutInput),
+		recovery.Preview(recovery.Input{Snapshot: p.snap, Layout: layoutPlan, Now: p.env.Clock.Now()}))
 	p.previewMembers()
 	p.previewRoles(layoutInput)
 	if layoutInput.ReadOnly && p.steps.Has(preview.Create, preview.Rebalance) {
@@ -109,6 +115,9 @@ func (p *previewer) prepare(ctx context.Context, edited *v1beta1.GarageNode) boo
 		return false
 	}
 	objects, ok := p.renderSpec(ctx, secrets, retained)
+	if ok {
+		_, ok = p.checkDiskSettings(ctx, objects)
+	}
 	if !ok {
 		return false
 	}
@@ -210,6 +219,10 @@ func (p *previewer) previewDrain(ctx context.Context, inputs topology.Inputs, la
 	in, err := inputs.Drain(ctx, p.snap, layoutPlan)
 	if err != nil || in.Request == nil {
 		return err
+	}
+	if node, _ := p.snap.Nodes.Get(in.Request.Name); node.GarageNode != nil &&
+		node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
+		return nil // the drain annotation is part of the acknowledgement
 	}
 	const reason = "the data moves to the other nodes and is verified there"
 	p.steps.Add(preview.Drain, reason, in.Request.Name)

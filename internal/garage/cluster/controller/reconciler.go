@@ -112,11 +112,7 @@ func (r *Reconciler) env() step.Env {
 // tearDown finalizes a GarageCluster that is being deleted and reports what the deletion is waiting for.
 func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	key := client.ObjectKeyFromObject(cluster)
-	prepare := r.tearDownPools
-	if cluster.IsEdge() {
-		prepare = r.removeEdgeRoles
-	}
-	waitingFor, err := prepare(ctx, cluster)
+	waitingFor, err := r.prepareTearDown(ctx, cluster)
 	if err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
@@ -134,6 +130,18 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 	r.Metrics.Forget(v1beta2.KindGarageCluster, key) // the gate metrics no longer apply
 	r.Metrics.Conditions(v1beta2.KindGarageCluster, key, cluster.Status.Conditions)
 	return outcome.Result(out)
+}
+
+// prepareTearDown stops the pools or removes the edge gateways' roles, unless the Pods are to be orphaned. It returns
+// what it is waiting for.
+func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (string, error) {
+	switch orphaning, err := removal.Orphaning(ctx, r.Live, cluster); {
+	case err != nil || orphaning:
+		return "", err
+	case cluster.IsEdge():
+		return r.removeEdgeRoles(ctx, cluster)
+	}
+	return r.tearDownPools(ctx, cluster)
 }
 
 // forget drops the in-memory state of a GarageCluster that no longer exists and finalizes its remaining nodes.

@@ -1,14 +1,17 @@
 package observe
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
 // Lost returns the persisted record of a lost node ID, and whether there is one.
@@ -59,6 +62,24 @@ func (s Snapshot) Recovering() string {
 func (n Node) Confirms(annotation string) bool {
 	id := Recorded(n.GarageNode)
 	return id != "" && strings.EqualFold(n.GarageNode.Annotations[annotation], string(id))
+}
+
+// LossTarget returns the value of the allow-missing-data annotation that lets the node be deleted without a drain: its
+// node ID or, if it has none, the UID of the GarageNode. Neither can name a later node.
+func LossTarget(node *v1beta1.GarageNode) string {
+	return cmp.Or(node.Status.NodeID, strings.ToLower(node.Spec.NodeID), string(node.UID))
+}
+
+// AllowsMissingData reports whether the allow-missing-data annotation names the node.
+func AllowsMissingData(node *v1beta1.GarageNode) bool {
+	value := node.Annotations[v1beta2.AnnotationAllowMissingData]
+	return value != "" && strings.EqualFold(value, LossTarget(node))
+}
+
+// ReplicasOf returns what a cluster loses with a node that was not drained. Garage cannot count that for a node that is
+// down, or tell which replicas were the last ones.
+func ReplicasOf(node string) loss.Loss {
+	return loss.Loss{loss.Unknown("node", node, "object replica")}
 }
 
 // OutdatedPVCs returns the names of the node's PVCs that a lost node has used.

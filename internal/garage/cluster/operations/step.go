@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 // Runner is the reconcile step that runs the operations that users request by annotation.
@@ -62,6 +64,24 @@ func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOp
 	return last, step.Requeue(step.WhenActed, "an operation finished")
 }
 
+// Preview returns what the requested layout operations would discard, and which of them would be refused.
+func Preview(annotations map[string]string, in layout.Input) (steps preview.Steps) {
+	for _, kind := range kinds {
+		value, given := annotations[kind.annotation]
+		request := kind.read(value, annotations)
+		if in.Request = request.Layout; !given || in.Request == nil {
+			continue
+		}
+		if why := cmp.Or(request.Invalid, layout.Evaluate(in).Refused); why != "" {
+			steps.Note(preview.Blocked, kind.annotation+": "+why)
+			continue
+		}
+		lost, consent := layout.Discards(in)
+		steps.Discard(consent, lost)
+	}
+	return steps
+}
+
 func emitResult(recorder events.Recorder, cluster *v1beta2.GarageCluster, last *v1beta2.LastOperation) {
 	note := fmt.Sprintf("%s: %s", last.Type, *last.Value)
 	if *last.Succeeded {
@@ -95,11 +115,14 @@ func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) Input {
 	return in
 }
 
-// consistencyProblem explains why a node may not be running in the consistent mode, or returns "".
+// consistencyProblem explains why a read may miss a row that another node has, or returns "".
 func consistencyProblem(snap observe.Snapshot) string {
 	if mode := render.Consistency(snap.Cluster); mode != v1beta2.ConsistencyConsistent {
 		return fmt.Sprintf("spec.replication.consistencyMode is %s; set it to %s first",
 			mode, v1beta2.ConsistencyConsistent)
+	}
+	if name := snap.ReplacingLost(); name != "" {
+		return "the replicas of lost node " + name + " are not restored yet"
 	}
 	for _, node := range snap.Nodes {
 		if node.Pod != nil && !snap.HasDesiredConfig(node) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 
 	"github.com/pelletier/go-toml/v2"
@@ -139,7 +140,8 @@ func (p *Plan) addListeners(c *config) {
 		c.S3API.S3Region, c.S3API.RootDomain = cmp.Or(s3.Region, c.S3API.S3Region), s3.RootDomain
 	}
 	if admin := spec.Admin; admin != nil {
-		c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken), admin.TraceSink
+		c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken),
+			withoutCredentials(admin.TraceSink)
 	}
 	if web := p.listeners.web; web != nil {
 		c.S3Web = &webConfig{
@@ -153,6 +155,12 @@ func (p *Plan) addListeners(c *config) {
 		c.K2VAPI = &k2vConfig{APIBindAddr: k2v.address}
 	}
 }
+
+var urlCredentials = regexp.MustCompile(`^(https?://)(?:.*@)?([^?#]*).*$`)
+
+// withoutCredentials removes the user, password and query of a URL, which must not reach the ConfigMap. Garage's gRPC
+// exporter does not authenticate with them.
+func withoutCredentials(url string) string { return urlCredentials.ReplaceAllString(url, "$1$2") }
 
 // metadataFsync defaults to true below replication factor 3, where one database corrupted by a power loss costs quorum
 // or the data itself. Fjall is excluded, because Garage does not start with that combination.

@@ -118,9 +118,12 @@ type PVC struct {
 	Path string
 	// Data reports whether the size counts towards the capacity of the node's role.
 	Data bool
-	// Existing reports whether the user provided the PVC. The operator never modifies or deletes such a PVC.
+	// Existing reports whether the user provided the PVC. The operator never expands or deletes such a PVC.
 	Existing bool
 }
+
+// IsMetadata reports whether the PVC is the node's metadata volume.
+func (p PVC) IsMetadata() bool { return p.Volume == volumeMetadata }
 
 // PVCs returns the desired PVCs of a GarageNode. An external node has none.
 func PVCs(node *v1beta1.GarageNode) ([]PVC, error) {

@@ -175,8 +175,8 @@ func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) st
 	case node.DrainRequested() && next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
 		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. "+
 			"If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
-			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace,
-			v1beta2.AnnotationAllowMissingData)
+			"kubectl annotate garagenode %s -n %s --overwrite %s=%s", node.Name(), node.GarageNode.Namespace,
+			v1beta2.AnnotationAllowMissingData, observe.LossTarget(node.GarageNode))
 	}
 	return ""
 }

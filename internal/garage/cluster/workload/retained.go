@@ -1,16 +1,20 @@
 package workload
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -50,6 +54,52 @@ func CheckRetained(
 			msgfmt.Names(unreadable)) + remedy
 	}
 	return ""
+}
+
+// SettingsHolders returns the existing PVCs of the storage nodes, and of the wanted nodes that do not exist yet.
+func SettingsHolders(
+	ctx context.Context, env step.Env, snap observe.Snapshot, wanted []*v1beta1.GarageNode,
+) ([]disksettings.Holder, error) {
+	var holders []disksettings.Holder
+	specs := slices.DeleteFunc(slices.Clone(wanted), func(node *v1beta1.GarageNode) bool {
+		_, exists := snap.Nodes.Get(node.Name)
+		return exists
+	})
+	for _, node := range snap.WithoutGateways().Nodes {
+		specs = append(specs, node.GarageNode)
+	}
+	for _, spec := range specs {
+		claims, _ := render.PVCs(spec) // Render reports invalid volumes
+		node, _ := snap.Nodes.Get(spec.Name)
+		for _, claim := range claims {
+			reader, pvc := client.Reader(env.Client), &corev1.PersistentVolumeClaim{}
+			if claim.Existing { // the cache has only labelled PVCs
+				reader = env.Live
+			}
+			switch err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc); {
+			case client.IgnoreNotFound(err) != nil:
+				return nil, fmt.Errorf("reading PVC %s: %w", claim.Name, err)
+			case err == nil && pvc.DeletionTimestamp == nil:
+				holders = append(holders, disksettings.Holder{
+					Object: pvc, Kind: "PVC", Key: v1beta2.AnnotationDiskSettings, Node: node.GarageNode,
+					Next: settingsOf(snap.Cluster, claims),
+				})
+			}
+		}
+	}
+	return holders, nil
+}
+
+func settingsOf(cluster *v1beta2.GarageCluster, claims []render.PVC) disksettings.Settings {
+	settings := disksettings.Of(cluster, "", nil)
+	for _, claim := range claims {
+		if claim.IsMetadata() {
+			settings.Metadata = claim.Name
+		} else {
+			settings.Data = append(settings.Data, claim.Name)
+		}
+	}
+	return settings
 }
 
 // neverUsed reports whether the PVC was created for this node, and the node has never had a role.

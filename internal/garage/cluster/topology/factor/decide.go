@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
@@ -80,6 +81,14 @@ type Plan struct {
 // Pending reports whether spec.replication.factor differs from the factor that the nodes use.
 func Pending(cluster *v1beta2.GarageCluster) bool {
 	return render.Factor(cluster) != render.DesiredFactor(cluster)
+}
+
+// Discards returns the replicas that a migration to a lower factor removes, and the user's consent to that.
+func Discards(cluster *v1beta2.GarageCluster, from, to int32) (lost loss.Loss, consent string) {
+	if to < from {
+		lost = loss.Loss{loss.Exactly("cluster", cluster.Name, uint64(from-to), "data replica")}
+	}
+	return lost, "spec.replication.factor is lowered"
 }
 
 // KeepsNodesStopped reports whether no Garage process may run in the phase.

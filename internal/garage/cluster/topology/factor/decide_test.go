@@ -376,3 +376,13 @@ func TestRepeatedPurgeKeepsTheNewLayout(t *testing.T) {
 	g.Expect(os.ReadFile(file + ".purged-id")).To(gomega.BeEquivalentTo("old"))
 	g.Expect(os.ReadDir(metadata)).To(gomega.HaveLen(2))
 }
+
+func TestOnlyALowerFactorDiscards(t *testing.T) {
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g"}}
+	if lost, _ := Discards(cluster, 3, 1); lost.String() != "2 data replicas of cluster g" {
+		t.Errorf("3 to 1 discards %q", lost)
+	}
+	if lost, _ := Discards(cluster, 1, 3); len(lost) > 0 {
+		t.Errorf("1 to 3 discards %q", lost)
+	}
+}

@@ -76,6 +76,10 @@ func (s Step) confirmAndAct(ctx context.Context, snap observe.Snapshot) (*Plan, 
 		}
 		s.Env.Events.Action(snap.Cluster, nil, eventReason, cmp.Or(string(plan.Record.Phase), "Cancel"),
 			Summary(plan.Record))
+		if plan.Record.Phase == v1beta2.FactorPurging {
+			lost, consent := Discards(snap.Cluster, plan.Record.FromFactor, plan.Record.ToFactor)
+			s.Env.Events.Discard(snap.Cluster, nil, consent, lost)
+		}
 	}
 	for _, action := range plan.Actions {
 		node, _ := nodes.Get(action.Node)

@@ -5,9 +5,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -268,4 +270,30 @@ func (v view) skip() *Action {
 		Kind: Skip, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, AllowMissing: v.Request.AllowMissing != 0,
 		For: "continuing without acknowledgement from " + msgfmt.Names(names),
 	}
+}
+
+// Discards returns what the input's Request gives up, and the user's consent to that.
+func Discards(in Input) (lost loss.Loss, consent string) {
+	v := view{Input: in, writer: in.chooseWriter()}
+	if v.writer == nil || in.Request == nil {
+		return nil, ""
+	}
+	at, _ := v.writer.View.Get() // the writer's view is always known
+	v.at = at.Layout
+	switch {
+	case in.Request.Kind == RequestRevert:
+		for _, change := range describe(v.stagedNow()) {
+			lost = append(lost, loss.Whole("staged layout change", change))
+		}
+		return lost, "the annotation " + v1beta2.AnnotationRevertLayout + " is set"
+	case in.Request.AllowMissing == v.at.Version:
+		for _, id := range v.behind() {
+			name := fmt.Sprintf("%.16s", id)
+			if i := slices.IndexFunc(v.Nodes, func(node Node) bool { return node.ID == id }); i >= 0 {
+				name = v.Nodes[i].Name
+			}
+			lost = append(lost, loss.Unknown("node", name, "unsynced object"))
+		}
+	}
+	return lost, "the annotation " + v1beta2.AnnotationAllowMissingData + " names the layout version"
 }

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -364,5 +365,28 @@ func TestActRevertsOnRequest(t *testing.T) {
 	if _, err := api.act(t, *Decide(api.b.input()).Action); err != nil ||
 		strings.Join(api.calls, " ") != "Get Revert" || len(api.b.layout.Staged) != 0 {
 		t.Errorf("%v: %v", api.calls, err)
+	}
+}
+
+func TestDiscards(t *testing.T) {
+	staged := settled(3)
+	staged.stage(theirs)
+	version := Decide(losing().input()).Version
+	for name, c := range map[string]struct {
+		fixture *fixture
+		request Request
+		want    string
+	}{
+		"revert":             {staged, Request{Kind: RequestRevert}, "^staged layout change "},
+		"nothing to revert":  {settled(3), Request{Kind: RequestRevert}, "^$"},
+		"skip":               {losing(), Request{Kind: RequestSkip}, "^$"},
+		"allow missing data": {losing(), Request{Kind: RequestSkip, AllowMissing: version}, "unsynced objects of node"},
+	} {
+		in := c.fixture.input()
+		in.Request = &c.request
+		lost, _ := Discards(in)
+		if got := strings.Join(lost.Phrases(), ", "); !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
 	}
 }

@@ -223,5 +223,10 @@ func (s Step) act(ctx context.Context, snap observe.Snapshot, action Action) (ou
 		},
 		Witnesses: Witnesses(snap),
 	}
-	return actor.Act(ctx, action)
+	out, err := actor.Act(ctx, action)
+	if err == nil && !out.Stops() && (action.Kind == Skip || in.requested(RequestRevert, action.Hash)) {
+		lost, consent := Discards(in)
+		s.Env.Events.Discard(snap.Cluster, nil, consent, lost)
+	}
+	return out, err
 }

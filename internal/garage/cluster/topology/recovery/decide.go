@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -39,6 +41,10 @@ type Kind string
 const (
 	// Accept records a node as lost. It cannot be undone.
 	Accept Kind = "Accept"
+	// Refuse marks the acknowledgement for a node that is running, so that it does not apply to a later outage.
+	Refuse Kind = "Refuse"
+	// ClearRefusal removes that mark once the acknowledgement is withdrawn.
+	ClearRefusal Kind = "ClearRefusal"
 	// Fence stops a lost node's workload.
 	Fence Kind = "Fence"
 	// ReleasePVCs stops a node and finalizes its deleted data PVCs, which can destroy their volumes.
@@ -101,6 +107,8 @@ func Decide(in Input) Plan {
 			d.report(node, v1beta2.ReasonRecoveryBlocked, d.outdatedPVCsMessage(node))
 		case annotations[v1beta2.AnnotationAcknowledgeLostSource] != "":
 			d.planAcceptance(node)
+		case isRefused(node):
+			d.do(ClearRefusal, node)
 		case annotations[v1beta2.AnnotationAcknowledgeLostData] != "":
 			d.planDataVolume(node)
 		default:
@@ -153,8 +161,15 @@ func (d *decision) isTracked(id adminapi.NodeID) bool {
 
 func (d *decision) planAcceptance(node observe.Node) {
 	why := cmp.Or(invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node))
+	_, running := d.Processes.Verified(node).Get()
+	if running && !isRefused(node) && node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
+		d.do(Refuse, node)
+	}
 	switch {
 	case why != "":
+	case isRefused(node):
+		why = "it was running after that was requested; if it is lost now, remove its annotation " +
+			v1beta2.AnnotationLostSourceRefused
 	case !node.DrainRequested():
 		why = "it also needs the annotation " + v1beta2.AnnotationDrain + "=true"
 	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
@@ -165,6 +180,10 @@ func (d *decision) planAcceptance(node observe.Node) {
 	}
 	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("%s is not accepted as lost: %s. To withdraw the "+
 		"request, remove its acknowledge-lost-source and drain annotations.", node.Name(), why))
+}
+
+func isRefused(node observe.Node) bool {
+	return metav1.HasAnnotation(node.GarageNode.ObjectMeta, v1beta2.AnnotationLostSourceRefused)
 }
 
 func invalidRequest(node observe.Node, annotation string) string {
@@ -276,15 +295,22 @@ func (d *decision) planDataVolume(node observe.Node) {
 	}
 }
 
+// planRelease lets the user accept the loss of a last replica only by PVC UID. The node ID outlives the volume, so it
+// would also cover the next one.
 func (d *decision) planRelease(node observe.Node, pvcs []string) {
-	why := d.mayHaveLastReplica(node)
-	if why == "" || node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData] == "true" {
+	var uids []string
+	for _, name := range pvcs {
+		uids = append(uids, string(node.PVC(name).UID))
+	}
+	why, target := d.mayHaveLastReplica(node), strings.Join(uids, ",")
+	accepted := node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData]
+	if why == "" || accepted != "" && accepted == target {
 		d.do(ReleasePVCs, node)
 		return
 	}
 	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("PVC %s is kept, because it may have the last replica "+
-		"of some data: %s. If that cannot be resolved, accept the loss with the annotation %s=true on GarageNode %s.",
-		msgfmt.Names(pvcs), why, v1beta2.AnnotationAllowMissingData, node.Name()))
+		"of some data: %s. If that cannot be resolved, accept the loss: %s", msgfmt.Names(pvcs), why,
+		d.kubectl("annotate garagenode %s --overwrite %s=%s", node.Name(), v1beta2.AnnotationAllowMissingData, target)))
 }
 
 // mayHaveLastReplica returns why the other nodes are not known to have all of the node's blocks, or "".

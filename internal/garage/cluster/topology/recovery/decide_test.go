@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -45,7 +46,9 @@ func healthy() *Input {
 		}
 		for _, pvc := range render.ManagedPVCNames(node.GarageNode) {
 			node.PVCs = append(node.PVCs, corev1.PersistentVolumeClaim{
-				ObjectMeta: metav1.ObjectMeta{Name: pvc, Finalizers: []string{v1beta2.FinalizerClaim}},
+				ObjectMeta: metav1.ObjectMeta{
+					Name: pvc, UID: types.UID("uid-" + pvc), Finalizers: []string{v1beta2.FinalizerClaim},
+				},
 			})
 		}
 		process := observe.Process{ID: id(i), Layout: adminapi.Layout{Version: 1}}
@@ -123,6 +126,7 @@ var (
 	down         = all(silent("n2"), unseenFor(1))
 	acknowledged = all(annotated(2, v1beta2.AnnotationDrain, "true"),
 		annotated(2, v1beta2.AnnotationAcknowledgeLostSource, string(id(2))))
+	refused  = annotated(2, v1beta2.AnnotationLostSourceRefused, "true")
 	lostData = annotated(2, v1beta2.AnnotationAcknowledgeLostData, string(id(2)))
 	release  = all(lostData, deletedPVC("data"))
 	removal  = annotated(2, v1beta2.AnnotationRemoveLostRole, string(id(2)))
@@ -160,7 +164,10 @@ func TestDecide(t *testing.T) {
 
 		"accept":                 {all(acknowledged, down), `\[Accept\] \[\]`},
 		"accept with a new disk": {all(acknowledged, down, runsAs(7)), `\[Accept\] \[\]`},
-		"only partitioned":       {all(acknowledged, unseenFor(600)), blocked + "it is running.*"},
+		"only partitioned":       {all(acknowledged, unseenFor(600)), `\[Refuse\] \[\] RecoveryBlocked: .*it is running.*`},
+		"already refused":        {all(acknowledged, refused), blocked + "it is running.*"},
+		"down after it ran":      {all(acknowledged, refused, down), blocked + "was running after.*"},
+		"refusal is cleared":     {refused, `\[ClearRefusal\] \[\]`},
 		"seen by a peer":         {all(acknowledged, silent("n2")), blocked + "as up.*"},
 		"no witness":             {all(acknowledged, down, silent("n0"), silent("n1")), blocked + "no other member.*"},
 		"Pod runs a member":      {all(acknowledged, down, runsAs(1)), blocked + "has a role.*"},
@@ -206,7 +213,14 @@ func TestDecide(t *testing.T) {
 			all(release, annotated(1, v1beta2.AnnotationAcknowledgeLostData, string(id(1)))), blocked + "n1 is still.*",
 		},
 		"release with data loss accepted": {
-			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "true")), `\[ReleasePVCs\] \[\]`,
+			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "uid-data-n2-0")), `\[ReleasePVCs\] \[\]`,
+		},
+		"release with the loss of another PVC accepted": {
+			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "uid-earlier")),
+			blocked + "allow-missing-data=uid-data-n2-0",
+		},
+		"release with any loss accepted": {
+			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "true")), blocked,
 		},
 		"release without metadata": {all(release, deletedPVC("metadata")), `\[\] \[\] MetadataVolumeLost: .*`},
 		"release for another ID": {
@@ -325,6 +339,28 @@ func TestLacksBucketQuorum(t *testing.T) {
 		history.Versions = append(history.Versions, adminapi.LayoutVersion{StorageNodes: 1, Status: adminapi.Historical})
 		if got := lacksBucketQuorum(history, 1); got != c.want {
 			t.Errorf("active versions of %v nodes: got %t", c.sizes, got)
+		}
+	}
+}
+
+func TestPreview(t *testing.T) {
+	const node = "Discard an unknown number of object replicas of node n2"
+	for name, c := range map[string]decideCase{
+		"healthy":          {all(), ""},
+		"lost":             {all(acknowledged, down), node},
+		"not yet down":     {all(acknowledged, silent("n2")), node + ", Wait"},
+		"running":          {acknowledged, "Blocked"},
+		"already accepted": {all(acknowledged, accepted), ""},
+		"data PVC":         {release, "Discard an unknown number of block replicas of PVC data-n2-0"},
+	} {
+		in := healthy()
+		c.change(in)
+		var got []string
+		for _, step := range Preview(*in) {
+			got = append(got, strings.TrimSpace(string(step.Action)+" "+strings.Join(step.Loss.Phrases(), ", ")))
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }

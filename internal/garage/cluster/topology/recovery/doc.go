@@ -3,7 +3,8 @@
 //
 // # Lost nodes
 //
-// An acknowledgement is accepted only while Garage reports the node as down. The ID is then recorded in
+// An acknowledgement is accepted only while Garage reports the node as down, and never after the node was seen
+// running with it: a restart must not complete a declaration that was left behind. The ID is then recorded in
 // status.lostNodes and never runs again: the operator stops its workload and marks its PVCs. Garage forgets deletions
 // after a day, so a removed node that returned would restore deleted objects.
 //

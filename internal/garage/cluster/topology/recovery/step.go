@@ -124,7 +124,18 @@ func (s Step) confirmAndAct(ctx context.Context, snap observe.Snapshot, plan Pla
 
 func (s Step) act(ctx context.Context, kind Kind, node observe.Node) (err error) {
 	var note string
+	lost, consent := discards(kind, node)
 	switch kind {
+	case Refuse:
+		note = "Refused to treat the running node as lost, now or in a later outage"
+		err = apply.Edit(ctx, s.Env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+			node.Annotations[v1beta2.AnnotationLostSourceRefused] = "true"
+		}, client.FieldOwner(s.Env.Applier.Owner+"-recovery"))
+	case ClearRefusal:
+		note = "The declaration of a loss was withdrawn"
+		err = apply.Edit(ctx, s.Env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+			delete(node.Annotations, v1beta2.AnnotationLostSourceRefused)
+		})
 	case Accept:
 		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
 	case Fence:
@@ -144,6 +155,7 @@ func (s Step) act(ctx context.Context, kind Kind, node observe.Node) (err error)
 		return fmt.Errorf("recovery action %s on %s: %w", kind, node.Name(), err)
 	}
 	s.Env.Events.Action(node.GarageNode, nil, eventReason, string(kind), note)
+	s.Env.Events.Discard(node.GarageNode, nil, consent, lost)
 	return nil
 }
 

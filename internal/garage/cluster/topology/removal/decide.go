@@ -7,7 +7,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -162,7 +164,7 @@ func (in Input) nextAction(node Node) (kind Kind, claim string) {
 		if !node.Guarded {
 			return "", ""
 		}
-	case in.Cluster == nil || node.Orphaned:
+	case in.Cluster == nil || node.Orphaned || in.Cluster.Orphaning:
 		return "", "" // the user or the garbage collector deletes it
 	case node.Owned:
 		return DeleteNode, ""
@@ -175,6 +177,7 @@ func (in Input) nextAction(node Node) (kind Kind, claim string) {
 
 func (in Input) stop(node Node) (kind Kind, claim string) {
 	switch {
+	case node.Orphaning:
 	case node.HasWorkload:
 		return Stop, ""
 	case node.HasPod:
@@ -192,10 +195,13 @@ func (in Input) stop(node Node) (kind Kind, claim string) {
 	return "", ""
 }
 
-// mustRetain reports whether a PVC is retained regardless of the retention policy. The policy does not cover nodes of a
-// previous GarageCluster. A PVC that predates the node, or names another cluster, may contain that cluster's data until
-// this one gives the node a role.
+// mustRetain reports whether a PVC is retained regardless of the retention policy. The policy does not cover an orphan
+// deletion, or nodes of a previous GarageCluster. A PVC that predates the node, or names another cluster, may contain
+// that cluster's data until this one gives the node a role.
 func (in Input) mustRetain(node Node, claim PVC) bool {
+	if node.Orphaning || in.Cluster != nil && in.Cluster.Orphaning {
+		return true
+	}
 	gaveRole := node.EverInLayout && !slices.ContainsFunc(node.PVCs, func(claim PVC) bool { return !in.ours(claim) })
 	return node.Orphaned || in.mayBeForeign(claim) && node.Proof == "" && !gaveRole
 }
@@ -217,6 +223,24 @@ func (in Input) empty(action Action) bool {
 	})
 }
 
+// Discards returns the data that the action gives up without a drain, and the user's consent to that.
+func (in Input) Discards(action Action) (lost loss.Loss, consent string) {
+	i := slices.IndexFunc(in.Nodes, func(node Node) bool { return node.Name == action.Node })
+	if i < 0 || in.empty(action) {
+		return nil, ""
+	}
+	switch node := in.Nodes[i]; {
+	case action.Kind == DeletePVC:
+		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")},
+			"spec.storage.pvcRetentionPolicy is Delete"
+	case action.Kind == Stop && node.Ephemeral && node.EverInLayout:
+		return observe.ReplicasOf(node.Name), "the node was deleted, and stores them on an EmptyDir"
+	case action.Kind == FinalizeNode && node.Recovery == "" && in.leavesAsLost(node):
+		return observe.ReplicasOf(node.Name), "the annotation " + v1beta2.AnnotationAllowMissingData + " names the node"
+	}
+	return nil, ""
+}
+
 // leavesAsLost reports whether an undrained node is deleted from a cluster that continues without it.
 func (in Input) leavesAsLost(node Node) bool {
 	return node.abandoned() && node.ID != "" && !in.clusterDeleted(node)
@@ -225,7 +249,8 @@ func (in Input) leavesAsLost(node Node) bool {
 func (in Input) teardownComplete() bool {
 	return in.Cluster != nil && in.Cluster.Deleting && in.Cluster.Guarded &&
 		!slices.ContainsFunc(in.Nodes, func(node Node) bool {
-			return node.Owned || !node.Orphaned && (node.HasWorkload || node.HasPod)
+			running := !node.Orphaned && !node.Orphaning && (node.HasWorkload || node.HasPod)
+			return !in.Cluster.Orphaning && (node.Owned || running)
 		})
 }
 
@@ -262,8 +287,8 @@ func (in Input) dataBlocker(node Node) string {
 	case node.EverInLayout && node.lost():
 		return "the node had a layout role, is unreachable, and was not drained. " +
 			"If it is permanently lost, accept the loss of any data stored only there: " +
-			fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace,
-				v1beta2.AnnotationAllowMissingData)
+			fmt.Sprintf("kubectl annotate garagenode %s -n %s --overwrite %s=%s", node.Name, node.Namespace,
+				v1beta2.AnnotationAllowMissingData, node.LossTarget)
 	case node.EverInLayout:
 		return "the node had a layout role, and its data is not verified on the other nodes. " +
 			"It keeps running until you drain it: " + command

@@ -28,7 +28,7 @@ func twoMembers(change func(in *Input)) Input {
 	in := Input{Cluster: &Cluster{UID: "u", Guarded: true}}
 	for _, c := range []string{"a", "b"} {
 		in.Nodes = append(in.Nodes, Node{
-			Name: c, Namespace: "ns", Owned: true, Guarded: true, ID: id(c), EverInLayout: true,
+			Name: c, Namespace: "ns", LossTarget: "id-" + c, Owned: true, Guarded: true, ID: id(c), EverInLayout: true,
 			Layout: layoutOf("a", "b"), HasWorkload: true, HasPod: true,
 			PVCs: []PVC{
 				{Name: "data-" + c, Guarded: true, Recorded: true, ClusterUID: "u"},
@@ -154,7 +154,7 @@ func TestDecide(t *testing.T) {
 			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.Unreachable = unknown, true }),
 			want: held("the node had a layout role, is unreachable, and was not drained. If it is permanently lost, " +
 				"accept the loss of any data stored only there: kubectl annotate garagenode b -n ns " +
-				"garage.rajsingh.info/allow-missing-data=true"),
+				"--overwrite garage.rajsingh.info/allow-missing-data=id-b"),
 		},
 		"loss accepted": {
 			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted, b.Unreachable = unknown, true, true }),

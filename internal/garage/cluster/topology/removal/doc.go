@@ -8,7 +8,7 @@
 //   - It was never given a role.
 //   - It is a gateway whose role has been removed. Its PVC is deleted regardless of the retention policy.
 //   - It is recorded as lost, and package recovery has finished or needs a replacement for it.
-//   - It has no role, is unreachable, and the user has accepted the loss with the allow-missing-data annotation.
+//   - It has no role, is unreachable, and the allow-missing-data annotation names it.
 //   - Its GarageCluster is being deleted or is gone, which includes namespace deletion.
 //
 // Unknown state blocks the deletion. Deleting a GarageNode therefore never removes a member from a live cluster, or
@@ -21,12 +21,14 @@
 // GarageNode remains, stopped, until the user deletes it or recreates the cluster. Buckets are not checked.
 // A federated site counts as deleted only with deletionPolicy Destroy, or once package retirement has completed.
 //
+// Orphan deletion of a GarageCluster or GarageNode stops no workload and deletes no PVC, whatever the retention policy.
+//
 // # PVCs
 //
 // A PVC is deleted only if its name and UID are in the node's status and the Pod is gone. It is retained if it may
 // contain another cluster's data, or if the GarageCluster no longer exists and its policy is thus unknown. During
 // cluster deletion, whenDeleted applies to every node except those already drained and deleted. Deleting a workload
-// never deletes a PVC, and user-supplied PVCs are never written. A gateway's PVC is released as soon as the user
+// never deletes a PVC, and user-supplied PVCs are never deleted. A gateway's PVC is released as soon as the user
 // deletes it, because the gateway can start again with an empty volume.
 //
 // A retained PVC that was not drained keeps an annotation with the cluster's UID. A recreated cluster uses it to adopt

@@ -21,6 +21,8 @@ type Cluster struct {
 	Engine string
 	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
 	Guarded, Deleting bool
+	// Orphaning is true if it was deleted with orphan propagation.
+	Orphaning bool
 }
 
 // A Node is the state of a GarageNode, its workload and its PVCs.
@@ -32,6 +34,8 @@ type Node struct {
 	Orphaned bool
 	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
 	Guarded, Deleting bool
+	// Orphaning is true if the GarageNode was deleted with orphan propagation.
+	Orphaning bool
 	// Marked is true if status.teardownSince is set.
 	Marked bool
 	// External is true if the process runs outside the operator's control.
@@ -45,8 +49,10 @@ type Node struct {
 	EverInLayout bool
 	// Proof is the node ID that both the node's status and the drain journal show as drained, or empty.
 	Proof adminapi.NodeID
-	// LossAccepted is true if the node has the allow-missing-data annotation. Unreachable is true if no member has seen
-	// the node for ten minutes.
+	// LossTarget is the value of the allow-missing-data annotation that names this node.
+	LossTarget string
+	// LossAccepted is true if the annotation has that value. Unreachable is true if no member has seen the node for ten
+	// minutes.
 	LossAccepted, Unreachable bool
 	// Recovery is the persisted progress if the node was accepted as lost, and empty otherwise.
 	Recovery v1beta2.RecoveryPhase
@@ -56,6 +62,8 @@ type Node struct {
 	HasWorkload, HasPod bool
 	// UserMetadata is true if the metadata volume is a user-supplied PVC or a host directory.
 	UserMetadata bool
+	// Ephemeral is true if the Pod stores metadata or data on an EmptyDir.
+	Ephemeral bool
 	// PVCs are the operator-created PVCs, sorted by name.
 	PVCs []PVC
 	// DeletePVCs is true if the retention policy deletes the PVCs with the node.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -26,7 +27,7 @@ func TestDeletedSiteNeedsAnExplicitPolicy(t *testing.T) {
 			Zone: "east", DeletionPolicy: c.policy, RemoteClusters: []v1beta2.RemoteCluster{{Zone: c.listedZone}},
 		}}
 		cluster.DeletionTimestamp = new(metav1.Unix(1, 0))
-		got, err := collect(t.Context(), step.Env{}, observe.Snapshot{Cluster: cluster})
+		got, err := collect(t.Context(), step.Env{Live: fake.NewFakeClient()}, observe.Snapshot{Cluster: cluster})
 		if err != nil || got.input.Cluster.Deleting != c.tearsDown {
 			t.Errorf("%s: %+v, %v", name, got.input.Cluster, err)
 		}

@@ -57,7 +57,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Report, step
 	if plan.Action == nil {
 		return report, step.Result{}
 	}
-	if err := actAndEmit(ctx, env, actor, current.objects, *plan.Action); err != nil {
+	if err := actAndEmit(ctx, env, actor, current, *plan.Action); err != nil {
 		return report, step.Fail(snap.Cluster, err)
 	}
 	report.Removing = plan.Action.Node
@@ -86,7 +86,7 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingF
 		case plan.Action == nil:
 			return plan.Waiting(), outcome.Retry(step.WhenUnsettled, plan.Waiting())
 		}
-		if err := actAndEmit(ctx, env, actor, objects, *plan.Action); err != nil {
+		if err := actAndEmit(ctx, env, actor, observed{in, objects}, *plan.Action); err != nil {
 			return "", outcome.Failed(err)
 		}
 		if plan.Action.Kind == FinalizeCluster {
@@ -128,7 +128,8 @@ func newActor(applier *apply.Applier, now time.Time, read func(context.Context) 
 	}
 }
 
-func actAndEmit(ctx context.Context, env step.Env, actor *Actor, objects Objects, action Action) error {
+func actAndEmit(ctx context.Context, env step.Env, actor *Actor, seen observed, action Action) error {
+	objects := seen.objects
 	if done, err := actor.Act(ctx, action); err != nil || !done {
 		return err
 	}
@@ -147,6 +148,8 @@ func actAndEmit(ctx context.Context, env step.Env, actor *Actor, objects Objects
 	}[action.Kind]
 	node, _ := objects.Nodes.Get(action.Node)
 	env.Events.Action(node.GarageNode, node.PVC(action.PVC), "NodeRemoval", string(action.Kind), note)
+	lost, consent := seen.input.Discards(action)
+	env.Events.Discard(node.GarageNode, node.PVC(action.PVC), consent, lost)
 	return nil
 }
 
@@ -165,6 +168,10 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 			Guarded:  controllerutil.ContainsFinalizer(cluster, v1beta2.FinalizerGarageCluster),
 			Deleting: cluster.MayTearDown(),
 		}
+		var err error
+		if in.Cluster.Orphaning, err = Orphaning(ctx, env.Live, cluster); err != nil {
+			return observed{}, err
+		}
 	}
 	nodes := slices.Clone(snap.Nodes)
 	for i := range nodes {
@@ -172,6 +179,10 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 			return observed{}, err
 		}
 		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Verified(nodes[i]))
+		var err error
+		if built.Orphaning, err = isOrphaningNode(ctx, env, nodes[i]); err != nil {
+			return observed{}, err
+		}
 		built.Unreachable = snap.Processes.Unreachable(built.ID, env.Clock.Now())
 		if nodes[i].Gateway() {
 			built.Gateway, built.DeletePVCs, built.RolePending = true, true, pendingGatewayRole(snap, nodes[i])
@@ -237,7 +248,9 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		HasWorkload:  node.Workload != nil,
 		Proof:        drain.ProvedNodeID(cluster, object.Status),
 		UserMetadata: object.InPool() || object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
-		LossAccepted: object.Annotations[v1beta2.AnnotationAllowMissingData] == "true",
+		Ephemeral:    node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "",
+		LossTarget:   observe.LossTarget(object),
+		LossAccepted: observe.AllowsMissingData(object),
 		Layout:       fact.Unknown[adminapi.Layout](response.Why()),
 	}
 	if owner := metav1.GetControllerOf(object); owner != nil && owner.Kind == v1beta2.KindGarageCluster {

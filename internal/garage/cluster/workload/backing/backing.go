@@ -21,6 +21,8 @@ type Backing interface {
 	List(ctx context.Context, reader client.Reader, cluster *v1beta2.GarageCluster) (Inventory, error)
 	// Find returns the node's workload even if it has lost its labels, or nil if the node has none.
 	Find(ctx context.Context, reader client.Reader, node *v1beta1.GarageNode) (Workload, error)
+	// Orphaned reports whether the node's workload exists without an owner, as it does after an orphan deletion.
+	Orphaned(ctx context.Context, reader client.Reader, node *v1beta1.GarageNode) (bool, error)
 	// Create starts a node that has neither a workload nor a Pod. It fails if the node has a workload by now.
 	Create(ctx context.Context, applier *apply.Applier, node *v1beta1.GarageNode, desired render.Node) error
 }

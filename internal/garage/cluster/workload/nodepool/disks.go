@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 )
@@ -70,6 +71,29 @@ func (s *State) checkDisks(pool *poolState, disks hostpath.Disks, others neighbo
 		}
 	}
 	return hostpath.OfPod(&pool.set.Spec.Template.Spec).CheckChange(disks)
+}
+
+// SettingsHolders returns the Kubernetes Nodes that are, or are selected to become, members. s may be nil.
+func (s *State) SettingsHolders() (holders []disksettings.Holder) {
+	if s == nil {
+		return nil
+	}
+	hasMember := map[string]bool{} // a Node that is moving between pools keeps the record of its current member
+	for key := range s.members {
+		hasMember[key.node] = true
+	}
+	for _, pool := range s.input().Pools {
+		for _, slot := range pool.Slots {
+			member, joining := s.members[slotKey{pool.Name, slot.Node}].GarageNode, slot.Selected && !hasMember[slot.Node]
+			if paths := pool.Disks.HostPaths(); slot.NodeExists && len(paths) > 0 && (member != nil || joining) {
+				holders = append(holders, disksettings.Holder{
+					Object: s.hosts[slot.Node], Kind: "Node", Key: s.keys.Settings(), Node: member,
+					Next: disksettings.Of(s.cluster, paths[0], paths[1:]),
+				})
+			}
+		}
+	}
+	return holders
 }
 
 // objects returns the pool's DaemonSet and ConfigMaps.

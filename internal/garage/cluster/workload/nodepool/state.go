@@ -197,7 +197,7 @@ func (s *State) addMembers(nodes observe.Nodes) {
 // isLost reports whether the user has accepted that the member leaves without a drain.
 func isLost(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
 	_, lost := observe.Lost(cluster, observe.Recorded(node))
-	return lost || node.DeletionTimestamp != nil && node.Annotations[v1beta2.AnnotationAllowMissingData] == "true"
+	return lost || node.DeletionTimestamp != nil && observe.AllowsMissingData(node)
 }
 
 // addHosts adds a slot for every Node that a pool selects or has marked.

@@ -41,7 +41,9 @@ var NodeChanged = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 
 func ownAnnotations(node client.Object) map[string]string {
 	own := maps.Clone(node.GetAnnotations())
-	maps.DeleteFunc(own, func(key, _ string) bool { return !strings.HasPrefix(key, v1beta2.NodeKeyPrefix) })
+	maps.DeleteFunc(own, func(key, _ string) bool {
+		return !strings.HasPrefix(key, v1beta2.NodeKeyPrefix) && !strings.HasPrefix(key, v1beta2.AnnotationDiskSettings)
+	})
 	return own
 }
 

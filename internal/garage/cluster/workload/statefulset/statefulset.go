@@ -46,6 +46,15 @@ func (Backing) Find(ctx context.Context, reader client.Reader, node *v1beta1.Gar
 	return Workload{Node: node, Set: &set}, nil
 }
 
+// Orphaned implements backing.Backing.
+func (Backing) Orphaned(ctx context.Context, reader client.Reader, node *v1beta1.GarageNode) (bool, error) {
+	var set appsv1.StatefulSet
+	if err := client.IgnoreNotFound(reader.Get(ctx, client.ObjectKeyFromObject(node), &set)); err != nil {
+		return false, fmt.Errorf("reading StatefulSet %s: %w", node.Name, err)
+	}
+	return set.Labels[v1beta2.LabelNode] == node.Name && metav1.GetControllerOf(&set) == nil, nil
+}
+
 // Create implements backing.Backing.
 func (Backing) Create(
 	ctx context.Context, applier *apply.Applier, node *v1beta1.GarageNode, desired render.Node,

@@ -38,6 +38,11 @@ func (k Keys) Claim(pool string) string {
 	return k.byName + "-node-local-" + shortHash(pool) + claimSuffix
 }
 
+// Settings returns the annotation with the settings of the member's disks. It outlives the GarageCluster.
+func (k Keys) Settings() string {
+	return v1beta2.AnnotationDiskSettings + "-" + strings.TrimPrefix(k.byName, v1beta2.NodeKeyPrefix)
+}
+
 // IsClaim reports whether key is the claim annotation of any GarageCluster.
 func IsClaim(key string) bool {
 	return strings.HasPrefix(key, v1beta2.NodeKeyPrefix) && strings.HasSuffix(key, claimSuffix)

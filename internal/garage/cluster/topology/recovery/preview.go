@@ -1,0 +1,52 @@
+package recovery
+
+import (
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+)
+
+// discards returns what an action on the node gives up, and the user's consent to that.
+func discards(kind Kind, node observe.Node) (lost loss.Loss, consent string) {
+	switch kind {
+	case Accept:
+		return observe.ReplicasOf(node.Name()), "the node is declared lost"
+	case ReleasePVCs:
+		_, deleted := deletedPVCs(node)
+		for _, name := range deleted {
+			lost = append(lost, loss.Unknown("PVC", name, "block replica"))
+		}
+		return lost, "the PVC is deleted and its data is declared lost"
+	default:
+		return nil, ""
+	}
+}
+
+// Preview returns what the acknowledgements would discard, and which of them are blocked. One that only waits, for
+// example until Garage reports the node as down, discards later without another confirmation.
+func Preview(in Input) (steps preview.Steps) {
+	plan := Decide(in)
+	for _, node := range in.WithoutLost().WithoutGateways().Nodes {
+		var kind Kind
+		_, running := in.Processes.Verified(node).Get()
+		switch {
+		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && !running && !isRefused(node):
+			kind = Accept
+		case node.Confirms(v1beta2.AnnotationAcknowledgeLostData):
+			kind = ReleasePVCs
+		}
+		lost, consent := discards(kind, node)
+		steps.Discard(consent, lost)
+		for _, finding := range plan.Findings {
+			switch {
+			case finding.ID != observe.Recorded(node.GarageNode) || finding.Reason != v1beta2.ReasonRecoveryBlocked:
+			case len(lost) > 0:
+				steps.Add(preview.Wait, finding.Message, node.Name())
+			default:
+				steps.Add(preview.Blocked, finding.Message, node.Name())
+			}
+		}
+	}
+	return steps
+}

@@ -1,0 +1,81 @@
+package removal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// runToEnd returns the actions that Decide plans until it has none.
+func runToEnd(in Input) (steps []string) {
+	for range 40 {
+		action := Decide(in).Action
+		if action == nil {
+			break
+		}
+		steps = append(steps, strings.TrimSpace(fmt.Sprint(action.Kind, " ", action.Node, " ", action.PVC)))
+		if action.Kind == FinalizeCluster {
+			break
+		}
+		simulate(&in, *action)
+	}
+	return steps
+}
+
+func TestOrphanDeletionKeepsPodsAndPVCs(t *testing.T) {
+	cluster := func(change func(b *Node)) Input {
+		return twoMembers(func(in *Input) {
+			in.Cluster.Deleting, in.Cluster.Orphaning, in.Nodes = true, true, in.Nodes[1:]
+			in.Nodes[0].DeletePVCs = true
+			change(&in.Nodes[0])
+		})
+	}
+	released := []string{"FinalizePVC b data-b", "FinalizePVC b metadata-b", "FinalizeNode b"}
+	for name, c := range map[string]struct {
+		in   Input
+		want []string
+	}{
+		"before the garbage collector": {cluster(func(*Node) {}), []string{"Mark b", "FinalizeCluster"}},
+		"after the garbage collector":  {cluster(func(b *Node) { b.Owned = false }), []string{"Mark b", "FinalizeCluster"}},
+		"node that was already stopping": {
+			cluster(func(b *Node) { b.Deleting, b.HasWorkload, b.HasPod = true, false, false }),
+			slices.Concat([]string{"Mark b"}, released, []string{"FinalizeCluster"}),
+		},
+		"drained node": {
+			deletingB(func(_ *Input, b *Node) { b.Proof, b.DeletePVCs, b.Orphaning = b.ID, true, true }), released,
+		},
+		"undrained node": {deletingB(func(_ *Input, b *Node) { b.DeletePVCs, b.Orphaning = true, true }), nil},
+	} {
+		if diff := cmp.Diff(c.want, runToEnd(c.in)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestDiscards(t *testing.T) {
+	const pvc = "an unknown number of object replicas of PVC data-b"
+	const node = "an unknown number of object replicas of node b"
+	deletePVC := Action{Kind: DeletePVC, Node: "b", PVC: "data-b"}
+	for name, c := range map[string]struct {
+		change func(b *Node)
+		action Action
+		want   string
+	}{
+		"undrained PVC":    {func(*Node) {}, deletePVC, pvc},
+		"drained PVC":      {func(b *Node) { b.Proof = b.ID }, deletePVC, ""},
+		"unused PVC":       {func(b *Node) { b.EverInLayout = false }, deletePVC, ""},
+		"retained PVC":     {func(*Node) {}, Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}, ""},
+		"stop":             {func(*Node) {}, Action{Kind: Stop, Node: "b"}, ""},
+		"stop an EmptyDir": {func(b *Node) { b.Ephemeral = true }, Action{Kind: Stop, Node: "b"}, node},
+		"abandoned node":   {func(b *Node) { b.LossAccepted = true }, Action{Kind: FinalizeNode, Node: "b"}, node},
+		"cluster":          {func(*Node) {}, Action{Kind: FinalizeCluster}, ""},
+	} {
+		lost, _ := deletingB(func(_ *Input, b *Node) { c.change(b) }).Discards(c.action)
+		if got := strings.Join(lost.Phrases(), ", "); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}

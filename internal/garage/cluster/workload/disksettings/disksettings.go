@@ -1,0 +1,170 @@
+// Package disksettings records with a node's disks the settings that Garage needs to read them again.
+//
+// Admission cannot compare a recreated GarageCluster or GarageNode with its predecessor. With another database engine
+// or metadata volume, Garage would silently start empty. Without one of its data volumes, it would lack those blocks,
+// and with another replication factor it would not start. The record is therefore an annotation that outlives both: on
+// each PVC, including those of the user, and on the Kubernetes Node of a pool member.
+//
+// A record is written once the node may have a role, and removed once it is drained or lost. It is only overwritten
+// after Check has passed, so a crash or a stale leader cannot erase a mismatch.
+package disksettings
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+)
+
+// Settings describe how Garage uses the disks of one node.
+type Settings struct {
+	// ClusterUID identifies the GarageCluster that last ran the node.
+	ClusterUID types.UID              `json:"clusterUID"`
+	Engine     v1beta2.DatabaseEngine `json:"engine"`
+	Factor     int32                  `json:"factor"`
+	// Metadata and Data are PVC names or host paths. An EmptyDir is omitted.
+	Metadata string   `json:"metadata,omitempty"`
+	Data     []string `json:"data,omitempty"`
+}
+
+// Of returns the settings of a cluster's node with the given disks.
+func Of(cluster *v1beta2.GarageCluster, metadata string, data []string) Settings {
+	return Settings{cluster.UID, render.Engine(cluster), render.Factor(cluster), metadata, data}
+}
+
+func parse(text string) (settings Settings, valid bool) {
+	valid = json.Unmarshal([]byte(text), &settings) == nil
+	return settings, valid
+}
+
+func (s Settings) sharesDiskWith(other Settings) bool {
+	return slices.ContainsFunc(append([]string{s.Metadata}, s.Data...), func(disk string) bool {
+		return disk != "" && (disk == other.Metadata || slices.Contains(other.Data, disk))
+	})
+}
+
+// mismatch explains why disks that were written with s cannot be used with next, or returns "". Garage accepts
+// additional data disks, and finds the blocks of a disk that is mounted at another path.
+func (s Settings) mismatch(next Settings) string {
+	missing := slices.IndexFunc(s.Data, func(disk string) bool { return !slices.Contains(next.Data, disk) })
+	switch {
+	case s.Engine != next.Engine:
+		return fmt.Sprintf("was written with spec.database.engine %s, and %s cannot read it", s.Engine, next.Engine)
+	case s.Factor != next.Factor:
+		return fmt.Sprintf("was written with spec.replication.factor %d, and Garage does not start with %d",
+			s.Factor, next.Factor)
+	case s.Metadata != "" && s.Metadata != next.Metadata:
+		return "needs the metadata on " + s.Metadata + ", which is not the node's metadata volume"
+	case missing >= 0:
+		return "needs the blocks on " + s.Data[missing] + ", which is not one of the node's data volumes"
+	}
+	return ""
+}
+
+// A Holder is a PVC or Kubernetes Node that has, or may get, the record of one Garage node.
+type Holder struct {
+	// Object may be shared with the cache.
+	Object client.Object
+	// Kind is PVC or Node, and Key is the annotation for this GarageCluster.
+	Kind, Key string
+	// Next are the settings in the spec.
+	Next Settings
+	// Node is the GarageNode, or nil if it does not exist yet.
+	Node *v1beta1.GarageNode
+}
+
+// records returns the annotations that concern the node: its own, and those of other clusters for the same disks.
+func (h Holder) records() map[string]Settings {
+	found := map[string]Settings{}
+	for key, text := range h.Object.GetAnnotations() {
+		if !strings.HasPrefix(key, v1beta2.AnnotationDiskSettings) {
+			continue
+		}
+		if recorded, valid := parse(text); valid && (key == h.Key || recorded.sharesDiskWith(h.Next)) {
+			found[key] = recorded
+		}
+	}
+	return found
+}
+
+// mismatch returns the key of a record that rules out the spec, and the reason.
+func (h Holder) mismatch() (key, why string) {
+	records, joined := h.records(), h.Node != nil && !observe.NeverInLayout(h.Node.Status)
+	for _, key := range slices.Sorted(maps.Keys(records)) {
+		// Admission and the migration control the changes to a member of this cluster.
+		if recorded := records[key]; !joined || recorded.ClusterUID != h.Next.ClusterUID {
+			if why := recorded.mismatch(h.Next); why != "" {
+				return key, why
+			}
+		}
+	}
+	return "", ""
+}
+
+// Check explains why a node must not start on the data that its disks already have, or returns "".
+func Check(holders []Holder) string {
+	for _, h := range holders {
+		key, why := h.mismatch()
+		if why == "" || h.Node != nil && h.Node.DeletionTimestamp != nil {
+			continue
+		}
+		command := fmt.Sprintf("kubectl annotate node %s %s-", h.Object.GetName(), key)
+		if namespace := h.Object.GetNamespace(); namespace != "" {
+			command = fmt.Sprintf("kubectl annotate pvc %s -n %s %s-", h.Object.GetName(), namespace, key)
+		}
+		return fmt.Sprintf("The data on %s %s %s. Restore the previous setting, and recreate the object if the field is "+
+			"immutable. If you have erased or converted the node's disks, run: %s", h.Kind, h.Object.GetName(), why, command)
+	}
+	return ""
+}
+
+// changes returns the annotations to write, with nil for those to remove.
+func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
+	if _, why := h.mismatch(); why != "" || h.Node == nil || observe.NeverInLayout(h.Node.Status) {
+		return nil
+	}
+	changes := map[string]any{}
+	for key := range h.records() {
+		changes[key] = nil
+	}
+	_, lost := observe.Lost(cluster, observe.Recorded(h.Node))
+	if lost || h.Node.Status.DrainProof.NodeID != "" {
+		return changes
+	}
+	text, _ := json.Marshal(h.Next) // cannot fail for strings and numbers
+	if changes[h.Key] = string(text); h.Object.GetAnnotations()[h.Key] == string(text) {
+		delete(changes, h.Key)
+	}
+	return changes
+}
+
+// Record writes the records that changed. It ends the reconcile if there were any, because later steps would write
+// the same objects with an outdated resourceVersion.
+func Record(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Result {
+	var result step.Result
+	for _, h := range holders {
+		changes := h.changes(cluster)
+		if len(changes) == 0 {
+			continue
+		}
+		// The UID is the only precondition, because the kubelet updates a Node all the time.
+		target := h.Object.DeepCopyObject().(client.Object)
+		patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"uid": target.GetUID(), "annotations": changes}})
+		if err := env.Client.Patch(ctx, target, client.RawPatch(types.MergePatchType, patch)); err != nil {
+			return step.Fail(cluster, fmt.Errorf("recording the disk settings on %s %s: %w", h.Kind, target.GetName(), err))
+		}
+		result = step.Requeue(step.WhenActed, "disk settings were recorded")
+	}
+	return result
+}

@@ -1,0 +1,137 @@
+//go:build integration
+
+package garagecluster
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+const onlyNode = "garage-storage-0"
+
+var orphan = client.PropagationPolicy(metav1.DeletePropagationOrphan)
+
+// deletingCluster creates a one-node cluster with whenDeleted: Delete, and waits until the operator manages its PVCs.
+// No Pod runs.
+func (l *fixture) deletingCluster() *v1beta2.GarageCluster {
+	l.Helper()
+	cluster := l.cluster(func(c *v1beta2.GarageCluster) {
+		c.Spec.Storage.Replicas, c.Spec.Replication.Factor = new(int32(1)), 1
+		c.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: v1beta2.RetentionDelete}
+	})
+	var set appsv1.StatefulSet
+	l.Eventually(func() error {
+		return l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: onlyNode}, &set)
+	}).Should(gomega.Succeed())
+	for _, pvc := range set.Spec.VolumeClaimTemplates {
+		pvc.Namespace, pvc.Name = l.namespace, render.PVCName(pvc.Name, onlyNode)
+		l.Expect(l.client.Create(l.Context(), &pvc)).To(gomega.Succeed())
+	}
+	l.Eventually(func() []v1beta1.ManagedPVC { return l.nodes()[onlyNode].Status.ManagedPVCs }).Should(gomega.HaveLen(2))
+	return cluster
+}
+
+// orphanDependents does what the garbage collector does for an owner that was deleted with orphan propagation.
+func (l *fixture) orphanDependents(owner client.Object) {
+	l.Helper()
+	for _, list := range []client.ObjectList{
+		&v1beta1.GarageNodeList{}, &appsv1.StatefulSetList{}, &corev1.ServiceList{}, &corev1.SecretList{},
+	} {
+		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+		l.Expect(meta.EachListItem(list, func(item runtime.Object) error {
+			if !metav1.IsControlledBy(item.(client.Object), owner) {
+				return nil
+			}
+			return l.mergePatch(item.(client.Object), "metadata: {ownerReferences: null}")
+		})).To(gomega.Succeed())
+	}
+	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(owner), owner)).To(gomega.Succeed())
+	l.Expect(controllerutil.RemoveFinalizer(owner, metav1.FinalizerOrphanDependents)).To(gomega.BeTrue())
+	l.Expect(l.client.Update(l.Context(), owner)).To(gomega.Succeed())
+}
+
+// Without the admission policy, an orphan deletion keeps the workload and the PVCs, whether the operator or the garbage
+// collector sees it first.
+func TestOrphanDeletionKeepsData(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ node, collected, background bool }{
+		"cluster":            {},
+		"cluster, collected": {collected: true},
+		"node":               {node: true},
+		"node, collected":    {node: true, collected: true},
+		"background":         {background: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newFixture(t)
+			stop := l.startController(controllerOptions{})
+			owner, propagation := client.Object(l.deletingCluster()), orphan
+			stop()
+			if c.node {
+				owner = new(l.nodes()[onlyNode])
+			}
+			if c.background {
+				propagation = client.PropagationPolicy(metav1.DeletePropagationBackground)
+			}
+			l.Expect(l.client.Delete(t.Context(), owner, propagation)).To(gomega.Succeed())
+			if c.collected {
+				l.orphanDependents(owner)
+			}
+			l.startController(controllerOptions{})
+			l.Eventually(func() bool {
+				err := l.client.Get(t.Context(), client.ObjectKeyFromObject(owner), owner)
+				return apierrors.IsNotFound(err) || owner.GetDeletionTimestamp() == nil || // recreated
+					slices.Equal(owner.GetFinalizers(), []string{metav1.FinalizerOrphanDependents})
+			}).Should(gomega.BeTrue(), "the operator must remove its finalizer")
+
+			kept := 0
+			for _, pvc := range l.pvcs() {
+				if pvc.DeletionTimestamp == nil {
+					kept++
+				}
+			}
+			err := l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: onlyNode}, &appsv1.StatefulSet{})
+			if c.background != (kept == 0) || c.background != (kept < 2) || c.background != (err != nil) {
+				t.Errorf("%d PVCs remain, and reading the StatefulSet returns %v", kept, err)
+			}
+		})
+	}
+}
+
+func TestOrphanPolicy(t *testing.T) {
+	t.Parallel()
+	l := newFixture(t)
+	cluster := l.cluster()
+	l.userNode("mine", func(spec *v1beta1.GarageNodeSpec) {
+		spec.Storage = &v1beta1.NodeStorage{Metadata: l.userPVC("metadata"), Data: new(l.userPVC("data"))}
+	})
+	l.installPolicy("orphan", func() error { return l.client.Delete(t.Context(), cluster, orphan, client.DryRunAll) })
+	for _, object := range []client.Object{cluster, new(l.nodes()["mine"])} {
+		dryRun := func(options ...client.DeleteOption) error {
+			return l.client.Delete(t.Context(), object, append(options, client.DryRunAll)...)
+		}
+		rejected := gomega.MatchError(gomega.ContainSubstring("without --cascade=orphan"))
+		legacy := &client.DeleteOptions{Raw: &metav1.DeleteOptions{OrphanDependents: new(true)}} //nolint:staticcheck // API
+		l.Expect(dryRun(orphan)).To(rejected)
+		l.Expect(dryRun(legacy)).To(rejected)
+		l.Expect(dryRun()).To(gomega.Succeed())
+		l.Expect(l.mergePatch(object, "metadata: {finalizers: [orphan]}")).To(gomega.Succeed())
+		l.Expect(dryRun()).To(rejected)
+		l.Expect(dryRun(client.PropagationPolicy(metav1.DeletePropagationBackground))).To(gomega.Succeed())
+		l.Expect(dryRun(client.PropagationPolicy(metav1.DeletePropagationForeground))).To(gomega.Succeed())
+	}
+}
