@@ -170,8 +170,9 @@ spec:
               deletionPolicy:
                 default: Delete
                 description: |-
-                  deletionPolicy selects what happens when the GarageKey is deleted. Delete (the default) deletes the key, and
-                  Garage never accepts its ID again. Retain keeps it valid. The Secret is always deleted.
+                  deletionPolicy selects what happens when the GarageKey is deleted. Delete (the default) deletes a generated key,
+                  and Garage never accepts its ID again. An imported key is only expired, and importing it again restores it. Retain
+                  keeps the key valid. The Secret is always deleted.
                 enum:
                 - Retain
                 - Delete

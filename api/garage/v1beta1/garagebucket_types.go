@@ -54,7 +54,8 @@ type GarageBucketSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterRef is immutable"
 	ClusterRef ObjectReference `json:"clusterRef,omitzero"`
 	// bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
-	// GarageReferenceGrant must name this ID. It cannot differ from status.bucketId.
+	// GarageReferenceGrant must name this ID. It cannot differ from status.bucketId. An adoption is blocked if the spec
+	// would overwrite the bucket's settings or expire its objects.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64

@@ -87,8 +87,9 @@ type GarageKeySpec struct {
 	// secretTemplate customizes the Secret, which is always created.
 	// +optional
 	SecretTemplate KeySecretTemplate `json:"secretTemplate,omitzero"`
-	// deletionPolicy selects what happens when the GarageKey is deleted. Delete (the default) deletes the key, and
-	// Garage never accepts its ID again. Retain keeps it valid. The Secret is always deleted.
+	// deletionPolicy selects what happens when the GarageKey is deleted. Delete (the default) deletes a generated key,
+	// and Garage never accepts its ID again. An imported key is only expired, and importing it again restores it. Retain
+	// keeps the key valid. The Secret is always deleted.
 	// +optional
 	// +kubebuilder:default=Delete
 	DeletionPolicy ResourceDeletionPolicy `json:"deletionPolicy,omitempty"`

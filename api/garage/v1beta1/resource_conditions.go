@@ -18,6 +18,8 @@ const (
 	ReasonInvalidSpec = "InvalidSpec"
 	// ReasonBucketConflict (False) means that the bucket's name or ID is already in use.
 	ReasonBucketConflict = "BucketConflict"
+	// ReasonAdoptionBlocked (False) means that adopting the bucket would discard its settings or objects.
+	ReasonAdoptionBlocked = "AdoptionBlocked"
 	// ReasonBucketMissing (False) means that Garage has no bucket with the recorded or requested ID.
 	ReasonBucketMissing = "BucketMissing"
 	// ReasonBucketNotEmpty (False) means that objects block the bucket's deletion.

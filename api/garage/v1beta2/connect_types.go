@@ -20,6 +20,10 @@ const (
 	ReasonReconcileSuccess = "ReconcileSuccess"
 )
 
+// FinalizerRevocation keeps a GarageCluster with connectTo, and a copy of its admin token, until the GarageKeys that
+// are deleted with it have been revoked.
+const FinalizerRevocation = "garagecluster.garage.rajsingh.info/revocation"
+
 // ConnectToSpec locates a Garage cluster that this GarageCluster does not run.
 // +kubebuilder:validation:XValidation:rule="has(self.clusterRef) != has(self.adminApiEndpoint) && has(self.adminApiEndpoint) == has(self.adminTokenSecretRef)",message="set either clusterRef, or both adminApiEndpoint and adminTokenSecretRef"
 // +kubebuilder:validation:XValidation:rule="has(self.clusterRef) == has(oldSelf.clusterRef)",message="clusterRef is immutable"

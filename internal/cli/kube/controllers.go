@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -102,6 +103,15 @@ func (s *Session) GarageReconciler(
 		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, Transport: dialer.Transport(),
 		Pools: s.Clientset.Discovery(),
 	}, dialer.Prepare(ctx, v1beta2.LabelCluster, cluster.GetName())
+}
+
+// GarageAdmin returns the Admin API that the operator uses for the buckets and keys of a GarageCluster.
+func (s *Session) GarageAdmin(ctx context.Context, cluster client.ObjectKey) (garageconnect.Connection, error) {
+	target, err := garageconnect.Resolve(ctx, s, cluster)
+	if err != nil {
+		return garageconnect.Connection{}, err
+	}
+	return garageconnect.NewPool(s, s, s.Dialer(cluster.Namespace).Transport()).Connect(ctx, target.Cluster)
 }
 
 // NATSConnections returns a pool that connects as the JetStream controller does. The caller must close it.

@@ -16,8 +16,12 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
+	"github.com/holdfast-dev/holdfast/internal/garage/key"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
@@ -58,9 +62,15 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 			steps, err = p.previewGarage(ctx, c, cluster, object)
 		}
 	case *garagev1beta1.GarageBucket:
-		if object.Spec.BucketID != "" && object.Status.BucketID == "" {
-			steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", object.Name)
-		}
+		steps = bucket.Preview(ctx, object, func(ctx context.Context, id string) (adminapi.Bucket, error) {
+			api, err := p.Session.GarageAdmin(ctx, managed.Locate(object, object.Spec.ClusterRef))
+			if err != nil {
+				return adminapi.Bucket{}, err
+			}
+			return api.GetBucket(ctx, id)
+		})
+	case *garagev1beta1.GarageKey:
+		steps = key.Preview(object)
 	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
 		steps, err = discard.Preview(ctx, c, object)
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,

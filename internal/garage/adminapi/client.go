@@ -45,6 +45,8 @@ type call struct {
 	// mutates is true if the call changes the cluster.
 	mutates bool
 	timeout time.Duration
+	// secret is a value in the request that an error must not repeat.
+	secret string
 }
 
 // uncertainClass returns the class of a failure that happened after the request arrived.
@@ -150,7 +152,9 @@ func (c *Client) exchange(ctx context.Context, op call, body any) ([]byte, error
 	reply, err := io.ReadAll(io.LimitReader(response.Body, int64(c.bound)+1))
 	switch {
 	case len(reply) > c.bound:
-		return nil, c.fail(op, NotUnderstood, fmt.Sprintf("the reply is larger than %d bytes", c.bound))
+		e := c.fail(op, NotUnderstood, fmt.Sprintf("the reply is larger than %d bytes", c.bound))
+		e.tooLarge = response.StatusCode == http.StatusOK
+		return nil, e
 	case response.StatusCode != http.StatusOK && (err == nil || response.StatusCode == http.StatusForbidden):
 		return nil, c.status(op, response.StatusCode, reply)
 	case err != nil:

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -39,7 +40,9 @@ type Error struct {
 
 	code    string
 	mutates bool
-	cause   error
+	// tooLarge is true if the call succeeded, but its reply was too large to read.
+	tooLarge bool
+	cause    error
 }
 
 // Error returns the endpoint, URL, class and message.
@@ -73,6 +76,15 @@ func IgnoreNotFound(err error) error {
 	return err
 }
 
+// IgnoreTooLarge returns nil if the call succeeded but its reply was too large to read, and err otherwise. The owner of
+// a bucket decides the size of every reply that describes it.
+func IgnoreTooLarge(err error) error {
+	if e, ok := errors.AsType[*Error](err); ok && e.tooLarge {
+		return nil
+	}
+	return err
+}
+
 // MayHaveHappened reports whether the call may have changed the cluster despite the error. It is false for read-only
 // calls and for requests that were rejected or never sent.
 func (e *Error) MayHaveHappened() bool {
@@ -82,10 +94,9 @@ func (e *Error) MayHaveHappened() bool {
 // maxMessage limits Error.Message, in bytes.
 const maxMessage = 500
 
-// fail creates an Error. All call errors must be created here, so that the token is always redacted.
+// fail creates an Error. All call errors must be created here, so that secrets are always redacted.
 func (c *Client) fail(op call, class Class, message string) *Error {
-	quoted := strconv.Quote(c.token()) // quotes and backslashes are escaped in JSON and by %q
-	message = strings.NewReplacer(c.token(), "[token]", quoted[1:len(quoted)-1], "[token]").Replace(message)
+	message = hide(hide(message, c.token(), "[token]"), op.secret, "[secret key]")
 	message = strings.Join(strings.Fields(strings.ToValidUTF8(message, "?")), " ")
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
@@ -93,6 +104,17 @@ func (c *Client) fail(op call, class Class, message string) *Error {
 	return &Error{
 		Class: class, Call: op.endpoint, Base: c.base, Message: cmp.Or(message, "no error message"), mutates: op.mutates,
 	}
+}
+
+func hide(message, secret, placeholder string) string {
+	if secret == "" {
+		return message
+	}
+	quoted := strconv.Quote(secret) // quotes and backslashes are escaped in JSON and by %q
+	inJSON, _ := json.Marshal(secret)
+	return strings.NewReplacer(
+		secret, placeholder, quoted[1:len(quoted)-1], placeholder, string(inJSON[1:len(inJSON)-1]), placeholder,
+	).Replace(message)
 }
 
 // transportError classifies a request that got no complete response.

@@ -73,7 +73,9 @@ func (c *Client) GetKey(ctx context.Context, id string) (Key, error) {
 // ImportKey creates a key with the given credentials. It returns ErrKeyExists if the ID exists or ever existed.
 func (c *Client) ImportKey(ctx context.Context, id, secret, name string) (Key, error) {
 	body := map[string]string{"accessKeyId": id, "secretAccessKey": secret, "name": name}
-	return invoke(ctx, c, writeCall("ImportKey", nil), body, readKey)
+	op := writeCall("ImportKey", nil)
+	op.secret = secret
+	return invoke(ctx, c, op, body, readKey)
 }
 
 // UpdateKey changes a key's settings.

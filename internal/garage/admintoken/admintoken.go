@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
@@ -24,13 +25,13 @@ import (
 
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
-	return builder.ControllerManagedBy(mgr).WithOptions(options).
+	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageAdminToken{}, managed.SpecChanges).
-		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges).
-		Complete(managed.Reconciler(env, managed.Kind[*v1beta1.GarageAdminToken]{
-			Name: v1beta1.KindGarageAdminToken, Finalizer: v1beta1.FinalizerAdminToken, Sync: sync, Finalize: finalize,
-			ReadyReason: v1beta1.ReasonTokenReady, ReadyMessage: "The GarageCluster refers to the token's Secret.",
-		}))
+		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges)
+	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageAdminToken]{
+		Name: v1beta1.KindGarageAdminToken, Finalizer: v1beta1.FinalizerAdminToken, Sync: sync, Finalize: finalize,
+		ReadyReason: v1beta1.ReasonTokenReady, ReadyMessage: "The GarageCluster refers to the token's Secret.",
+	})
 }
 
 func secretRef(token *v1beta1.GarageAdminToken) v1beta2.SecretKeyRef {
@@ -104,10 +105,18 @@ func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdmi
 	if err := s.Live.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
 		return fmt.Errorf("listing GarageClusters: %w", err)
 	}
+	clusters.Items = slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) })
 	for _, cluster := range clusters.Items {
-		if cluster.DeletionTimestamp == nil && usesToken(&cluster, token) {
+		if !cluster.MayTearDown() {
 			return managed.Blocked(v1beta1.ReasonTokenInUse,
 				"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef.", cluster.Name)
+		}
+	}
+	// The token of a cluster with Pods stops working with them.
+	for _, cluster := range clusters.Items {
+		if cluster.Spec.ConnectTo != nil {
+			return s.RecordUnrevoked(ctx, token.Status.TokenID, v1beta1.ObjectReference{Name: cluster.Name},
+				"the token is in the configuration of servers that the operator does not run")
 		}
 	}
 	return nil

@@ -32,14 +32,15 @@ import (
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	list := &v1beta1.GarageBucketList{}
-	return builder.ControllerManagedBy(mgr).WithOptions(options).
+	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageBucket{}, managed.SpecChanges).
 		Watches(&v1beta1.GarageKey{}, env.EnqueueLinked(list)).
-		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges).
-		Complete(managed.Reconciler(env, managed.Kind[*v1beta1.GarageBucket]{
-			Name: v1beta1.KindGarageBucket, Finalizer: v1beta1.FinalizerBucket, Sync: sync, Finalize: finalize,
-			ReadyReason: v1beta1.ReasonBucketReady, ReadyMessage: "The bucket matches the spec.",
-		}))
+		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
+	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
+		Name: v1beta1.KindGarageBucket, Finalizer: v1beta1.FinalizerBucket, Sync: sync, Finalize: finalize,
+		ReadyReason: v1beta1.ReasonBucketReady, ReadyMessage: "The bucket matches the spec.",
+		Cluster: func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
+	})
 }
 
 // A syncer is the state of one reconcile.
@@ -85,7 +86,11 @@ func (s *syncer) record(observed adminapi.Bucket, err error) error {
 	return err
 }
 
-func (s *syncer) alias() string { return cmp.Or(s.bucket.Spec.GlobalAlias, s.bucket.Name) }
+func aliasOf(bucket *v1beta1.GarageBucket) string {
+	return cmp.Or(bucket.Spec.GlobalAlias, bucket.Name)
+}
+
+func (s *syncer) alias() string { return aliasOf(s.bucket) }
 
 func (s *syncer) reservation() string { return "garage-rsv-" + string(s.bucket.UID) }
 
@@ -138,7 +143,7 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
 		return managed.Blocked(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s. Correct spec.bucketId.", id)
 	}
-	if err == nil {
+	if err = cmp.Or(err, checkAdoption(s.bucket, s.observed)); err == nil {
 		s.Emit("BucketAdopted", "Adopted bucket %s", id)
 	}
 	return err
@@ -216,12 +221,15 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 		s.Emit("BucketRetained", "Retained the bucket. To manage it again, set spec.bucketId to %s", id)
 		return nil
 	}
-	switch connected, err := s.ConnectToFinalize(ctx, bucket.Spec.ClusterRef); {
-	case !connected && bucket.Spec.DeletionPolicy == v1beta1.DeletionDelete:
-		return err
-	case !connected:
+	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
+		gone := s.ClusterGone(ctx, bucket.Spec.ClusterRef)
+		if gone == nil && bucket.Spec.DeletionPolicy == v1beta1.DeletionDelete {
+			return managed.Skippable(err)
+		}
+		s.Events.Warning(bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted in Garage: "+cmp.Or(gone, err).Error())
 		return nil
-	case id == "":
+	}
+	if id == "" {
 		return s.discardReservation(ctx)
 	}
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef); err != nil {
@@ -237,7 +245,7 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	}
 	err = s.Garage.DeleteBucket(ctx, id)
 	if err == nil {
-		s.Emit("BucketDeleted", "Deleted bucket %s", id)
+		s.Emit("BucketDeleted", "Deleted bucket %s and any incomplete uploads", id)
 	}
 	if !errors.Is(err, adminapi.ErrBucketNotEmpty) {
 		return err

@@ -27,6 +27,7 @@ const (
 // configure journals the bucket's ID and what the spec declares, and then applies it.
 func (s *syncer) configure(ctx context.Context) error {
 	status, declared := &s.bucket.Status, declaredSettings(s.bucket.Spec)
+	lost := updateLoss(s.bucket, s.observed)
 	existing := slices.DeleteFunc(status.ManagedGlobalAliases, func(alias string) bool {
 		return !slices.Contains(s.observed.GlobalAliases, alias)
 	})
@@ -36,19 +37,21 @@ func (s *syncer) configure(ctx context.Context) error {
 	if err := s.SaveStatus(ctx); err != nil {
 		return err
 	}
-	if update := s.pendingUpdate(); update != (adminapi.BucketUpdate{}) {
+	pending := func() adminapi.BucketUpdate { return pendingUpdate(s.bucket.Spec, status.ManagedSettings, s.observed) }
+	if update := pending(); update != (adminapi.BucketUpdate{}) {
 		if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
 			return err
 		}
-		if !reflect.DeepEqual(s.pendingUpdate(), update) { // older servers ignore lifecycle rules
+		if !reflect.DeepEqual(pending(), update) { // older servers ignore lifecycle rules
 			s.Emit("BucketUpdated", "Applied the bucket's %s", msgfmt.Names(status.ManagedSettings))
+			s.Events.Discard(s.bucket, nil, updateCause, lost)
 		}
 	}
 	status.ManagedSettings = declared
 	if err := s.syncAliases(ctx); err != nil {
 		return err
 	}
-	if s.pendingUpdate().Lifecycle != nil {
+	if pending().Lifecycle != nil {
 		return managed.Blocked(v1beta1.ReasonLifecycleUnsupported,
 			"Garage did not store the lifecycle rules. Upgrade to Garage 2.3 or later, or remove spec.lifecycle.")
 	}
@@ -110,19 +113,19 @@ func declaredSettings(spec v1beta1.GarageBucketSpec) []string {
 	return declared
 }
 
-// pendingUpdate returns the managed settings that differ from Garage's.
-func (s *syncer) pendingUpdate() adminapi.BucketUpdate {
+// pendingUpdate returns those of the given settings that differ from Garage's.
+func pendingUpdate(spec v1beta1.GarageBucketSpec, settings []string, observed adminapi.Bucket) adminapi.BucketUpdate {
 	var update adminapi.BucketUpdate
 	differs := func(setting string, want, has any) bool {
-		return slices.Contains(s.bucket.Status.ManagedSettings, setting) && !equality.Semantic.DeepEqual(want, has)
+		return slices.Contains(settings, setting) && !equality.Semantic.DeepEqual(want, has)
 	}
-	if want := quotas(s.bucket.Spec.Quotas); differs(settingQuotas, want, s.observed.Quotas) {
+	if want := quotas(spec.Quotas); differs(settingQuotas, want, observed.Quotas) {
 		update.Quotas = &want
 	}
-	if want := website(s.bucket.Spec.Website); differs(settingWebsite, want, s.observed.Website) {
+	if want := website(spec.Website); differs(settingWebsite, want, observed.Website) {
 		update.Website = &want
 	}
-	if want := lifecycle(s.bucket.Spec.Lifecycle); differs(settingLifecycle, want, s.observed.Lifecycle) {
+	if want := lifecycle(spec.Lifecycle); differs(settingLifecycle, want, observed.Lifecycle) {
 		update.Lifecycle = &want
 	}
 	return update

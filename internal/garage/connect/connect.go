@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -33,20 +34,43 @@ type Target struct {
 	Cluster *v1beta2.GarageCluster
 	// S3 is the URL for S3 clients.
 	S3 string
+	// Path has the names of the GarageClusters that lead to Cluster, including its own.
+	Path []string
+	// Deleting is true if one of them is being deleted.
+	Deleting bool
 }
 
 // Resolve returns the target of the named GarageCluster, or an error that may wrap ErrClusterGone.
 func Resolve(ctx context.Context, reader client.Reader, name client.ObjectKey) (Target, error) {
-	var s3 string
+	target, err := Find(ctx, reader, name)
+	if target.Deleting {
+		return Target{}, fmt.Errorf("GarageCluster %s %w", name, ErrClusterGone)
+	}
+	return target, err
+}
+
+// isUsable reports whether a GarageCluster still leads to running servers, although it may have been deleted.
+func isUsable(cluster *v1beta2.GarageCluster) bool {
+	return !cluster.MayTearDown() || slices.Contains(cluster.Finalizers, v1beta2.FinalizerRevocation)
+}
+
+// Find is Resolve, but also accepts a deleted GarageCluster through which keys can still be revoked.
+func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Target, error) {
+	var (
+		s3       string
+		path     []string
+		deleting bool
+	)
 	for range maxHops {
 		cluster := &v1beta2.GarageCluster{}
 		err := reader.Get(ctx, name, cluster)
-		if apierrors.IsNotFound(err) || cluster.DeletionTimestamp != nil {
+		if apierrors.IsNotFound(err) || !isUsable(cluster) {
 			return Target{}, fmt.Errorf("GarageCluster %s %w", name, ErrClusterGone)
 		}
 		if err != nil {
 			return Target{}, fmt.Errorf("reading GarageCluster %s: %w", name, err)
 		}
+		path, deleting = append(path, name.Name), deleting || cluster.DeletionTimestamp != nil
 		to := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{})
 		s3, name.Name = cmp.Or(s3, strings.TrimSuffix(to.S3Endpoint, "/")), to.ClusterRef.Name
 		if s3 == "" && cluster.IsEdge() {
@@ -56,7 +80,7 @@ func Resolve(ctx context.Context, reader client.Reader, name client.ObjectKey) (
 		}
 		if name.Name == "" {
 			fallback, err := defaultS3(cluster)
-			return Target{Cluster: cluster, S3: cmp.Or(s3, fallback)}, err
+			return Target{Cluster: cluster, S3: cmp.Or(s3, fallback), Path: path, Deleting: deleting}, err
 		}
 	}
 	return Target{}, fmt.Errorf("connectTo.clusterRef forms a cycle, or a chain of over %d GarageClusters", maxHops)
@@ -100,11 +124,17 @@ func Endpoint(
 ) (*adminapi.Client, error) {
 	to := handle.Spec.ConnectTo
 	token, err := Token(ctx, live, handle.Namespace, *to.AdminTokenSecretRef)
+	if err != nil && handle.DeletionTimestamp != nil {
+		token, err = Token(ctx, live, handle.Namespace, v1beta2.SecretKeyRef{Name: TokenCopy(handle.Name)})
+	}
 	if err != nil {
 		return nil, err
 	}
 	return adminapi.New(to.AdminAPIEndpoint, token, transport)
 }
+
+// TokenCopy returns the name of the Secret that keeps a GarageCluster's admin token during namespace deletion.
+func TokenCopy(cluster string) string { return cluster + "-revocation-token" }
 
 // Token reads an admin token from a Secret.
 func Token(ctx context.Context, live client.Reader, namespace string, ref v1beta2.SecretKeyRef) (string, error) {

@@ -56,8 +56,9 @@ type Connection struct {
 // not a Ready cluster. Other members may have empty tables.
 func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Connection, error) {
 	if cluster.Spec.ConnectTo != nil {
-		// Otherwise an endpoint that hangs would occupy the workers that all clusters share.
-		if !meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady) {
+		// The condition of a deleted GarageCluster is no longer updated.
+		if cluster.DeletionTimestamp == nil &&
+			!meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady) {
 			return Connection{}, fmt.Errorf("ManagementHandleReady of GarageCluster %s is not True", cluster.Name)
 		}
 		return p.open(fmt.Sprintf("%s/%d", cluster.UID, cluster.Generation), func() (*adminapi.Client, error) {

@@ -22,14 +22,14 @@ import (
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	all := env.EnqueueAll(&v1beta1.GarageReferenceGrantList{})
-	return builder.ControllerManagedBy(mgr).WithOptions(options).
+	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageReferenceGrant{}, managed.SpecChanges).
 		Watches(&v1beta1.GarageBucket{}, all, managed.SpecChanges).
-		Watches(&v1beta1.GarageKey{}, all, managed.SpecChanges).
-		Complete(managed.Reconciler(env, managed.Kind[*v1beta1.GarageReferenceGrant]{
-			Name: v1beta1.KindGarageReferenceGrant, Sync: sync,
-			ReadyReason: v1beta1.ReasonGrantReady, ReadyMessage: "The grant is valid.",
-		}))
+		Watches(&v1beta1.GarageKey{}, all, managed.SpecChanges)
+	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageReferenceGrant]{
+		Name: v1beta1.KindGarageReferenceGrant, Sync: sync,
+		ReadyReason: v1beta1.ReasonGrantReady, ReadyMessage: "The grant is valid.",
+	})
 }
 
 func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenceGrant) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -18,27 +19,32 @@ func newAccessKeyID() string { return "GK" + managed.RandomHex(12) }
 func newSecretKey() string   { return managed.RandomHex(32) }
 
 // reservation is the name of an imported key until its ID is journalled.
-func (s *syncer) reservation() string { return "garage-rsv-" + string(s.key.UID) }
+func reservation(key *v1beta1.GarageKey) string { return "garage-rsv-" + string(key.UID) }
 
 // ensureKey creates, imports or rotates the key, and journals the access that later steps grant.
 func (s *syncer) ensureKey(ctx context.Context) error {
 	status := &s.key.Status
-	switch revision := s.key.Spec.Rotation.Revision; {
+	revision, replaced := s.key.Spec.Rotation.Revision, policy.RotationLoss(s.key)
+	switch {
 	case s.key.Spec.ImportKey != nil:
 		if err := s.importKey(ctx); err != nil {
 			return err
 		}
 	case status.AccessKeyID == "":
-		status.AccessKeyID, status.RotationRevision = newAccessKeyID(), revision
-	case revision == "" || revision == status.RotationRevision:
+		if err := s.restoreKey(ctx); err != nil {
+			return err
+		}
+		status.AccessKeyID, status.RotationRevision = cmp.Or(s.observed.ID, newAccessKeyID()), revision
+	case len(replaced) == 0:
 	case status.PreviousKey != nil:
-		s.block(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of key %s to end. "+
-			"To end it now, set spec.rotation.overlapSeconds to 0.", status.PreviousKey.AccessKeyID)
+		s.declared.note(managed.Blocked(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of "+
+			"key %s to end. To end it now, set spec.rotation.overlapSeconds to 0.", status.PreviousKey.AccessKeyID))
 	default:
+		s.Events.Discard(s.key, nil, rotationCause, replaced)
 		status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: status.AccessKeyID}
 		status.AccessKeyID, status.RotationRevision, s.observed = newAccessKeyID(), revision, adminapi.Key{}
 	}
-	status.ManagedGrants, status.ManagedCreateBucket = s.declared.List(), s.key.Spec.Permissions.CreateBucket
+	status.ManagedGrants, status.ManagedCreateBucket = s.declared.access.List(), s.key.Spec.Permissions.CreateBucket
 	if err := s.SaveStatus(ctx); err != nil || s.observed.ID != "" {
 		return err
 	}
@@ -84,18 +90,55 @@ func (s *syncer) importKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.checkUnmanaged(ctx, id); err != nil {
-		return err
-	}
-	if err := s.createKey(ctx, id, secret, s.reservation()); err != nil {
+	if err := s.claimKey(ctx, id, secret); err != nil {
 		return err
 	}
 	if s.observed.ID == "" {
 		return managed.Blocked(v1beta1.ReasonKeyConflict,
 			"Key %s was deleted, and Garage never accepts its ID again. Import a different key.", id)
 	}
+	s.key.Status.AccessKeyID = id
+	return nil
+}
+
+// restoreKey keeps the credentials in the Secret of a GarageKey that has no status, as after a restore from a backup.
+func (s *syncer) restoreKey(ctx context.Context) error {
+	id, secret := s.stored()
+	if secret == "" {
+		return nil
+	}
+	err := s.claimKey(ctx, id, secret)
+	if blocked, ok := errors.AsType[*managed.BlockedError](err); ok {
+		return managed.Blocked(blocked.Reason, "%s To replace the credentials in Secret %s instead, delete it.",
+			blocked.Message, s.secret.Name)
+	}
+	return err
+}
+
+var (
+	anyKeyID    = regexp.MustCompile(`^[-._a-zA-Z0-9]{8,128}$`)
+	garageKeyID = regexp.MustCompile(`^GK[0-9a-f]{24}$`)
+)
+
+// claimKey creates a key with the user's credentials, or proves that the GarageKey may manage the existing one. It
+// leaves s.observed zero if the ID belongs to a deleted key.
+func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
+	// The ID is published, so a value that may be or contain the secret key is not used.
+	if !anyKeyID.MatchString(id) || strings.Contains(id, secret) || garageKeyID.MatchString(secret) {
+		return s.rejectCredentials("the access key ID is malformed, or was swapped with the secret key")
+	}
+	if err := s.checkUnmanaged(ctx, id); err != nil {
+		return err
+	}
+	err := s.createKey(ctx, id, secret, reservation(s.key))
+	if errors.Is(err, adminapi.ErrInvalidRequest) {
+		return s.rejectCredentials(err.Error())
+	}
+	if err != nil || s.observed.ID == "" {
+		return err
+	}
 	// Knowing the secret is not enough for a tenant, who could otherwise revive an expired key and its permissions.
-	if s.observed.Name != s.reservation() {
+	if s.observed.Name != reservation(s.key) && !policy.MayResume(s.observed, s.key.Namespace) {
 		if err := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, id); err != nil {
 			return err
 		}
@@ -104,34 +147,40 @@ func (s *syncer) importKey(ctx context.Context) error {
 		return managed.Blocked(v1beta1.ReasonKeyConflict,
 			"Key %s already exists with a different secret key. Correct the credentials to import.", id)
 	}
-	s.key.Status.AccessKeyID = id
 	return nil
 }
 
-func (s *syncer) checkUnmanaged(ctx context.Context, id string) error {
+func (e editor) rejectCredentials(cause string) error {
+	if spec := e.key.Spec.ImportKey; spec != nil && spec.SecretRef == nil {
+		return managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.importKey is invalid: %s. Recreate the GarageKey.", cause)
+	}
+	return managed.Blocked(v1beta1.ReasonSecretNotReady, "The credentials are invalid: %s. Correct the Secret.", cause)
+}
+
+func (e editor) checkUnmanaged(ctx context.Context, id string) error {
 	var others v1beta1.GarageKeyList
-	if err := s.Client.List(ctx, &others, managed.WithKeyID(id)); err != nil {
+	if err := e.Client.List(ctx, &others, managed.WithKeyID(id)); err != nil {
 		return fmt.Errorf("listing GarageKeys: %w", err)
 	}
 	for _, other := range others.Items {
-		if other.UID != s.key.UID && s.InCluster(ctx, &other, other.Spec.ClusterRef) {
+		if other.UID != e.key.UID && e.InCluster(ctx, &other, other.Spec.ClusterRef) {
 			return managed.Blocked(v1beta1.ReasonKeyConflict,
-				"Another GarageKey already manages key %s. Import a different key.", id)
+				"Another GarageKey already manages key %e. Import a different key.", id)
 		}
 	}
 	return nil
 }
 
-func (s *syncer) readImport(ctx context.Context) (id, secret string, err error) {
-	spec := s.key.Spec.ImportKey
+func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
+	spec := e.key.Spec.ImportKey
 	if spec.SecretRef == nil {
 		return spec.AccessKeyID, spec.SecretAccessKey, nil
 	}
-	if managed.Locate(s.key, *spec.SecretRef).Namespace != s.key.Namespace {
+	if managed.Locate(e.key, *spec.SecretRef).Namespace != e.key.Namespace {
 		return "", "", managed.Blocked(v1beta1.ReasonInvalidSpec,
 			"spec.importKey.secretRef must be in the GarageKey's namespace. Copy the Secret and recreate the GarageKey.")
 	}
-	source, err := s.ReadSecret(ctx, spec.SecretRef.Name)
+	source, err := e.ReadSecret(ctx, spec.SecretRef.Name)
 	if err != nil {
 		return "", "", err
 	}
@@ -139,46 +188,7 @@ func (s *syncer) readImport(ctx context.Context) (id, secret string, err error) 
 	id, secret = strings.TrimSpace(string(source.Data[idKey])), strings.TrimSpace(string(source.Data[secretKey]))
 	if id == "" || secret == "" || id == secret { // the ID is published in the status
 		return "", "", managed.Blocked(v1beta1.ReasonSecretNotReady,
-			"Waiting for Secret %s with different values in the keys %s and %s.", source.Name, idKey, secretKey)
+			"Waiting for Secret %s with different values in the keys %s and %e.", source.Name, idKey, secretKey)
 	}
 	return id, secret, nil
-}
-
-// startOverlap must run after the Secret has the current key.
-func (s *syncer) startOverlap(ctx context.Context) error {
-	previous := s.key.Status.PreviousKey
-	if previous == nil || previous.ReplacedAt != nil {
-		return nil
-	}
-	previous.ReplacedAt = managed.Timestamp(s.Clock.Now())
-	if err := s.SaveStatus(ctx); err != nil {
-		return err
-	}
-	s.Emit("KeyRotated", "Replaced key %s with %s in Secret %s", previous.AccessKeyID, s.observed.ID, s.secret.Name)
-	return s.retirePrevious(ctx)
-}
-
-// retirePrevious deletes the previous key after its overlap. Until then it sets the key's expiry, so that the overlap
-// ends on time even if the operator is down.
-func (s *syncer) retirePrevious(ctx context.Context) error {
-	end, started := policy.OverlapEnd(s.key)
-	if !started {
-		return nil
-	}
-	id := s.key.Status.PreviousKey.AccessKeyID
-	if !end.After(s.Clock.Now()) {
-		err := s.deleteKey(ctx, id)
-		if err == nil {
-			s.key.Status.PreviousKey = nil
-		}
-		return err
-	}
-	if !s.isFresh {
-		return nil
-	}
-	previous, err := s.Garage.GetKey(ctx, id)
-	if err == nil && (previous.Expiration.IsZero() || previous.Expiration.After(end)) {
-		_, err = s.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: end.UTC()})
-	}
-	return adminapi.IgnoreNotFound(err)
 }

@@ -7,16 +7,16 @@
 // the secret, from which the Secret is restored. An imported ID is journalled only after ownership is proved, so the
 // key is created under a name that contains the GarageKey's UID and is renamed afterwards.
 //
-// A permission is journalled before it is granted, and leaves the journal after it is revoked. Revocation runs first
-// and needs no grant, so a tenant cannot delay it by making a later step fail. A failed read revokes nothing.
+// A permission is journalled before it is granted, and leaves the journal after it is revoked. Revocation runs first,
+// needs no grant, and decides without a request to Garage. A failed read keeps only the access that depends on it.
 //
-// A rotation journals both IDs. The previous key's overlap starts only after the Secret has the new key.
+// A rotation journals both IDs. The previous key's overlap starts only after the new key has all of its access and is
+// in the Secret. A key is expired before it is deleted, so it cannot create a bucket that the deletion would miss.
 package key
 
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,43 +29,44 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	list := &v1beta1.GarageKeyList{}
-	return builder.ControllerManagedBy(mgr).WithOptions(options).
+	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageKey{}, managed.SpecChanges).
 		Watches(&v1beta1.GarageBucket{}, env.EnqueueLinked(list)).
-		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges).
-		Complete(managed.Reconciler(env, managed.Kind[*v1beta1.GarageKey]{
-			Name: v1beta1.KindGarageKey, Finalizer: v1beta1.FinalizerKey, Sync: sync, Finalize: finalize,
-			ReadyReason: v1beta1.ReasonKeyReady, ReadyMessage: "The key and its Secret match the spec.",
-		}))
+		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
+	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageKey]{
+		Name: v1beta1.KindGarageKey, Finalizer: v1beta1.FinalizerKey, Sync: sync, Finalize: finalize,
+		ReadyReason: v1beta1.ReasonKeyReady, ReadyMessage: "The key and its Secret match the spec.",
+		Cluster: func(key *v1beta1.GarageKey) v1beta1.ObjectReference { return key.Spec.ClusterRef },
+		Revoke:  revokeWithdrawn,
+	})
 }
 
 // A syncer is the state of one reconcile.
 type syncer struct {
-	*managed.Session
-	key *v1beta1.GarageKey
+	editor
 	// secret is the output Secret as it was read.
 	secret *corev1.Secret
 	// observed is Garage's latest report, or zero if the key does not exist.
 	observed adminapi.Key
 	// isFresh is false if observed is from an earlier reconcile.
-	isFresh bool
-	// declared is the access that the key should have, and bucketName is the bucket for its Secret.
-	declared   policy.Access
-	bucketName string
-	// required lists the IDs of the buckets that the key's own spec names.
-	required []string
-	// blocked is the first problem that does not stop the other steps.
-	blocked error
+	isFresh  bool
+	declared declaration
+	// checkedAt is when checkpoint last looked for withdrawn access, and isInterrupted is true if it found any.
+	checkedAt     time.Time
+	isInterrupted bool
 }
 
 func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-	s, started := &syncer{Session: session, key: key, declared: policy.Access{}}, time.Now()
+	if err := revokeWithdrawn(ctx, session, key); err != nil {
+		return err
+	}
+	started := time.Now()
+	s := &syncer{editor: editor{session, key}, checkedAt: started}
 	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, key.Spec.ClusterRef)
 	if denied != nil && key.Status.AccessKeyID == "" {
 		return denied
@@ -73,9 +74,10 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	if err := s.Connect(ctx, key.Spec.ClusterRef); err != nil {
 		return err
 	}
-	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.revoke, s.retirePrevious}
+	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.retirePrevious}
 	if denied == nil {
-		steps = append(steps, s.validate, s.AddFinalizer, s.ensureKey, s.updateKey, s.grant, s.writeSecret, s.startOverlap)
+		steps = append(steps,
+			s.validate, s.AddFinalizer, s.ensureKey, s.updateKey, s.grant, s.prepareRotation, s.writeSecret, s.startOverlap)
 	}
 	for _, run := range steps {
 		if err := run(ctx); err != nil {
@@ -89,7 +91,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 		s.Keys.Put(s.Target, public.ID, s.Version(s.observed.Secret), public, started)
 	}
 	s.fillStatus()
-	return cmp.Or(denied, s.blocked, s.checkExpiry())
+	return cmp.Or(denied, s.declared.blocked, s.checkExpiry())
 }
 
 // observe reads the Secret and the key. A cached key is used only while the Secret still has the right secret key.
@@ -117,8 +119,8 @@ func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 
 // validate delays a new key until its buckets exist, so that a Pod that waits for the Secret can use it at once.
 func (s *syncer) validate(context.Context) error {
-	if s.key.Status.AccessKeyID == "" && s.blocked != nil {
-		return s.blocked
+	if s.declared.failed != nil || s.key.Status.AccessKeyID == "" && s.declared.blocked != nil {
+		return cmp.Or(s.declared.failed, s.declared.blocked)
 	}
 	_, err := s.secretData()
 	return cmp.Or(err, s.checkImportSource(), s.CheckOwnSecret(s.secret))
@@ -138,13 +140,13 @@ func (s *syncer) name() string { return cmp.Or(s.key.Spec.Name, s.key.Name) }
 
 func (s *syncer) updateKey(ctx context.Context) error {
 	spec := s.key.Spec
-	update := adminapi.KeyUpdate{NeverExpires: spec.NeverExpires && !s.observed.Expiration.IsZero()}
+	var update adminapi.KeyUpdate
 	update.Allow.CreateBucket = spec.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket
 	if s.observed.Name != s.name() {
 		update.Name = s.name()
 	}
-	if spec.ExpiresAt != nil && spec.ExpiresAt.Unix() != s.observed.Expiration.Unix() {
-		update.Expiration = spec.ExpiresAt.UTC()
+	if expiration := policy.Expiration(spec, s.observed); expiration.Unix() != s.observed.Expiration.Unix() {
+		update.Expiration, update.NeverExpires = expiration, expiration.IsZero()
 	}
 	if update == (adminapi.KeyUpdate{}) {
 		return nil
@@ -179,46 +181,4 @@ func (s *syncer) fillStatus() {
 		}
 	}
 	status.Buckets = managed.Listed(access.List())
-}
-
-// finalize needs no grant, because it only removes access. The garbage collector deletes the Secret.
-func finalize(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-	s, ids := &syncer{Session: session, key: key}, managed.KeyIDs(key)
-	if key.Spec.DeletionPolicy == v1beta1.DeletionRetain {
-		s.Emit("KeyRetained", "Retained key %s and its permissions in Garage", msgfmt.Names(ids))
-		return nil
-	}
-	if connected, err := s.ConnectToFinalize(ctx, key.Spec.ClusterRef); !connected {
-		if err == nil && len(ids) > 0 {
-			s.Events.Warning(key, nil, "KeyNotRevoked", "Finalize", "Key "+msgfmt.Names(ids)+" stays valid if the "+
-				"cluster's data is used again. Revoke it then with /garage key delete")
-		}
-		return err
-	}
-	if len(ids) == 0 && key.Spec.ImportKey != nil {
-		all, err := s.Garage.ListKeys(ctx)
-		if err != nil {
-			return err
-		}
-		if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.Name == s.reservation() }); i >= 0 {
-			ids = append(ids, all[i].ID)
-		}
-	}
-	for _, id := range ids {
-		if err := s.deleteKey(ctx, id); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *syncer) deleteKey(ctx context.Context, id string) error {
-	if err := s.Garage.DeleteKey(ctx, id); err != nil {
-		return err
-	}
-	for _, entry := range s.key.Status.ManagedGrants {
-		s.Buckets.Forget(s.Target, entry.BucketID)
-	}
-	s.Emit("KeyDeleted", "Deleted key %s", id)
-	return nil
 }

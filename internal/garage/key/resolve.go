@@ -13,77 +13,136 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 )
 
-func (s *syncer) block(reason, format string, args ...any) {
-	s.blocked = cmp.Or(s.blocked, managed.Blocked(reason, format, args...))
+// A declaration is the access that a key should have. It omits references that are denied or lead nowhere, which
+// revokes them.
+type declaration struct {
+	access policy.Access
+	// undecided is the journalled access that an unresolved reference may still declare.
+	undecided policy.Access
+	// bucketName is the bucket for the key's Secret.
+	bucketName string
+	// required lists the IDs of the buckets that the key's own spec names.
+	required []string
+	// blocked is the first denied or missing reference, and failed is the first error.
+	blocked, failed error
 }
 
-// isTenant reports whether the key is outside the GarageCluster's namespace, which has access to the admin token.
-func (s *syncer) isTenant() bool { return s.key.Namespace != s.Target.Cluster.Namespace }
-
-// resolveAccess computes the declared access. It omits references that are denied or lead nowhere, which revokes them.
-func (s *syncer) resolveAccess(ctx context.Context) error {
-	for i, entry := range s.key.Spec.BucketPermissions {
-		id, name, err := s.resolveBucket(ctx, entry)
-		if managed.IsFailure(err) {
-			return err
-		}
-		if err != nil {
-			s.blocked = cmp.Or(s.blocked, err)
-			continue
-		}
-		s.declared.Add(id, entry.Permissions)
-		s.required = append(s.required, id)
-		if i == 0 {
-			s.bucketName = cmp.Or(name, id)
-		}
-	}
-	if err := s.addFromBuckets(ctx); err != nil {
-		return err
-	}
-	if s.key.Spec.SecretTemplate.IncludeBucketName && s.bucketName == "" {
-		s.block(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket. "+
-			"Add one to spec.bucketPermissions, or unset spec.secretTemplate.includeBucketName.")
-	}
-	return s.addAllBuckets(ctx)
+// obsolete returns the journalled access that is known to be no longer declared.
+func (d declaration) obsolete(key *v1beta1.GarageKey) policy.Access {
+	return policy.AccessOf(key.Status.ManagedGrants...).Without(d.access).Without(d.undecided)
 }
 
-func (s *syncer) resolveBucket(ctx context.Context, entry v1beta1.BucketPermission) (id, name string, err error) {
+func (d *declaration) note(err error) {
+	if managed.IsFailure(err) {
+		d.failed = cmp.Or(d.failed, err)
+	} else {
+		d.blocked = cmp.Or(d.blocked, err)
+	}
+}
+
+// A resolver computes a declaration. An error affects only the reference that caused it.
+type resolver struct {
+	editor
+	declaration
+	// observed is Garage's report on the key, and isFresh is false if it is from an earlier reconcile.
+	observed adminapi.Key
+	isFresh  bool
+	// checkpoint runs before each request to Garage, and cancels it by returning an error.
+	checkpoint func(context.Context) error
+}
+
+var errOffline = errors.New("the reference needs a request to Garage")
+
+// declareOffline returns what can be decided without a request to Garage.
+func (e editor) declareOffline(ctx context.Context) declaration {
+	r := resolver{editor: e, isFresh: true, checkpoint: func(context.Context) error { return errOffline }}
+	return r.declare(ctx)
+}
+
+func (r *resolver) declare(ctx context.Context) declaration {
+	r.access, r.undecided = policy.Access{}, policy.Access{}
+	var unresolved v1beta1.Permissions
+	for i, entry := range r.key.Spec.BucketPermissions {
+		id, name, err := r.resolveBucket(ctx, entry)
+		switch r.note(err); {
+		case managed.IsFailure(err) && id != "":
+			r.undecided.Add(id, entry.Permissions)
+		case managed.IsFailure(err):
+			unresolved = policy.Union(unresolved, entry.Permissions)
+		case err == nil:
+			r.access.Add(id, entry.Permissions)
+			r.required = append(r.required, id)
+			if i == 0 {
+				r.bucketName = cmp.Or(name, id)
+			}
+		}
+	}
+	r.note(r.addFromBuckets(ctx))
+	if r.key.Spec.SecretTemplate.IncludeBucketName && r.bucketName == "" {
+		r.note(managed.Blocked(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket. "+
+			"Add one to spec.bucketPermissions, or unset spec.secretTemplate.includeBucketName."))
+	}
+	if err := r.addAllBuckets(ctx); err != nil {
+		r.note(err)
+		for _, entry := range r.key.Status.ManagedGrants {
+			r.undecided.Add(entry.BucketID, *r.key.Spec.AllBuckets)
+		}
+	}
+	r.keepCandidates(ctx, unresolved)
+	return r.declaration
+}
+
+// keepCandidates leaves the permissions of unresolved aliases undecided on each bucket that one of them could name and
+// that the key may use. An alias of an observed bucket is never unresolved.
+func (r *resolver) keepCandidates(ctx context.Context, unresolved v1beta1.Permissions) {
+	if unresolved == (v1beta1.Permissions{}) {
+		return
+	}
+	observed := accessOf(r.observed)
+	for id := range r.obsolete(r.key) {
+		if _, known := observed[id]; !known && !managed.IsBlocked(r.authorizeBucketID(ctx, id)) {
+			r.undecided.Add(id, unresolved)
+		}
+	}
+}
+
+// resolveBucket also returns the bucket's ID with an error, if it is known.
+func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermission) (id, name string, err error) {
 	if entry.BucketRef == nil {
-		id, name, err = s.lookUp(ctx, entry)
-		if err == nil && s.isTenant() {
-			err = s.authorizeBucketID(ctx, id)
+		id, name, err = r.lookUp(ctx, entry)
+		if id = cmp.Or(id, entry.BucketID); id != "" {
+			err = cmp.Or(r.authorizeBucketID(ctx, id), err)
 		}
 		return id, cmp.Or(entry.GlobalAlias, name), err
 	}
-	if err := s.Authorize(ctx, v1beta1.KindGarageBucket, *entry.BucketRef); err != nil {
-		return "", "", err
+	target := managed.Locate(r.key, *entry.BucketRef)
+	found, err := r.ListBuckets(ctx, managed.WithBucketName(target))
+	if err = cmp.Or(r.Authorize(ctx, v1beta1.KindGarageBucket, *entry.BucketRef), err); len(found) > 0 &&
+		isCreated(found[0]) {
+		return found[0].Status.BucketID, found[0].Status.GlobalAlias, err
 	}
-	target := managed.Locate(s.key, *entry.BucketRef)
-	found, err := s.ListBuckets(ctx, managed.WithBucketName(target))
-	if err != nil {
-		return "", "", err
-	}
-	if len(found) == 0 || !isCreated(found[0]) {
-		return "", "", managed.Blocked(v1beta1.ReasonBucketNotReady,
-			"Waiting for GarageBucket %s. Check that it exists, uses the same cluster and is Ready.", target)
-	}
-	return found[0].Status.BucketID, found[0].Status.GlobalAlias, nil
+	return "", "", cmp.Or(err, managed.Blocked(v1beta1.ReasonBucketNotReady,
+		"Waiting for GarageBucket %s. Check that it exists, uses the same cluster and is Ready.", target))
 }
 
 func isCreated(bucket v1beta1.GarageBucket) bool { return bucket.Status.CreatedAt != nil }
 
 // lookUp finds a bucket by ID or global alias. It sends no request if the key already has access to the bucket.
-func (s *syncer) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (id, name string, err error) {
-	for _, known := range s.observed.Buckets {
+func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (id, name string, err error) {
+	for _, known := range r.observed.Buckets {
 		if known.ID == entry.BucketID || slices.Contains(known.GlobalAliases, entry.GlobalAlias) {
 			return known.ID, cmp.Or(known.GlobalAliases...), nil
 		}
 	}
-	get, wanted := s.Garage.GetBucket, entry.BucketID
+	if err := r.checkpoint(ctx); err != nil {
+		return "", "", err
+	}
+	get, wanted := r.Garage.GetBucket, entry.BucketID
 	if wanted == "" {
-		get, wanted = s.Garage.GetBucketByAlias, entry.GlobalAlias
+		get, wanted = r.Garage.GetBucketByAlias, entry.GlobalAlias
 	}
 	found, err := get(ctx, wanted)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
@@ -92,70 +151,77 @@ func (s *syncer) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (id
 	return found.ID, cmp.Or(found.GlobalAliases...), err
 }
 
-// authorizeBucketID requires the same grant as a bucketRef to the GarageBucket that manages the bucket.
-func (s *syncer) authorizeBucketID(ctx context.Context, id string) error {
-	managers, err := s.ListBuckets(ctx, managed.WithBucketID(id))
+// authorizeBucketID requires from a tenant the same grant as a bucketRef to the GarageBucket that manages the bucket.
+func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
+	if !r.isTenant() {
+		return nil
+	}
+	managers, err := r.ListBuckets(ctx, managed.WithBucketID(id))
 	if err != nil {
 		return err
 	}
 	if len(managers) == 0 {
-		return s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
+		return r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
 	ref := v1beta1.ObjectReference{Namespace: managers[0].Namespace, Name: managers[0].Name}
-	return s.Authorize(ctx, v1beta1.KindGarageBucket, ref)
+	return r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
 }
 
 // addFromBuckets adds what GarageBuckets declare for the key. A denied reference is reported on the GarageBucket only.
-func (s *syncer) addFromBuckets(ctx context.Context) error {
-	name := client.ObjectKeyFromObject(s.key)
-	buckets, err := s.ListBuckets(ctx, managed.ReferringToKey(name))
+func (r *resolver) addFromBuckets(ctx context.Context) error {
+	name := client.ObjectKeyFromObject(r.key)
+	buckets, err := r.ListBuckets(ctx, managed.ReferringToKey(name))
 	if err != nil {
-		return err
+		r.undecided = policy.AccessOf(r.key.Status.ManagedGrants...)
 	}
 	self := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 	for _, bucket := range buckets {
-		denied := s.Check(ctx, managed.Reference(v1beta1.KindGarageBucket, &bucket, v1beta1.KindGarageKey, self))
-		if managed.IsFailure(denied) {
-			return denied
-		}
-		if denied != nil || !isCreated(bucket) {
+		denied := r.Check(ctx, managed.Reference(v1beta1.KindGarageBucket, &bucket, v1beta1.KindGarageKey, self))
+		if managed.IsBlocked(denied) || !isCreated(bucket) {
 			continue
 		}
+		into := r.access
+		if denied != nil {
+			into, err = r.undecided, denied
+		}
 		for _, entry := range managed.DeclaredAccess(&bucket)[name] {
-			s.declared.Add(entry.BucketID, entry.Permissions, entry.LocalAliases...)
-			if len(s.key.Spec.BucketPermissions) == 0 && entry.LocalAliases == nil {
-				s.bucketName = cmp.Or(s.bucketName, bucket.Status.GlobalAlias)
+			into.Add(entry.BucketID, entry.Permissions, entry.LocalAliases...)
+			if len(r.key.Spec.BucketPermissions) == 0 && entry.LocalAliases == nil {
+				r.bucketName = cmp.Or(r.bucketName, bucket.Status.GlobalAlias)
 			}
 		}
 	}
-	return nil
+	return err
 }
 
-func (s *syncer) addAllBuckets(ctx context.Context) (err error) {
-	permissions := s.key.Spec.AllBuckets
+func (r *resolver) addAllBuckets(ctx context.Context) (err error) {
+	permissions := r.key.Spec.AllBuckets
 	if permissions == nil {
 		return nil
 	}
 	var ids []string
 	namespace := metav1.NamespaceAll
 	switch {
-	case s.isTenant():
-		namespace = s.key.Namespace
-	case s.isFresh:
-		if ids, err = s.Garage.ListBucketIDs(ctx); err != nil {
+	case r.isTenant():
+		namespace = r.key.Namespace
+	case r.isFresh:
+		if err := r.checkpoint(ctx); err != nil {
+			return err
+		}
+		if ids, err = r.Garage.ListBucketIDs(ctx); err != nil {
 			return err
 		}
 	default:
-		ids = slices.Collect(maps.Keys(accessOf(s.observed)))
+		ids = slices.Collect(maps.Keys(accessOf(r.observed)))
 	}
-	buckets, err := s.ListBuckets(ctx, client.InNamespace(namespace))
+	buckets, err := r.ListBuckets(ctx, client.InNamespace(namespace))
 	for _, bucket := range buckets {
 		if isCreated(bucket) {
 			ids = append(ids, bucket.Status.BucketID)
 		}
 	}
 	for _, id := range ids {
-		s.declared.Add(id, *permissions)
+		r.access.Add(id, *permissions)
 	}
 	return err
 }

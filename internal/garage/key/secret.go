@@ -20,17 +20,27 @@ const (
 	defaultSecretKey = "secret-access-key"
 )
 
+// stored returns the credentials in the Secret.
+func (s *syncer) stored() (id, secret string) {
+	t, data := s.key.Spec.SecretTemplate, s.secret.Data
+	id = string(data[cmp.Or(t.AccessKeyIDKey, defaultIDKey)])
+	return id, string(data[cmp.Or(t.SecretAccessKeyKey, defaultSecretKey)])
+}
+
 // storedSecretKey returns the secret key in the Secret, or "" if the Secret does not have the current access key ID.
 func (s *syncer) storedSecretKey() string {
-	t := s.key.Spec.SecretTemplate
-	if string(s.secret.Data[cmp.Or(t.AccessKeyIDKey, defaultIDKey)]) != s.key.Status.AccessKeyID {
-		return ""
+	if id, secret := s.stored(); id == s.key.Status.AccessKeyID {
+		return secret
 	}
-	return string(s.secret.Data[cmp.Or(t.SecretAccessKeyKey, defaultSecretKey)])
+	return ""
 }
 
 func (s *syncer) secretData() (data map[string][]byte, err error) {
 	t, data := s.key.Spec.SecretTemplate, map[string][]byte{}
+	if kind := corev1.SecretType(t.Type); kind == corev1.SecretTypeServiceAccountToken ||
+		kind == corev1.SecretTypeBootstrapToken {
+		return nil, managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.secretTemplate.type must not be a Kubernetes token.")
+	}
 	put := func(key, value string) {
 		if _, taken := data[key]; taken {
 			err = managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.secretTemplate uses the data key %s twice.", key)
@@ -52,7 +62,7 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 		put(cmp.Or(t.RegionKey, "region"), s.Target.Region())
 	}
 	if key := cmp.Or(t.BucketNameKey, "bucket"); t.IncludeBucketName {
-		put(key, cmp.Or(s.bucketName, string(s.secret.Data[key]))) // keep the name while the bucket is unavailable
+		put(key, cmp.Or(s.declared.bucketName, string(s.secret.Data[key]))) // keep the name while the bucket is unavailable
 	}
 	if t.IncludeCredentialsFile {
 		const format = "[%s]\naws_access_key_id = %s\naws_secret_access_key = %s\n"

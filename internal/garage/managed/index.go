@@ -121,7 +121,7 @@ func (e Env) EnqueueLinked(list client.ObjectList) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, changed client.Object) []reconcile.Request {
 		var all []reconcile.Request
 		for _, link := range links(changed) {
-			all = append(all, e.requests(ctx, list, linked(link))...)
+			all = append(all, e.Requests(ctx, list, linked(link))...)
 		}
 		return all
 	})
@@ -130,12 +130,12 @@ func (e Env) EnqueueLinked(list client.ObjectList) handler.EventHandler {
 // EnqueueAll returns a handler that enqueues every object of list's kind.
 func (e Env) EnqueueAll(list client.ObjectList) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
-		return e.requests(ctx, list, client.InNamespace(metav1.NamespaceAll))
+		return e.Requests(ctx, list, client.InNamespace(metav1.NamespaceAll))
 	})
 }
 
-// requests ignores errors, because the next resync makes up for a missed event.
-func (e Env) requests(ctx context.Context, empty client.ObjectList, matching client.ListOption) []reconcile.Request {
+// Requests returns a request for each matching object. It ignores errors, because a resync makes up for a missed event.
+func (e Env) Requests(ctx context.Context, empty client.ObjectList, matching client.ListOption) []reconcile.Request {
 	var all []reconcile.Request
 	list := empty.DeepCopyObject().(client.ObjectList)
 	_ = e.Client.List(ctx, list, matching, client.UnsafeDisableDeepCopy)

@@ -11,7 +11,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -23,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
 // clusterPoll is the retry interval while a cluster is not ready. Such a retry sends no request to Garage.
@@ -40,6 +43,8 @@ type Env struct {
 	Pool    *connect.Pool
 	Buckets *Observations[adminapi.Bucket]
 	Keys    *Observations[adminapi.Key]
+	// Unrevoked reports the credentials that outlive their objects.
+	Unrevoked unrevoked.Recorder
 	// ResyncPeriod is the interval between reconciles, which check Secrets and namespace labels.
 	ResyncPeriod time.Duration
 }
@@ -61,11 +66,14 @@ func Blocked(reason, format string, args ...any) error {
 	return &BlockedError{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// IsFailure reports whether err is an error other than a BlockedError.
-func IsFailure(err error) bool {
+// IsBlocked reports whether err is a BlockedError.
+func IsBlocked(err error) bool {
 	var blocked *BlockedError
-	return err != nil && !errors.As(err, &blocked)
+	return errors.As(err, &blocked)
 }
+
+// IsFailure reports whether err is an error other than a BlockedError.
+func IsFailure(err error) bool { return err != nil && !IsBlocked(err) }
 
 // A Kind is the behaviour of one kind. Sync and Finalize must be idempotent, and edit the object's status in place.
 type Kind[T Object] struct {
@@ -75,27 +83,68 @@ type Kind[T Object] struct {
 	Sync                      func(context.Context, *Session, T) error
 	// Finalize returns nil when the finalizer may be removed. It is optional if Finalizer is empty.
 	Finalize func(context.Context, *Session, T) error
+	// Cluster returns the object's clusterRef. It is nil for a kind that sends no request to Garage.
+	Cluster func(T) v1beta1.ObjectReference
+	// Revoke is the part of Sync that must not wait for other objects. It is optional.
+	Revoke func(context.Context, *Session, T) error
 }
 
-// Reconciler returns the reconciler of a kind.
-func Reconciler[V any, T interface {
+// Complete registers the reconciler of a kind. The concurrency in options applies to each namespace with
+// GarageClusters, and separately to syncs, deletions and revocations.
+func Complete[V any, T interface {
 	*V
 	Object
-}](env Env, kind Kind[T]) reconcile.Reconciler {
+}](b *builder.Builder, options controller.Options, env Env, kind Kind[T]) error {
+	r, turns := reconciler[T]{Kind: kind, env: env}, &lanes{width: max(options.MaxConcurrentReconciles, 1)}
+	if kind.Cluster != nil {
+		options.MaxConcurrentReconciles = turns.width * maxLanes
+	}
 	gone := func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
+		turns.leave(request, nil)
 		env.Metrics.Forget(kind.Name, request.NamespacedName)
 		return reconcile.Result{}, nil
 	}
-	return manager.ByName[V, T](env.Client, reconciler[T]{Kind: kind, env: env}, gone)
+	r.lanes = turns
+	return b.WithOptions(options).WatchesRawSource(turns).Complete(manager.ByName[V, T](env.Client, r, gone))
 }
 
 type reconciler[T Object] struct {
 	Kind[T]
-	env Env
+	env   Env
+	lanes *lanes
 }
 
-// Reconcile syncs or finalizes one object and reports the result.
+// Reconcile reconciles the object if it is its turn. Otherwise it only revokes access.
 func (r reconciler[T]) Reconcile(ctx context.Context, object T) (reconcile.Result, error) {
+	if r.Cluster == nil {
+		return r.reconcile(ctx, object)
+	}
+	var waiting []string
+	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)}
+	defer func() { r.lanes.leave(request, waiting) }()
+	enter := func(purpose string) bool {
+		lane := Locate(object, r.Cluster(object)).Namespace + "/" + purpose
+		admitted := r.lanes.enter(lane, request)
+		if !admitted {
+			waiting = append(waiting, lane)
+		}
+		return admitted
+	}
+	if enter(fmt.Sprint("deleted=", object.GetDeletionTimestamp() != nil)) {
+		return r.reconcile(ctx, object)
+	}
+	if r.Revoke != nil && enter("revocation") {
+		s := &Session{Env: r.env, kind: r.Name, object: object}
+		if err := r.Revoke(ctx, s, object); IsFailure(err) {
+			s.failOver(err)
+			return reconcile.Result{}, err
+		}
+	}
+	return reconcile.Result{RequeueAfter: r.env.ResyncPeriod}, nil
+}
+
+// reconcile syncs or finalizes one object and reports the result.
+func (r reconciler[T]) reconcile(ctx context.Context, object T) (reconcile.Result, error) {
 	run, deleting := r.Sync, object.GetDeletionTimestamp() != nil
 	if deleting {
 		if !controllerutil.ContainsFinalizer(object, r.Finalizer) {
@@ -124,7 +173,7 @@ func (r reconciler[T]) finalize(ctx context.Context, s *Session, object T) error
 		return client.IgnoreNotFound(err)
 	}
 	if live.ResourceVersion != object.GetResourceVersion() {
-		return errStale
+		return ErrStale
 	}
 	if err := r.Finalize(ctx, s, object); err != nil {
 		return err
@@ -134,7 +183,8 @@ func (r reconciler[T]) finalize(ctx context.Context, s *Session, object T) error
 	}))
 }
 
-var errStale = errors.New("the cached object is out of date")
+// ErrStale ends a reconcile whose inputs have changed. The next one starts at once.
+var ErrStale = errors.New("the cached object is out of date")
 
 var eventRules = events.Rules{
 	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionPermissionsConfigured},
@@ -142,6 +192,7 @@ var eventRules = events.Rules{
 		v1beta1.ReasonReconcileFailed, v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonInvalidSpec,
 		v1beta1.ReasonBucketConflict, v1beta1.ReasonBucketMissing, v1beta1.ReasonBucketNotEmpty,
 		v1beta1.ReasonLifecycleUnsupported, v1beta1.ReasonKeyConflict, v1beta1.ReasonKeyExpired, v1beta1.ReasonTokenInUse,
+		v1beta1.ReasonAdoptionBlocked,
 	},
 }
 
@@ -181,7 +232,7 @@ func (r reconciler[T]) classify(object Object, err error) (reason, message strin
 	switch {
 	case err == nil:
 		return r.ReadyReason, r.ReadyMessage, out
-	case errors.Is(err, errStale):
+	case errors.Is(err, ErrStale):
 		return "", "", outcome.Stale(err.Error())
 	case errors.As(err, &blocked):
 		if blocked.Reason == v1beta1.ReasonClusterNotReady {

@@ -80,7 +80,7 @@ func (s *Session) InCluster(ctx context.Context, other client.Object, cluster v1
 	if name == client.ObjectKeyFromObject(s.Target.Cluster) {
 		return true
 	}
-	target, err := connect.Resolve(ctx, s.Client, name)
+	target, err := connect.Find(ctx, s.Client, name)
 	return err == nil && target.Cluster.UID == s.Target.Cluster.UID
 }
 

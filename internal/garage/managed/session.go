@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
 // A Session is one reconcile of one object.
@@ -44,8 +45,20 @@ func Locate(from client.Object, ref v1beta1.ObjectReference) client.ObjectKey {
 }
 
 // Connect connects to the object's cluster. It does not check grants.
-func (s *Session) Connect(ctx context.Context, cluster v1beta1.ObjectReference) (err error) {
-	if s.Target, err = connect.Resolve(ctx, s.Client, Locate(s.object, cluster)); err == nil {
+func (s *Session) Connect(ctx context.Context, cluster v1beta1.ObjectReference) error {
+	return s.connect(ctx, cluster, connect.Resolve)
+}
+
+// ConnectToRevoke is Connect, but also accepts a deleted GarageCluster whose servers are still running.
+func (s *Session) ConnectToRevoke(ctx context.Context, cluster v1beta1.ObjectReference) error {
+	return s.connect(ctx, cluster, connect.Find)
+}
+
+func (s *Session) connect(
+	ctx context.Context, cluster v1beta1.ObjectReference,
+	resolve func(context.Context, client.Reader, client.ObjectKey) (connect.Target, error),
+) (err error) {
+	if s.Target, err = resolve(ctx, s.Client, Locate(s.object, cluster)); err == nil {
 		s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster)
 	}
 	if err != nil {
@@ -54,23 +67,37 @@ func (s *Session) Connect(ctx context.Context, cluster v1beta1.ObjectReference) 
 	return nil
 }
 
-// ConnectToFinalize is Connect for a deleted object. It returns false and no error if the GarageCluster is gone too,
-// in which case the deletion must not wait.
-func (s *Session) ConnectToFinalize(ctx context.Context, cluster v1beta1.ObjectReference) (bool, error) {
-	err := s.Connect(ctx, cluster)
-	if err == nil {
-		return true, nil
+// ClusterGone returns an error if the GarageCluster will not become usable again, so that a deletion must not wait.
+func (s *Session) ClusterGone(ctx context.Context, cluster v1beta1.ObjectReference) error {
+	if _, err := connect.Find(ctx, s.Live, Locate(s.object, cluster)); errors.Is(err, connect.ErrClusterGone) {
+		return err
 	}
-	if _, gone := connect.Resolve(ctx, s.Live, Locate(s.object, cluster)); errors.Is(gone, connect.ErrClusterGone) {
-		s.Events.Warning(s.object, nil, "CleanupSkipped", "Finalize", "Nothing was deleted in Garage: "+gone.Error())
-		return false, nil
+	return nil
+}
+
+// Skippable adds the way out to an error that blocks a deletion.
+func Skippable(err error) error {
+	const advice = "To skip the cleanup, set spec.deletionPolicy to Retain"
+	if blocked, ok := errors.AsType[*BlockedError](err); ok {
+		return Blocked(blocked.Reason, "%s %s.", blocked.Message, advice)
+	} else if err != nil {
+		return fmt.Errorf("%w. %s", err, advice)
 	}
-	return false, Blocked(v1beta1.ReasonClusterNotReady, "%v To skip the cleanup, set spec.deletionPolicy to Retain.", err)
+	return nil
+}
+
+// RecordUnrevoked reports a credential of the object that stays valid. Call it before the finalizer is removed.
+func (s *Session) RecordUnrevoked(ctx context.Context, id string, cluster v1beta1.ObjectReference, cause string) error {
+	return s.Unrevoked.Record(ctx, unrevoked.Credential{
+		Kind: s.kind, Namespace: s.object.GetNamespace(), Name: s.object.GetName(), ID: id,
+		Server: "GarageCluster " + Locate(s.object, cluster).String(), Cause: cause,
+	})
 }
 
 // failOver reports whether err is a member's failure after which another member should be tried.
 func (s *Session) failOver(err error) bool {
-	if garageErr, ok := errors.AsType[*adminapi.Error](err); !ok || garageErr.Class == adminapi.Refused {
+	if garageErr, ok := errors.AsType[*adminapi.Error](err); !ok || garageErr.Class == adminapi.Refused ||
+		adminapi.IgnoreTooLarge(err) == nil {
 		return false
 	}
 	s.Pool.MarkFailed(s.Garage)

@@ -19,10 +19,12 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/grant"
+	"github.com/holdfast-dev/holdfast/internal/garage/handle"
 	"github.com/holdfast-dev/holdfast/internal/garage/key"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
 // Cached returns the manager's cache configuration for all controllers.
@@ -45,9 +47,10 @@ func SetupResources(
 	env := managed.Env{
 		Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
 		Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
-		Pool:    connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
-		Buckets: managed.NewObservations[adminapi.Bucket](driftPeriod),
-		Keys:    managed.NewObservations[adminapi.Key](driftPeriod),
+		Unrevoked: unrevoked.Recorder{Client: clusters.Client, Events: clusters.Events},
+		Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
+		Buckets:   managed.NewObservations[adminapi.Bucket](driftPeriod),
+		Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
 		Applier: &apply.Applier{
 			Client: clusters.Client, Reader: clusters.Live,
 			Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
@@ -55,7 +58,7 @@ func SetupResources(
 	}
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
 	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{
-		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup,
+		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup,
 	} {
 		options.RateLimiter = manager.RateLimiter() // a bucket and a key often have the same name
 		errs = append(errs, setup(mgr, options, env))

@@ -28,9 +28,14 @@ func (a Access) Add(bucketID string, p v1beta1.Permissions, aliases ...string) {
 	had := a[bucketID]
 	a[bucketID] = v1beta1.BucketAccess{
 		BucketID:     bucketID,
-		Permissions:  v1beta1.Permissions{Read: had.Read || p.Read, Write: had.Write || p.Write, Owner: had.Owner || p.Owner},
+		Permissions:  Union(had.Permissions, p),
 		LocalAliases: slices.Compact(slices.Sorted(slices.Values(slices.Concat(had.LocalAliases, aliases)))),
 	}
+}
+
+// Union returns the permissions that a or b has.
+func Union(a, b v1beta1.Permissions) v1beta1.Permissions {
+	return v1beta1.Permissions{Read: a.Read || b.Read, Write: a.Write || b.Write, Owner: a.Owner || b.Owner}
 }
 
 // Without returns what a has and other lacks. The operator revokes journalled.Without(declared) and grants

@@ -42,3 +42,24 @@ func OverlapEnd(key *v1beta1.GarageKey) (time.Time, bool) {
 	}
 	return end, true
 }
+
+// A HandleUser is an object that needs a GarageCluster with connectTo for its own deletion.
+type HandleUser struct {
+	// Deleted is true if the object or its namespace is being deleted. Blocked is true if the deletion has failed.
+	Deleted, Blocked bool
+}
+
+const (
+	// handleGrace lets one command or commit delete a GarageCluster and then its GarageKeys.
+	handleGrace = 5 * time.Second
+	// handlePatience bounds the wait for a server that does not answer. The keys are then reported as unrevoked.
+	handlePatience = 5 * time.Minute
+)
+
+// HoldsHandle reports whether a deleted GarageCluster with connectTo must stay for its users. deleted is the time since
+// its deletion, and running is the time since the operator started.
+func HoldsHandle(users []HandleUser, deleted, running time.Duration) bool {
+	return slices.ContainsFunc(users, func(user HandleUser) bool {
+		return deleted < handleGrace || user.Deleted && (!user.Blocked || min(deleted, running) < handlePatience)
+	})
+}

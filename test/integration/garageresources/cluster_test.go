@@ -35,10 +35,12 @@ func TestHandleReportsItsConnection(t *testing.T) {
 	// While Garage is down, a key's deletion waits, and the advice in its message works.
 	f.must(f.server.Kill())
 	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonAdminUnreachable)
+	id := f.key("app").AccessKeyID
 	f.delete(keyKind, "app")
 	f.Expect(f.await(keyKind, "app", v1beta1.ReasonClusterNotReady)).To(gomega.ContainSubstring("Retain"))
 	f.apply(keyKind, "app", "clusterRef: {name: alias}, deletionPolicy: Retain")
 	f.awaitGone(keyKind, "app")
+	f.Expect(f.unrevoked()).To(gomega.ConsistOf(id))
 }
 
 func TestAdminToken(t *testing.T) {

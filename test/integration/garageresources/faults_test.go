@@ -103,8 +103,22 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	converge("delete key", keyKind, "app", 1, 0)
 	f.delete(bucketKind, "photos")
 	converge("delete bucket", bucketKind, "photos", 0, 0)
-	f.apply(keyKind, "imported", inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
+	id, secret := "GK"+managed.RandomHex(12), managed.RandomHex(32)
+	f.apply(keyKind, "imported", inlineKey, id, secret)
 	converge("import", keyKind, "imported", 0, 1)
+	f.delete(keyKind, "imported")
+	converge("delete imported key", keyKind, "imported", 0, 1)
+	f.apply(keyKind, "imported", inlineKey, id, secret)
+	converge("import again", keyKind, "imported", 0, 1)
+	f.Expect(f.admin.GetKey(f.Context(), id)).To(gomega.HaveField("Expiration", gomega.BeZero()))
+
+	const creator = "permissions: {createBucket: true}, "
+	f.apply(keyKind, "creator", creator)
+	converge("create a key that creates buckets", keyKind, "creator", 0, 2)
+	f.must(f.s3("creator", "mine").put("", ""))
+	f.apply(keyKind, "creator", creator+"rotation: {revision: a, overlapSeconds: 0}")
+	converge("rotate with a bucket", keyKind, "creator", 1, 2)
+	f.must(f.s3("creator", "mine").write())
 	f.Expect(injector.Left()).NotTo(gomega.ContainElement(gomega.HaveField("Verb", http.MethodPost)))
 	f.Logf("%d faults injected", injector.Fired(fault))
 }
@@ -150,9 +164,10 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 	f.must(app.write())
 	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id))
 
-	// Deleting objects whose creation never finished leaves nothing behind.
+	// Deleting objects whose creation never finished leaves only the imported key behind, expired.
 	f.apply(bucketKind, "unfinished", "")
-	f.apply(keyKind, "unfinished", inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
+	imported := "GK" + managed.RandomHex(12)
+	f.apply(keyKind, "unfinished", inlineKey, imported, managed.RandomHex(32))
 	for _, kind := range []string{bucketKind, keyKind} {
 		f.await(kind, "unfinished", v1beta1.ReasonReconcileFailed)
 		f.delete(kind, "unfinished")
@@ -162,7 +177,8 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 	f.awaitGone(bucketKind, "unfinished")
 	f.awaitGone(keyKind, "unfinished")
 	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.ConsistOf(id))
-	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(2))
+	f.Expect(f.admin.GetKey(t.Context(), imported)).To(gomega.HaveField("Expiration.Year()", 1970))
 }
 
 func TestCallsAndSteadyState(t *testing.T) {

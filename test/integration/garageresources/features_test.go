@@ -180,6 +180,7 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 			client.MatchingFields{"reason": "KeyNotRevoked"})
 		return list.Items, err
 	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(keyID))))
+	f.Expect(f.unrevoked()).To(gomega.ConsistOf(keyID))
 }
 
 func TestAliasesPermissionsAndDrift(t *testing.T) {
@@ -297,6 +298,7 @@ func TestKeyImport(t *testing.T) {
 	f.must(f.s3("adopted", "photos").write())
 	f.deleteAndWait(keyKind, "adopted")
 	f.Expect(old.write()).To(beForbidden())
+	f.must(f.admin.DeleteKey(t.Context(), old.AccessKey))
 	f.apply(keyKind, "again", inlineKey, old.AccessKey, old.SecretKey)
 	f.Expect(f.await(keyKind, "again", v1beta1.ReasonKeyConflict)).To(gomega.ContainSubstring("was deleted"))
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
 	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
@@ -36,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
@@ -63,6 +65,8 @@ type fixture struct {
 	server  *realgarage.Server
 	admin   *adminapi.Client
 	web     string
+	// log receives the operator's events and actions. It is optional.
+	log logr.Logger
 }
 
 // newFixture creates the namespaces and a user with the chart's RBAC permissions.
@@ -72,7 +76,10 @@ func newFixture(t *testing.T, tenants int) *fixture {
 	f.SetDefaultEventuallyTimeout(2 * time.Minute)
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
-	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}}
+	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}, &rbacv1.Role{
+		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}, // the operator's namespace
+		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}}},
+	}}
 	for i := range 1 + tenants {
 		f.watched = append(f.watched, f.env.Namespace(t))
 		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.watched[i]}, Rules: namespaced})
@@ -112,7 +119,7 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 	return env.Run(f.T, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		clusters := &garagecontroller.Reconciler{
 			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Transport: garage,
-			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
+			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner), Log: f.log},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
 			DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "garage-operator", ResyncPeriod: time.Second,
 		}
@@ -328,3 +335,23 @@ const (
 	readOnly  = `bucketPermissions: [{bucketRef: {name: photos}, read: true}], `
 	inlineKey = `importKey: {accessKeyId: %q, secretAccessKey: %q}, `
 )
+
+// unrevoked returns the IDs of the namespace's credentials that the operator reported as still valid.
+func (f *fixture) unrevoked() (ids []string) {
+	var list corev1.ConfigMapList
+	f.must(f.env.Client.List(f.Context(), &list, client.MatchingLabels{unrevoked.Label: f.namespace}))
+	for _, record := range list.Items {
+		ids = append(ids, record.Data["id"])
+	}
+	return ids
+}
+
+// awaitEvent waits for an event in the namespace whose message contains the text.
+func (f *fixture) awaitEvent(reason, text string) {
+	f.Helper()
+	f.Eventually(func() ([]corev1.Event, error) {
+		var list corev1.EventList
+		err := f.env.Client.List(f.Context(), &list, client.InNamespace(f.namespace), client.MatchingFields{"reason": reason})
+		return list.Items, err
+	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(text))))
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
@@ -86,6 +87,38 @@ func TestInspectsAndExportsGarage(t *testing.T) {
 	f.await("status", 0, "GarageBucket 1/1")
 	f.Expect(f.admin().GetBucketByAlias(t.Context(), "www.example")).To(gomega.Equal(bucket))
 	f.expect("export garage/garage", 0, "skipped bucket www.example")
+}
+
+func TestPlansAndExportsManagedBuckets(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.startGarage(1, 1)
+	const cluster = "clusterRef: {name: garage}, "
+	data := func(more string) string {
+		return manifest("GarageBucket", "data", cluster+`deletionPolicy: Delete, localAliases: [{keyRef: app, alias: mine}],
+			keyPermissions: [{keyRef: {name: app}, read: true, write: true}], `+more)
+	}
+	f.must(f.apply(data("") + manifest("GarageKey", "app", cluster) +
+		manifest("GarageBucket", "other", cluster+"globalAlias: renamed")))
+	f.await("status", 0, "GarageBucket 2/2", "GarageKey 1/1")
+	f.ok(f.admin().CreateBucket(t.Context(), "other"))
+	secret := get(f, "app", &corev1.Secret{}).Data
+	app := realgarage.Bucket{
+		Name: "mine", AccessKey: string(secret["access-key-id"]), SecretKey: string(secret["secret-access-key"]),
+	}
+	server := &realgarage.Server{S3: "http://" + f.kubelet.Addr("garage-storage-0-0") + ":3900"}
+	f.Eventually(func() error { return app.Put(t.Context(), server, "object", []byte("text")) }).Should(gomega.Succeed())
+
+	f.must(f.apply(f.expect("export garage/garage --all", 0, "name: data", "name: other-2").stdout))
+	for _, name := range []string{"data", "other"} {
+		f.Expect(get(f, name, &garagev1beta1.GarageBucket{}).Generation).To(gomega.BeEquivalentTo(1), name)
+	}
+
+	f.await("plan --server-side --field-manager user -f "+f.file(data("lifecycle: {rules: [{id: a, expirationDays: 1}]}")),
+		cli.ExitLoss, "up to 1 object of bucket data")
+	f.expect("plan --server-side --field-manager user -f "+f.file(data("quotas: {maxObjects: 5}")), 0, "Update")
+	f.expect("plan -f "+f.file(manifest("GarageKey", "app", cluster+"rotation: {revision: a}")),
+		cli.ExitLoss, "key "+app.AccessKey)
 }
 
 func TestDrainsAndReplacesGarageNodes(t *testing.T) {

@@ -72,7 +72,8 @@ spec:
               bucketId:
                 description: |-
                   bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
-                  GarageReferenceGrant must name this ID. It cannot differ from status.bucketId.
+                  GarageReferenceGrant must name this ID. It cannot differ from status.bucketId. An adoption is blocked if the spec
+                  would overwrite the bucket's settings or expire its objects.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[0-9a-f]{64}$

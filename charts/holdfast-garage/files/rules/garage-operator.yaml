@@ -54,7 +54,7 @@
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]
 # No list or watch. The operator reads referenced Secrets by name and manages immutable snapshots of them.
-# It also writes the Secrets of GarageKeys and GarageAdminTokens.
+# It also writes the Secrets of GarageKeys and GarageAdminTokens, and copies of management handles' tokens.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]

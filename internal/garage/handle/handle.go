@@ -1,0 +1,193 @@
+// Package handle keeps a GarageCluster with connectTo usable until its deleted GarageKeys are revoked.
+//
+// Deleting a namespace deletes the GarageCluster, the Secret with its admin token and the GarageKeys in any order.
+// While GarageKeys use the GarageCluster, it therefore has a finalizer, and so has a copy of the token.
+//
+// # Crash safety
+//
+// The GarageCluster gets its finalizer before the copy is created, and loses it after the copy is deleted. The copy
+// therefore never exists without an object whose reconcile deletes it.
+package handle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+const finalizer = v1beta2.FinalizerRevocation
+
+// Setup registers the reconciler with the manager.
+func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	r := reconciler{Env: env, started: sync.OnceValue(env.Clock.Now)}
+	users := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, user client.Object) []reconcile.Request {
+		namespace := user.GetNamespace()
+		if key, ok := user.(*v1beta1.GarageKey); ok {
+			namespace = managed.Locate(key, key.Spec.ClusterRef).Namespace
+		}
+		return env.Requests(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(namespace))
+	})
+	gone := func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		return reconcile.Result{}, r.deleteCopy(ctx, request.NamespacedName) // a user removed the finalizer
+	}
+	return builder.ControllerManagedBy(mgr).Named("garagehandle").WithOptions(options).
+		For(&v1beta2.GarageCluster{}, managed.SpecChanges).
+		Watches(&v1beta1.GarageKey{}, users, managed.SpecChanges).
+		Watches(&v1beta1.GarageAdminToken{}, users, managed.SpecChanges).
+		Complete(manager.ByName(env.Client, r, gone))
+}
+
+type reconciler struct {
+	managed.Env
+	// started returns the time of the first reconcile. Time before it does not count as an attempt to revoke.
+	started func() time.Time
+}
+
+// Reconcile protects or releases one GarageCluster.
+func (r reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
+	protected := controllerutil.ContainsFinalizer(cluster, finalizer)
+	if !protected && (cluster.Spec.ConnectTo == nil || cluster.DeletionTimestamp != nil) {
+		return reconcile.Result{}, nil
+	}
+	started := r.started()
+	users, err := r.listUsers(ctx, cluster)
+	out := outcome.Continue()
+	switch {
+	case err != nil:
+	case cluster.DeletionTimestamp == nil && len(users) > 0:
+		err, out = r.protect(ctx, cluster), outcome.Retry(r.ResyncPeriod, "the token may change")
+	case cluster.DeletionTimestamp != nil &&
+		policy.HoldsHandle(users, r.Clock.Since(cluster.DeletionTimestamp.Time), r.Clock.Since(started)):
+		out = outcome.Retry(time.Second, "keys are being revoked")
+	case protected:
+		if err = r.deleteCopy(ctx, client.ObjectKeyFromObject(cluster)); err == nil {
+			err = client.IgnoreNotFound(r.edit(ctx, cluster, controllerutil.RemoveFinalizer))
+		}
+	}
+	if err != nil {
+		out = outcome.Failed(err)
+	}
+	return outcome.Result(out)
+}
+
+// listUsers returns the GarageKeys and GarageAdminTokens that need the GarageCluster for their deletion.
+func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluster) ([]policy.HandleUser, error) {
+	var (
+		keys      v1beta1.GarageKeyList
+		tokens    v1beta1.GarageAdminTokenList
+		namespace corev1.Namespace
+		users     []policy.HandleUser
+	)
+	err := errors.Join(r.Client.List(ctx, &keys, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &tokens))
+	if err == nil && cluster.DeletionTimestamp != nil {
+		err = r.Live.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace)
+	}
+	uses := map[client.ObjectKey]bool{client.ObjectKeyFromObject(cluster): true}
+	add := func(user managed.Object, ref v1beta1.ObjectReference, userFinalizer string) {
+		name := managed.Locate(user, ref)
+		if _, known := uses[name]; !known && name.Namespace == cluster.Namespace {
+			target, _ := connect.Find(ctx, r.Client, name)
+			uses[name] = slices.Contains(target.Path, cluster.Name)
+		}
+		if uses[name] && controllerutil.ContainsFinalizer(user, userFinalizer) {
+			terminating := namespace.DeletionTimestamp != nil && user.GetNamespace() == cluster.Namespace
+			users = append(users, policy.HandleUser{
+				Deleted: user.GetDeletionTimestamp() != nil || terminating,
+				Blocked: user.CommonStatus().Phase == v1beta1.PhaseDeleting,
+			})
+		}
+	}
+	for i, key := range keys.Items {
+		add(&keys.Items[i], key.Spec.ClusterRef, v1beta1.FinalizerKey)
+	}
+	for i, token := range tokens.Items {
+		add(&tokens.Items[i], token.Spec.ClusterRef, v1beta1.FinalizerAdminToken)
+	}
+	return users, err
+}
+
+// edit uses its own field manager, because server-side apply would otherwise remove the finalizer.
+func (r reconciler) edit(ctx context.Context, object client.Object, change func(client.Object, string) bool) error {
+	return apply.Edit(ctx, r.Client, object, func(next client.Object) { change(next, finalizer) },
+		client.FieldOwner(r.Applier.Owner+"-revocation"))
+}
+
+func (r reconciler) protect(ctx context.Context, cluster *v1beta2.GarageCluster) error {
+	if !controllerutil.ContainsFinalizer(cluster, finalizer) {
+		if err := r.edit(ctx, cluster, controllerutil.AddFinalizer); err != nil {
+			return err
+		}
+	}
+	ref := cluster.Spec.ConnectTo.AdminTokenSecretRef
+	if ref == nil {
+		return nil
+	}
+	token, unreadable := connect.Token(ctx, r.Live, cluster.Namespace, *ref)
+	if unreadable != nil {
+		return nil //nolint:nilerr // ManagementHandleReady reports this, and the copy keeps the last token
+	}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name),
+	}}
+	data := map[string][]byte{render.KeyAdminToken: []byte(token)}
+	err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret)
+	switch {
+	case apierrors.IsNotFound(err):
+		secret.Finalizers, secret.Data = []string{finalizer}, data
+		secret.Labels = map[string]string{"app.kubernetes.io/managed-by": r.Applier.Owner}
+		err = r.Client.Create(ctx, secret)
+	case err != nil:
+	case !controllerutil.ContainsFinalizer(secret, finalizer):
+		err = &apply.ForeignError{Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
+	case string(secret.Data[render.KeyAdminToken]) != token:
+		_, err = apply.Patch(ctx, r.Client, secret, func(next *corev1.Secret) { next.Data = data })
+	}
+	if err != nil {
+		r.Events.Warning(cluster, nil, "TokenCopyFailed", "Sync",
+			"Deleting the namespace would not revoke its keys, because the admin token cannot be copied: "+err.Error())
+	}
+	return err
+}
+
+func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) error {
+	secret, name := &corev1.Secret{}, client.ObjectKey{Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name)}
+	err := r.Live.Get(ctx, name, secret)
+	if err != nil || !controllerutil.ContainsFinalizer(secret, finalizer) {
+		return client.IgnoreNotFound(err)
+	}
+	// The finalizer identifies the copy, so it is removed last.
+	if err = r.Applier.Delete(ctx, secret, apply.At(secret)); err == nil {
+		err = r.Live.Get(ctx, name, secret)
+	}
+	if err == nil {
+		err = r.edit(ctx, secret, controllerutil.RemoveFinalizer)
+	}
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("deleting the copy of the admin token: %w", err)
+	}
+	return nil
+}

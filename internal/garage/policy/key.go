@@ -1,0 +1,94 @@
+package policy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+)
+
+// RotationLoss returns the credentials that the spec asks to replace, if any.
+func RotationLoss(key *v1beta1.GarageKey) loss.Loss {
+	revision := key.Spec.Rotation.Revision
+	if key.Status.AccessKeyID == "" || revision == "" || revision == key.Status.RotationRevision {
+		return nil
+	}
+	return loss.Loss{loss.Whole("key", key.Status.AccessKeyID)}
+}
+
+// Inherited returns what a rotation must still copy from the previous key to the current one. Journalled access is
+// never copied, because a grant may have been withdrawn. Once the overlap has started, only the buckets that the
+// previous key names are copied, so that an administrator can revoke the current key's other permissions.
+func Inherited(key *v1beta1.GarageKey, previous, current Access) Access {
+	missing := previous.Without(AccessOf(key.Status.ManagedGrants...)).Without(current)
+	if _, started := OverlapEnd(key); started {
+		maps.DeleteFunc(missing, func(_ string, entry v1beta1.BucketAccess) bool { return len(entry.LocalAliases) == 0 })
+	}
+	return missing
+}
+
+// RescueAliases returns a global alias for each bucket that has none, that the key names, and that its successor does
+// not. The alias is the key's name for the bucket, followed by the start of the bucket's ID.
+func RescueAliases(key adminapi.Key, successor Access) []adminapi.Alias {
+	var aliases []adminapi.Alias
+	for _, bucket := range key.Buckets {
+		if len(bucket.GlobalAliases) == 0 && len(bucket.LocalAliases) > 0 && len(successor[bucket.ID].LocalAliases) == 0 {
+			name := fmt.Sprintf("%.46s-%.16s", slices.Min(bucket.LocalAliases), bucket.ID)
+			aliases = append(aliases, adminapi.Alias{BucketID: bucket.ID, Global: name})
+		}
+	}
+	return aliases
+}
+
+// A Suspension describes an imported key whose GarageKey was deleted. It is stored as the key's name in Garage.
+type Suspension struct {
+	// Namespace is the GarageKey's namespace.
+	Namespace string
+	// Expiration is the key's expiry before the suspension, or zero.
+	Expiration time.Time
+}
+
+const suspensionPrefix = "garage-rsv-suspended "
+
+// Name returns the key name that stores the suspension.
+func (s Suspension) Name() string {
+	return suspensionPrefix + s.Namespace + " " + s.Expiration.UTC().Format(time.RFC3339)
+}
+
+// SuspensionOf returns the key's suspension. It returns false if there is none.
+func SuspensionOf(key adminapi.Key) (Suspension, bool) {
+	rest, found := strings.CutPrefix(key.Name, suspensionPrefix)
+	namespace, text, _ := strings.Cut(rest, " ")
+	expiration, err := time.Parse(time.RFC3339, text)
+	return Suspension{Namespace: namespace, Expiration: expiration}, found && err == nil
+}
+
+// MayResume reports whether a tenant that knows the key's secret may import it without a grant. The key must have been
+// suspended in that namespace, and may have access only to the buckets that it created. Any other permission came from
+// an administrator, who must agree again.
+func MayResume(key adminapi.Key, namespace string) bool {
+	suspension, suspended := SuspensionOf(key)
+	return suspended && suspension.Namespace == namespace && !key.Permissions.CreateBucket &&
+		!slices.ContainsFunc(key.Buckets, func(bucket adminapi.KeyBucket) bool {
+			created := len(bucket.GlobalAliases) == 0 && len(bucket.LocalAliases) > 0
+			return !created && bucket.Permissions != adminapi.Permissions{}
+		})
+}
+
+// Expiration returns the expiry that the key should have, or zero for none.
+func Expiration(spec v1beta1.GarageKeySpec, key adminapi.Key) time.Time {
+	switch suspension, suspended := SuspensionOf(key); {
+	case spec.NeverExpires:
+		return time.Time{}
+	case spec.ExpiresAt != nil:
+		return spec.ExpiresAt.UTC()
+	case suspended:
+		return suspension.Expiration
+	}
+	return key.Expiration
+}

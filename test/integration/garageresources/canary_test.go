@@ -1,0 +1,107 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/go-logr/logr/funcr"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+// echo answers a request that contains the word echo with an error that repeats its body and token.
+func echo(request *http.Request) (*http.Response, error) {
+	body, _ := io.ReadAll(request.Body)
+	request.Body = io.NopCloser(bytes.NewReader(body))
+	seen := string(body) + strings.TrimPrefix(request.Header.Get("Authorization"), "Bearer")
+	if !strings.Contains(seen, "echo") {
+		return http.DefaultTransport.RoundTrip(request)
+	}
+	reply, err := json.Marshal(map[string]string{"code": "InvalidRequest", "message": seen})
+	return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(bytes.NewReader(reply))}, err
+}
+
+func TestNoSecretLeaves(t *testing.T) {
+	t.Parallel()
+	const canary = "ca9a71ca9a71" // also valid in a hexadecimal secret key
+	var logged sync.Map
+	f := newFixture(t, 0)
+	f.log = funcr.New(func(_, line string) { logged.Store(line, true) }, funcr.Options{})
+	f.startOperator(nil, roundTripper(echo))
+	f.startServer()
+	id, valid := func() string { return "GK" + managed.RandomHex(12) }, canary+managed.RandomHex(26)
+	var published []any
+
+	const invalid, notReady = v1beta1.ReasonInvalidSpec, v1beta1.ReasonSecretNotReady
+	fromSecret := func(name, id, secret string) string {
+		f.createSecret(name, map[string]string{"access-key-id": id, "secret-access-key": secret})
+		return "importKey: {secretRef: {name: " + name + "}}"
+	}
+	existing, err := realgarage.NewBucket(t.Context(), f.server, "existing")
+	f.must(err)
+	cases := map[string]struct{ spec, reason string }{
+		"generated":        {"secretTemplate: {additionalData: {a: " + canary + "}}", v1beta1.ReasonKeyReady},
+		"inline":           {fmt.Sprintf(inlineKey, id(), valid), v1beta1.ReasonKeyReady},
+		"inline-malformed": {fmt.Sprintf(inlineKey, id(), canary+"é"+canary), invalid},
+		"inline-echoed":    {fmt.Sprintf(inlineKey, id(), canary+`"<echo>\`), invalid},
+		"inline-wrong":     {fmt.Sprintf(inlineKey, existing.AccessKey, valid), v1beta1.ReasonKeyConflict},
+		"malformed":        {fromSecret("s1", id(), canary+"\x01"+canary), notReady},
+		"swapped":          {fromSecret("s2", valid, id()), notReady},
+		"joined":           {fromSecret("s3", id()+":"+valid, "unused"), notReady},
+		"bad-type": {
+			"secretTemplate: {type: kubernetes.io/dockerconfigjson, additionalData: {.dockerconfigjson: " + canary + "}}",
+			v1beta1.ReasonReconcileFailed,
+		},
+	}
+	for name, c := range cases {
+		f.apply(keyKind, name, "%s", c.spec)
+	}
+	for name, c := range cases {
+		f.await(keyKind, name, c.reason)
+		published = append(published, f.key(name))
+	}
+
+	for name, token := range map[string]string{"wrong": canary, "echoed": canary + "echo", "spaced": canary + " \x01x"} {
+		f.createSecret(name, map[string]string{"admin-token": token})
+		f.apply(clusterKind, name, "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: %s}}", f.server.Admin, name)
+		f.await(clusterKind, name, v1beta2.ReasonReconcileFailed)
+		published = append(published, read(f, name, &v1beta2.GarageCluster{}).Status)
+	}
+	for _, field := range []string{"adminApiEndpoint", "s3Endpoint"} {
+		f.Expect(f.env.Client.Patch(t.Context(), f.object(clusterKind, "garage"), mergePatch(
+			`{"spec":{"connectTo":{"`+field+`":"http://user:`+canary+`@host"}}}`))).To(failWith("should match"))
+	}
+	f.apply(v1beta1.KindGarageAdminToken, "admin", "")
+	f.await(v1beta1.KindGarageAdminToken, "admin", v1beta1.ReasonTokenNotUsed)
+	f.awaitEvent(v1beta1.ReasonTokenNotUsed, "")
+
+	var events corev1.EventList
+	f.must(f.env.Client.List(t.Context(), &events, client.InNamespace(f.namespace)))
+	published = append(published, events, read(f, "admin", &v1beta1.GarageAdminToken{}).Status)
+	for line := range logged.Range {
+		published = append(published, line)
+	}
+	text, err := json.Marshal(published)
+	f.must(err)
+	f.Expect(string(text)).To(gomega.And(gomega.ContainSubstring("[secret key]"), gomega.ContainSubstring("[token]")))
+	for _, secret := range []string{
+		canary, realgarage.Token, existing.SecretKey,
+		f.secret("generated")["secret-access-key"], f.secret("admin")["admin-token"],
+	} {
+		f.Expect(string(text)).NotTo(gomega.ContainSubstring(secret))
+	}
+}

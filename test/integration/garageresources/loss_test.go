@@ -1,0 +1,136 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+func TestRotationKeepsBuckets(t *testing.T) {
+	t.Parallel()
+	const creator = "permissions: {createBucket: true}, "
+	f, ctx := startHandle(t, 0), t.Context()
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", creator+readWrite)
+	early, late := f.s3("app", "early"), f.s3("app", "late")
+	f.must(errors.Join(early.put("", ""), early.write()))
+	manual, err := f.admin.CreateBucket(ctx, "manual")
+	f.must(err)
+	f.Expect(f.admin.AllowBucketKey(ctx, adminapi.PermissionChange{
+		BucketID: manual.ID, KeyID: early.AccessKey, Permissions: adminapi.Permissions{Read: true},
+	})).Error().To(gomega.Succeed())
+
+	f.ready(keyKind, "app", creator+"rotation: {revision: a}")
+	f.Expect(f.s3("app", "early").Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
+	f.must(f.s3("app", "manual").list())
+	f.Expect(f.s3("app", "photos").list()).To(beForbidden(), "what leaves the spec is not inherited")
+
+	f.must(errors.Join(late.put("", ""), late.write()))
+	f.ready(keyKind, "app", creator+"rotation: {revision: a, overlapSeconds: 0}")
+	f.Expect(late.list()).To(beForbidden())
+	f.Expect(f.s3("app", "late").Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
+
+	// Deleting the key would leave its buckets without a name.
+	last, err := f.admin.GetKey(ctx, f.key("app").AccessKeyID)
+	f.must(err)
+	f.Expect(last.Buckets).To(gomega.HaveLen(3))
+	f.deleteAndWait(keyKind, "app")
+	for _, bucket := range last.Buckets {
+		if bucket.ID != manual.ID {
+			f.Expect(f.observed(bucket.LocalAliases[0] + "-" + bucket.ID[:16]).ID).To(gomega.Equal(bucket.ID))
+			f.awaitEvent("BucketRenamed", "is now named")
+		}
+	}
+}
+
+func TestImportedKeySurvivesRecreation(t *testing.T) {
+	t.Parallel()
+	const imported = "importKey: {secretRef: {name: from-vault}}, "
+	f, ctx := startHandle(t, 2), t.Context()
+	alice, eve := f.startTenants()
+	key := s3Client{
+		realgarage.Bucket{Name: "photos", AccessKey: "GK" + managed.RandomHex(12), SecretKey: managed.RandomHex(32)}, f,
+	}
+	for _, tenant := range []*fixture{alice, eve} {
+		tenant.createSecret("from-vault", map[string]string{
+			"access-key-id": key.AccessKey, "secret-access-key": key.SecretKey,
+		})
+	}
+	const shared = imported + "bucketPermissions: [{globalAlias: photos, read: true}]"
+	eve.ready(keyKind, "app", shared)
+	eve.deleteAndWait(keyKind, "app")
+	eve.delete("Secret", "app") // as the garbage collector does
+	f.Expect(key.list()).To(beForbidden())
+
+	alice.apply(keyKind, "thief", imported)
+	alice.await(keyKind, "thief", v1beta1.ReasonReferenceNotPermitted)
+	alice.deleteAndWait(keyKind, "thief")
+
+	eve.ready(keyKind, "app", shared)
+	f.Expect(eve.secret("app")).To(gomega.HaveKeyWithValue("secret-access-key", key.SecretKey))
+	f.must(key.list())
+
+	eve.deleteAndWait(keyKind, "app")
+	alice.delete(grantKind, "share")
+	eve.ready(keyKind, "again", imported)
+	f.Expect(key.list()).To(beForbidden(), "the grant was withdrawn while the GarageKey did not exist")
+	f.Expect(f.admin.GetKey(ctx, key.AccessKey)).To(gomega.HaveField("Expiration", gomega.BeZero()))
+}
+
+func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(keyKind, "app", "deletionPolicy: Retain")
+	before := f.secret("app")
+	f.deleteAndWait(keyKind, "app")
+	f.apply(keyKind, "app", "")
+	f.Expect(f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)).To(gomega.ContainSubstring("To adopt a Secret"))
+	secret := read(f, "app", f.object("Secret", "app"))
+	secret.SetOwnerReferences([]metav1.OwnerReference{
+		*metav1.NewControllerRef(read(f, "app", &v1beta1.GarageKey{}), v1beta1.GroupVersion.WithKind(keyKind)),
+	})
+	f.must(f.env.Client.Update(t.Context(), secret))
+	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	f.Expect(f.secret("app")).To(gomega.Equal(before))
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
+}
+
+func TestAdoptionDiscardsNothing(t *testing.T) {
+	t.Parallel()
+	f, ctx := startHandle(t, 0), t.Context()
+	existing, err := realgarage.NewBucket(ctx, f.server, "photos")
+	f.must(err)
+	f.must(s3Client{existing, f}.write())
+	f.Eventually(func() int64 { return f.observed("photos").Objects }).Should(gomega.BeEquivalentTo(1))
+	rule := adminapi.LifecycleRule{ID: "yearly", Status: "Enabled"}
+	rule.Expiration.Days = 365
+	before, err := f.admin.UpdateBucket(ctx, f.observed("photos").ID, adminapi.BucketUpdate{
+		Quotas: &adminapi.Quotas{MaxObjects: new(int64(5))}, Lifecycle: &[]adminapi.LifecycleRule{rule},
+	})
+	f.must(err)
+
+	spec := func(objects, days int) string {
+		return fmt.Sprintf("bucketId: %q, quotas: {maxObjects: %d}, lifecycle: {rules: [{id: yearly, expirationDays: %d}]}",
+			before.ID, objects, days)
+	}
+	f.apply(bucketKind, "photos", "%s", spec(9, 1))
+	f.Expect(f.await(bucketKind, "photos", v1beta1.ReasonAdoptionBlocked)).To(gomega.And(
+		gomega.ContainSubstring("objects that spec.lifecycle expires"), gomega.ContainSubstring("quotas.maxObjects=5"),
+		gomega.ContainSubstring("lifecycle rule yearly")))
+	f.Expect(f.observed("photos")).To(gomega.Equal(before))
+
+	f.ready(bucketKind, "photos", "%s", spec(5, 365))
+	f.ready(bucketKind, "photos", "%s", spec(9, 1))
+	f.awaitEvent(events.ReasonDiscarding, "Discarding up to 1 object of bucket photos, because")
+}

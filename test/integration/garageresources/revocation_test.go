@@ -1,0 +1,190 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const (
+	allTenants  = "from: [{kind: GarageBucket, namespaceSelector: {}}, {kind: GarageKey, namespaceSelector: {}}]"
+	sharePhotos = "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageBucket, name: photos}]"
+)
+
+// startTenants returns two tenants of f's cluster. The first shares its bucket photos with the second.
+func (f *fixture) startTenants() (alice, eve *fixture) {
+	alice, eve = f.tenant(1), f.tenant(2)
+	f.apply(grantKind, "tenants", allTenants+", to: [{kind: GarageCluster}]")
+	alice.apply(grantKind, "share", sharePhotos, eve.namespace)
+	alice.ready(bucketKind, "photos", "")
+	return alice, eve
+}
+
+func mergePatch(body string) client.Patch { return client.RawPatch(types.MergePatchType, []byte(body)) }
+
+func (f *fixture) patch(object client.Object, body string) {
+	f.Helper()
+	f.must(f.env.Client.Patch(f.Context(), object, mergePatch(body)))
+}
+
+// inflate gives a bucket a CORS rule that makes every reply about it too large, as its owner can through S3.
+func (f *fixture) inflate(id string) {
+	body, err := json.Marshal(map[string]any{"corsRules": []any{map[string]any{
+		"AllowedOrigin": []string{strings.Repeat("x", 11<<20)}, "AllowedMethod": []string{"GET"},
+	}}})
+	f.must(err)
+	request, err := http.NewRequestWithContext(f.Context(), http.MethodPost, f.server.Admin+"/v2/UpdateBucket?id="+id,
+		strings.NewReader(string(body)))
+	f.must(err)
+	request.Header.Set("Authorization", "Bearer "+realgarage.Token)
+	response, err := http.DefaultClient.Do(request)
+	f.must(err)
+	defer response.Body.Close()
+	f.Expect(response.StatusCode).To(gomega.Equal(http.StatusOK))
+}
+
+func TestTenantCannotBlockRevocation(t *testing.T) {
+	t.Parallel()
+	var unreadable atomic.Bool // as with a key that has created some 60,000 buckets
+	f := newFixture(t, 2)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if unreadable.Load() && endpointOf(request) == "GetKeyInfo" {
+			return nil, http.ErrHandlerTimeout
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	alice, eve := f.startTenants()
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: eve.namespace}}
+	f.patch(namespace, `{"metadata":{"labels":{"friend":"yes"}}}`)
+	alice.apply(grantKind, "friends", `from: [{kind: GarageKey, namespaceSelector: {matchLabels: {friend: "yes"}}}],
+		to: [{kind: GarageBucket, name: videos}]`)
+	alice.ready(bucketKind, "videos", "")
+	alice.ready(bucketKind, "music", "keyPermissions: [{keyRef: {name: guest, namespace: %s}, read: true}]", eve.namespace)
+	eve.apply(grantKind, "keys", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageKey}]", alice.namespace)
+	eve.ready(bucketKind, "big", "keyPermissions: [{keyRef: {name: app, namespace: %s}, read: true}]", alice.namespace)
+	alice.apply(grantKind, "keys", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageKey}]", eve.namespace)
+	alice.ready(keyKind, "app", "")
+	const spec = `permissions: {createBucket: true}, bucketPermissions: [%s {globalAlias: videos, read: true},
+		{bucketRef: {name: photos, namespace: %s}, read: true}], `
+	eve.ready(keyKind, "guest", spec, "", alice.namespace)
+	for _, bucket := range []string{"photos", "videos", "music"} {
+		f.Eventually(eve.s3("guest", bucket).list).Should(gomega.Succeed())
+	}
+	f.Eventually(alice.s3("app", "big").list).Should(gomega.Succeed())
+
+	f.inflate(eve.bucket("big").BucketID)
+	eve.patch(eve.object("Secret", "guest"), `{"immutable":true,"metadata":{"ownerReferences":null}}`)
+	eve.apply(keyKind, "guest", spec+"secretTemplate: {regionKey: host}", "{globalAlias: big, read: true},", alice.namespace)
+	f.Expect(eve.await(keyKind, "guest", v1beta1.ReasonReconcileFailed)).To(gomega.ContainSubstring("larger than"))
+	alice.delete(grantKind, "share")
+	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
+	alice.delete(grantKind, "keys")
+	f.Eventually(func() []v1beta1.BucketAccess { return alice.key("app").ManagedGrants }).Should(gomega.BeEmpty())
+
+	unreadable.Store(true)
+	alice.ready(bucketKind, "music", "")
+	f.Eventually(eve.s3("guest", "music").list).Should(beForbidden())
+	f.must(eve.s3("guest", "videos").list()) // a failed read revokes nothing that is still permitted
+	f.must(eve.s3("guest", "first").put("", ""))
+	f.patch(namespace, `{"metadata":{"labels":{"friend":null}}}`)
+	f.delete(grantKind, "tenants")
+	f.Eventually(eve.s3("guest", "videos").list).Should(beForbidden())
+	f.Eventually(func() bool { return eve.key("guest").ManagedCreateBucket }).Should(gomega.BeFalse())
+	f.Expect(eve.s3("guest", "second").put("", "")).To(beForbidden())
+}
+
+// Requests about the tenant's keys hang, both behind its own handle and in the shared cluster.
+func TestBusyWorkersDelayNoRevocation(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const workers = 8
+	var hanging atomic.Int32
+	f := newFixture(t, 2)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if request.URL.Query().Get("globalAlias") != "slow" {
+			return http.DefaultTransport.RoundTrip(request)
+		}
+		hanging.Add(1)
+		defer hanging.Add(-1)
+		<-t.Context().Done()
+		return nil, t.Context().Err()
+	}))
+	f.startServer()
+	alice, eve := f.startTenants()
+	eve.ready(keyKind, "guest", "bucketPermissions: [{globalAlias: photos, read: true}]")
+	eve.createSecret("token", f.secret("token"))
+	eve.apply(clusterKind, "own", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
+	occupy := func(name, cluster string, total int) {
+		for i := range workers + 2 {
+			eve.apply(keyKind, fmt.Sprint(name, i), cluster+"bucketPermissions: [{globalAlias: slow, read: true}]")
+		}
+		f.Eventually(hanging.Load).Should(gomega.BeEquivalentTo(total))
+	}
+	occupy("own", "clusterRef: {name: own}, ", workers)
+	alice.ready(keyKind, "app", readWrite)
+	app := alice.s3("app", "photos")
+
+	occupy("shared", "", 2*workers)
+	alice.delete(grantKind, "share")
+	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
+	alice.deleteAndWait(keyKind, "app")
+	f.Expect(app.list()).To(beForbidden())
+	f.Expect(hanging.Load()).To(gomega.BeEquivalentTo(2 * workers))
+}
+
+// The test's API server has no namespace controller, so the test deletes the objects in the worst order.
+func TestNamespaceDeletionRevokesKeys(t *testing.T) {
+	t.Parallel()
+	const tokenKind = v1beta1.KindGarageAdminToken
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	f.apply(clusterKind, "alias", "connectTo: {clusterRef: {name: garage}}")
+	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: admin}}", f.server.Admin)
+	f.apply(tokenKind, "admin", "clusterRef: {name: other}")
+	f.await(tokenKind, "admin", v1beta1.ReasonTokenReady)
+	f.ready(keyKind, "app", "")
+	f.ready(keyKind, "indirect", "clusterRef: {name: alias}")
+	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).Should(gomega.HaveLen(1))
+	for _, name := range []string{"alias", "other"} {
+		f.Eventually(func() []string { return read(f, name, &v1beta2.GarageCluster{}).Finalizers }).ShouldNot(gomega.BeEmpty())
+	}
+	token := read(f, "admin", &v1beta1.GarageAdminToken{}).Status.TokenID
+
+	stop()
+	f.must(f.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.namespace}}))
+	f.must(f.env.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(f.namespace)))
+	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(f.namespace)))
+	f.startOperator(nil, nil)
+	f.await(keyKind, "app", v1beta1.ReasonClusterNotReady)
+	f.Consistently(f.exists).WithArguments(clusterKind, "garage").Within(7 * time.Second).Should(gomega.BeTrue())
+	f.delete(tokenKind, "admin")
+	f.deleteAndWait(keyKind, "app")
+	f.deleteAndWait(keyKind, "indirect")
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.BeEmpty())
+
+	for _, name := range []string{"alias", "garage", "other"} {
+		f.awaitGone(clusterKind, name)
+		f.Expect(f.exists("Secret", connect.TokenCopy(name))).To(gomega.BeFalse())
+	}
+	f.Expect(f.unrevoked()).To(gomega.ConsistOf(token))
+}
