@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // Setup registers the reconciler with the manager.
@@ -29,8 +30,12 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		For(&v1beta1.GarageAdminToken{}, managed.SpecChanges).
 		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageAdminToken]{
-		Name: v1beta1.KindGarageAdminToken, Finalizer: v1beta1.FinalizerAdminToken, Sync: sync, Finalize: finalize,
-		ReadyReason: v1beta1.ReasonTokenReady, ReadyMessage: "The GarageCluster refers to the token's Secret.",
+		Kind: resource.Kind[*v1beta1.GarageAdminToken]{
+			Name: v1beta1.KindGarageAdminToken, Object: &v1beta1.GarageAdminToken{},
+			Finalizer:   v1beta1.FinalizerAdminToken,
+			ReadyReason: v1beta1.ReasonTokenReady, ReadyMessage: "The GarageCluster refers to the token's Secret.",
+		},
+		Sync: sync, Finalize: finalize,
 	})
 }
 
@@ -51,12 +56,12 @@ func usesToken(cluster *v1beta2.GarageCluster, token *v1beta1.GarageAdminToken) 
 func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
 	name := managed.Locate(token, token.Spec.ClusterRef)
 	if name.Namespace != token.Namespace {
-		return managed.Blocked(v1beta1.ReasonInvalidSpec,
+		return resource.Stalled(v1beta1.ReasonInvalidSpec,
 			"spec.clusterRef must be in the same namespace. Create the GarageAdminToken in namespace %s.", name.Namespace)
 	}
 	target, err := connect.Resolve(ctx, s.Client, name)
 	if err != nil {
-		return managed.Blocked(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", err)
+		return managed.ClusterNotReady(err)
 	}
 	if err := s.AddFinalizer(ctx); err != nil {
 		return err
@@ -65,7 +70,7 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 		return err
 	}
 	if ref := secretRef(token); !usesToken(target.Cluster, token) {
-		return managed.Blocked(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token. "+
+		return resource.Waiting(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token. "+
 			"Set its adminTokenSecretRef to {name: %s, key: %s}.", target.Cluster.Name, ref.Name, ref.Key)
 	}
 	return nil
@@ -108,7 +113,7 @@ func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdmi
 	clusters.Items = slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) })
 	for _, cluster := range clusters.Items {
 		if !cluster.MayTearDown() {
-			return managed.Blocked(v1beta1.ReasonTokenInUse,
+			return resource.Waiting(v1beta1.ReasonTokenInUse,
 				"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef.", cluster.Name)
 		}
 	}

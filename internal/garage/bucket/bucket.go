@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
@@ -37,8 +38,11 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta1.GarageKey{}, env.EnqueueLinked(list)).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
-		Name: v1beta1.KindGarageBucket, Finalizer: v1beta1.FinalizerBucket, Sync: sync, Finalize: finalize,
-		ReadyReason: v1beta1.ReasonBucketReady, ReadyMessage: "The bucket matches the spec.",
+		Kind: resource.Kind[*v1beta1.GarageBucket]{
+			Name: v1beta1.KindGarageBucket, Object: &v1beta1.GarageBucket{}, Finalizer: v1beta1.FinalizerBucket,
+			ReadyReason: v1beta1.ReasonBucketReady, ReadyMessage: "The bucket matches the spec.",
+		},
+		Sync: sync, Finalize: finalize,
 		Cluster: func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
 	})
 }
@@ -67,7 +71,7 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 		return err
 	}
 	err := s.configure(ctx)
-	if managed.IsFailure(err) {
+	if resource.IgnoreProblem(err) != nil {
 		s.Buckets.Forget(s.Target, s.observed.ID)
 		return err
 	}
@@ -111,7 +115,7 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 		return err
 	}
 	if !policy.RecreatesBucket(s.bucket) {
-		return managed.Blocked(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage. "+
+		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage. "+
 			"For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId.", id)
 	}
 	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
@@ -132,7 +136,7 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 		return err
 	}
 	if len(managers) > 0 {
-		return managed.Blocked(v1beta1.ReasonBucketConflict,
+		return resource.Waiting(v1beta1.ReasonBucketConflict,
 			"GarageBucket %s already manages this bucket. Delete it with deletionPolicy Retain first.",
 			client.ObjectKeyFromObject(&managers[0]))
 	}
@@ -141,7 +145,7 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 	}
 	err = s.record(s.Garage.GetBucket(ctx, id))
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return managed.Blocked(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s. Correct spec.bucketId.", id)
+		return resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s. Correct spec.bucketId.", id)
 	}
 	if err = cmp.Or(err, checkAdoption(s.bucket, s.observed)); err == nil {
 		s.Emit("BucketAdopted", "Adopted bucket %s", id)
@@ -161,7 +165,7 @@ func (s *syncer) create(ctx context.Context) error {
 		return err
 	}
 	switch err := s.addAlias(ctx); {
-	case managed.IsFailure(err):
+	case resource.IgnoreProblem(err) != nil:
 		return err
 	case err != nil:
 		return cmp.Or(s.discardReservation(ctx), err)
@@ -177,7 +181,7 @@ func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
 		return kitstatus.CurrentMessage(s.bucket.Status.Conditions, s.bucket.Generation, v1beta1.ConditionReady, reason)
 	}
 	if message := reported(v1beta1.ReasonInvalidSpec); message != "" {
-		return managed.Blocked(v1beta1.ReasonInvalidSpec, "%s", message)
+		return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", message)
 	}
 	if reported(v1beta1.ReasonBucketConflict) != "" {
 		return s.checkAliasIsFree(ctx)
@@ -194,7 +198,7 @@ func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 	if s.bucket.Status.BucketID == "" {
 		remedy += ", or adopt that bucket by setting spec.bucketId to " + other.ID
 	}
-	return managed.Blocked(v1beta1.ReasonBucketConflict, "Another bucket is named %s. %s.", s.alias(), remedy)
+	return resource.Stalled(v1beta1.ReasonBucketConflict, "Another bucket is named %s. %s.", s.alias(), remedy)
 }
 
 // discardReservation deletes the bucket of an unfinished creation. If it has objects after all, it is kept.
@@ -254,6 +258,6 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 		return err
 	}
 	s.fillStatus()
-	return managed.Blocked(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty (objects: %d, size: %s). "+
+	return resource.Waiting(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty (objects: %d, size: %s). "+
 		"Delete its contents, or set spec.deletionPolicy to Retain.", s.observed.Objects, s.bucket.Status.Size)
 }

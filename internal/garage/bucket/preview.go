@@ -9,10 +9,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 const updateCause = "the spec declares other settings"
@@ -38,7 +38,7 @@ func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error
 			lost[i] = loss.Whole("the "+item.Unit+"s that spec.lifecycle expires in bucket", item.Name)
 		}
 	}
-	return managed.Blocked(v1beta1.ReasonAdoptionBlocked, "Adopting the bucket would discard %s. Make the spec match "+
+	return resource.Stalled(v1beta1.ReasonAdoptionBlocked, "Adopting the bucket would discard %s. Make the spec match "+
 		"the bucket, or remove those fields. You can change them once the GarageBucket is Ready.", lost)
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // Entries of status.managedSettings.
@@ -52,7 +52,7 @@ func (s *syncer) configure(ctx context.Context) error {
 		return err
 	}
 	if pending().Lifecycle != nil {
-		return managed.Blocked(v1beta1.ReasonLifecycleUnsupported,
+		return resource.Stalled(v1beta1.ReasonLifecycleUnsupported,
 			"Garage did not store the lifecycle rules. Upgrade to Garage 2.3 or later, or remove spec.lifecycle.")
 	}
 	return nil
@@ -90,7 +90,7 @@ func (s *syncer) addAlias(ctx context.Context) error {
 	err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: s.observed.ID, Global: s.alias()}))
 	switch {
 	case errors.Is(err, adminapi.ErrInvalidBucketName):
-		return managed.Blocked(v1beta1.ReasonInvalidSpec,
+		return resource.Stalled(v1beta1.ReasonInvalidSpec,
 			"Garage does not accept the bucket name %s. Choose another spec.globalAlias.", s.alias())
 	case errors.Is(err, adminapi.ErrInvalidRequest):
 		return cmp.Or(s.checkAliasIsFree(ctx), err)

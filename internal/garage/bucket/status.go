@@ -8,13 +8,13 @@ import (
 	"maps"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // fillStatus copies the observation to the status. Keys wait for createdAt, so quotas apply before the first upload.
@@ -63,13 +63,13 @@ func (s *syncer) reportPermissions(ctx context.Context) error {
 	const condition = v1beta1.ConditionPermissionsConfigured
 	declared := managed.DeclaredAccess(s.bucket)
 	if len(declared) == 0 {
-		meta.RemoveStatusCondition(&s.bucket.Status.Conditions, condition)
+		s.RemoveConditions(condition)
 		return nil
 	}
 	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
 	for _, name := range slices.SortedFunc(maps.Keys(declared), byName) {
 		err := s.checkAccess(ctx, name, policy.AccessOf(declared[name]...))
-		if blocked, ok := errors.AsType[*managed.BlockedError](err); ok {
+		if blocked, ok := errors.AsType[*resource.Problem](err); ok {
 			s.SetCondition(condition, false, blocked.Reason, blocked.Message)
 			return nil
 		}
@@ -97,7 +97,7 @@ func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declare
 		}
 	}
 	if len(declared.Without(applied)) > 0 {
-		return managed.Blocked(v1beta1.ReasonKeyNotReady,
+		return resource.Waiting(v1beta1.ReasonKeyNotReady,
 			"GarageKey %s does not have its access yet. Check that it exists, uses the same cluster and is Ready.", name)
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // Setup registers the reconciler with the manager.
@@ -27,8 +28,11 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta1.GarageBucket{}, all, managed.SpecChanges).
 		Watches(&v1beta1.GarageKey{}, all, managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageReferenceGrant]{
-		Name: v1beta1.KindGarageReferenceGrant, Sync: sync,
-		ReadyReason: v1beta1.ReasonGrantReady, ReadyMessage: "The grant is valid.",
+		Kind: resource.Kind[*v1beta1.GarageReferenceGrant]{
+			Name: v1beta1.KindGarageReferenceGrant, Object: &v1beta1.GarageReferenceGrant{},
+			ReadyReason: v1beta1.ReasonGrantReady, ReadyMessage: "The grant is valid.",
+		},
+		Sync: sync,
 	})
 }
 
@@ -59,7 +63,7 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 	}
 	for i, from := range grant.Spec.From {
 		if _, err := metav1.LabelSelectorAsSelector(from.NamespaceSelector); err != nil {
-			return managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.from[%d].namespaceSelector allows nothing: %v", i, err)
+			return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.from[%d].namespaceSelector allows nothing: %v", i, err)
 		}
 	}
 	return nil

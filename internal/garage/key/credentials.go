@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // Garage before 2.3 accepts only credentials in these formats.
@@ -37,7 +38,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		status.AccessKeyID, status.RotationRevision = cmp.Or(s.observed.ID, newAccessKeyID()), revision
 	case len(replaced) == 0:
 	case status.PreviousKey != nil:
-		s.declared.note(managed.Blocked(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of "+
+		s.declared.note(resource.Waiting(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of "+
 			"key %s to end. To end it now, set spec.rotation.overlapSeconds to 0.", status.PreviousKey.AccessKeyID))
 	default:
 		s.Events.Discard(s.key, nil, rotationCause, replaced)
@@ -94,7 +95,7 @@ func (s *syncer) importKey(ctx context.Context) error {
 		return err
 	}
 	if s.observed.ID == "" {
-		return managed.Blocked(v1beta1.ReasonKeyConflict,
+		return resource.Stalled(v1beta1.ReasonKeyConflict,
 			"Key %s was deleted, and Garage never accepts its ID again. Import a different key.", id)
 	}
 	s.key.Status.AccessKeyID = id
@@ -108,9 +109,8 @@ func (s *syncer) restoreKey(ctx context.Context) error {
 		return nil
 	}
 	err := s.claimKey(ctx, id, secret)
-	if blocked, ok := errors.AsType[*managed.BlockedError](err); ok {
-		return managed.Blocked(blocked.Reason, "%s To replace the credentials in Secret %s instead, delete it.",
-			blocked.Message, s.secret.Name)
+	if problem, ok := errors.AsType[*resource.Problem](err); ok {
+		problem.Message += " To replace the credentials in Secret " + s.secret.Name + " instead, delete it."
 	}
 	return err
 }
@@ -144,7 +144,7 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 		}
 	}
 	if s.observed.Secret != secret {
-		return managed.Blocked(v1beta1.ReasonKeyConflict,
+		return resource.Stalled(v1beta1.ReasonKeyConflict,
 			"Key %s already exists with a different secret key. Correct the credentials to import.", id)
 	}
 	return nil
@@ -152,9 +152,9 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 
 func (e editor) rejectCredentials(cause string) error {
 	if spec := e.key.Spec.ImportKey; spec != nil && spec.SecretRef == nil {
-		return managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.importKey is invalid: %s. Recreate the GarageKey.", cause)
+		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.importKey is invalid: %s. Recreate the GarageKey.", cause)
 	}
-	return managed.Blocked(v1beta1.ReasonSecretNotReady, "The credentials are invalid: %s. Correct the Secret.", cause)
+	return resource.Waiting(v1beta1.ReasonSecretNotReady, "The credentials are invalid: %s. Correct the Secret.", cause)
 }
 
 func (e editor) checkUnmanaged(ctx context.Context, id string) error {
@@ -164,7 +164,7 @@ func (e editor) checkUnmanaged(ctx context.Context, id string) error {
 	}
 	for _, other := range others.Items {
 		if other.UID != e.key.UID && e.InCluster(ctx, &other, other.Spec.ClusterRef) {
-			return managed.Blocked(v1beta1.ReasonKeyConflict,
+			return resource.Waiting(v1beta1.ReasonKeyConflict,
 				"Another GarageKey already manages key %e. Import a different key.", id)
 		}
 	}
@@ -177,7 +177,7 @@ func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
 		return spec.AccessKeyID, spec.SecretAccessKey, nil
 	}
 	if managed.Locate(e.key, *spec.SecretRef).Namespace != e.key.Namespace {
-		return "", "", managed.Blocked(v1beta1.ReasonInvalidSpec,
+		return "", "", resource.Stalled(v1beta1.ReasonInvalidSpec,
 			"spec.importKey.secretRef must be in the GarageKey's namespace. Copy the Secret and recreate the GarageKey.")
 	}
 	source, err := e.ReadSecret(ctx, spec.SecretRef.Name)
@@ -187,7 +187,7 @@ func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
 	idKey, secretKey := cmp.Or(spec.AccessKeyIDKey, defaultIDKey), cmp.Or(spec.SecretAccessKeyKey, defaultSecretKey)
 	id, secret = strings.TrimSpace(string(source.Data[idKey])), strings.TrimSpace(string(source.Data[secretKey]))
 	if id == "" || secret == "" || id == secret { // the ID is published in the status
-		return "", "", managed.Blocked(v1beta1.ReasonSecretNotReady,
+		return "", "", resource.Waiting(v1beta1.ReasonSecretNotReady,
 			"Waiting for Secret %s with different values in the keys %s and %e.", source.Name, idKey, secretKey)
 	}
 	return id, secret, nil

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // Setup registers the reconciler with the manager.
@@ -39,8 +40,11 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta1.GarageBucket{}, env.EnqueueLinked(list)).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageKey]{
-		Name: v1beta1.KindGarageKey, Finalizer: v1beta1.FinalizerKey, Sync: sync, Finalize: finalize,
-		ReadyReason: v1beta1.ReasonKeyReady, ReadyMessage: "The key and its Secret match the spec.",
+		Kind: resource.Kind[*v1beta1.GarageKey]{
+			Name: v1beta1.KindGarageKey, Object: &v1beta1.GarageKey{}, Finalizer: v1beta1.FinalizerKey,
+			ReadyReason: v1beta1.ReasonKeyReady, ReadyMessage: "The key and its Secret match the spec.",
+		},
+		Sync: sync, Finalize: finalize,
 		Cluster: func(key *v1beta1.GarageKey) v1beta1.ObjectReference { return key.Spec.ClusterRef },
 		Revoke:  revokeWithdrawn,
 	})
@@ -132,7 +136,7 @@ func (s *syncer) checkImportSource() error {
 	if spec == nil || spec.SecretRef == nil || spec.SecretRef.Name != s.secret.Name || s.key.Status.AccessKeyID != "" {
 		return nil
 	}
-	return managed.Blocked(v1beta1.ReasonInvalidSpec, "The GarageKey would overwrite Secret %s, from which it imports "+
+	return resource.Stalled(v1beta1.ReasonInvalidSpec, "The GarageKey would overwrite Secret %s, from which it imports "+
 		"the key. Set spec.secretTemplate.name to another name.", s.secret.Name)
 }
 
@@ -163,7 +167,7 @@ func (s *syncer) updateKey(ctx context.Context) error {
 
 func (s *syncer) checkExpiry() error {
 	if at := s.observed.Expiration; !at.IsZero() && !at.After(s.Clock.Now()) {
-		return managed.Blocked(v1beta1.ReasonKeyExpired,
+		return resource.Stalled(v1beta1.ReasonKeyExpired,
 			"The key expired at %s. Set a later spec.expiresAt, or spec.neverExpires.", at.UTC().Format(time.RFC3339))
 	}
 	return nil

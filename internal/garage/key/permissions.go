@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // resolveAccess computes the declared access, and revokes what revokeWithdrawn could not decide.
@@ -32,7 +32,7 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 		s.checkedAt = time.Now()
 	}
 	if s.isInterrupted {
-		return managed.ErrStale
+		return resource.ErrStale
 	}
 	return nil
 }
@@ -43,11 +43,11 @@ func (s *syncer) grant(ctx context.Context) error {
 		switch err := s.add(ctx, entry); {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
 			if slices.Contains(s.declared.required, entry.BucketID) {
-				s.declared.note(managed.Blocked(v1beta1.ReasonBucketNotReady,
+				s.declared.note(resource.Waiting(v1beta1.ReasonBucketNotReady,
 					"Bucket %s no longer exists in Garage.", entry.BucketID))
 			}
 		case isRejected(err):
-			s.declared.note(managed.Blocked(v1beta1.ReasonInvalidSpec,
+			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec,
 				"Garage rejected a local alias. Correct the GarageBucket: %v", err))
 		case err != nil:
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // A declaration is the access that a key should have. It omits references that are denied or lead nowhere, which
@@ -36,7 +37,7 @@ func (d declaration) obsolete(key *v1beta1.GarageKey) policy.Access {
 }
 
 func (d *declaration) note(err error) {
-	if managed.IsFailure(err) {
+	if resource.IgnoreProblem(err) != nil {
 		d.failed = cmp.Or(d.failed, err)
 	} else {
 		d.blocked = cmp.Or(d.blocked, err)
@@ -68,9 +69,9 @@ func (r *resolver) declare(ctx context.Context) declaration {
 	for i, entry := range r.key.Spec.BucketPermissions {
 		id, name, err := r.resolveBucket(ctx, entry)
 		switch r.note(err); {
-		case managed.IsFailure(err) && id != "":
+		case resource.IgnoreProblem(err) != nil && id != "":
 			r.undecided.Add(id, entry.Permissions)
-		case managed.IsFailure(err):
+		case resource.IgnoreProblem(err) != nil:
 			unresolved = policy.Union(unresolved, entry.Permissions)
 		case err == nil:
 			r.access.Add(id, entry.Permissions)
@@ -82,7 +83,7 @@ func (r *resolver) declare(ctx context.Context) declaration {
 	}
 	r.note(r.addFromBuckets(ctx))
 	if r.key.Spec.SecretTemplate.IncludeBucketName && r.bucketName == "" {
-		r.note(managed.Blocked(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket. "+
+		r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket. "+
 			"Add one to spec.bucketPermissions, or unset spec.secretTemplate.includeBucketName."))
 	}
 	if err := r.addAllBuckets(ctx); err != nil {
@@ -103,7 +104,7 @@ func (r *resolver) keepCandidates(ctx context.Context, unresolved v1beta1.Permis
 	}
 	observed := accessOf(r.observed)
 	for id := range r.obsolete(r.key) {
-		if _, known := observed[id]; !known && !managed.IsBlocked(r.authorizeBucketID(ctx, id)) {
+		if _, known := observed[id]; !known && !isDenied(r.authorizeBucketID(ctx, id)) {
 			r.undecided.Add(id, unresolved)
 		}
 	}
@@ -124,9 +125,11 @@ func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermis
 		isCreated(found[0]) {
 		return found[0].Status.BucketID, found[0].Status.GlobalAlias, err
 	}
-	return "", "", cmp.Or(err, managed.Blocked(v1beta1.ReasonBucketNotReady,
+	return "", "", cmp.Or[error](err, resource.Waiting(v1beta1.ReasonBucketNotReady,
 		"Waiting for GarageBucket %s. Check that it exists, uses the same cluster and is Ready.", target))
 }
+
+func isDenied(err error) bool { return resource.ReasonOf(err) == v1beta1.ReasonReferenceNotPermitted }
 
 func isCreated(bucket v1beta1.GarageBucket) bool { return bucket.Status.CreatedAt != nil }
 
@@ -146,7 +149,7 @@ func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (
 	}
 	found, err := get(ctx, wanted)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		err = managed.Blocked(v1beta1.ReasonBucketNotReady, "Waiting for bucket %s, which does not exist in Garage.", wanted)
+		err = resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for bucket %s, which does not exist in Garage.", wanted)
 	}
 	return found.ID, cmp.Or(found.GlobalAliases...), err
 }
@@ -177,7 +180,7 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 	self := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 	for _, bucket := range buckets {
 		denied := r.Check(ctx, managed.Reference(v1beta1.KindGarageBucket, &bucket, v1beta1.KindGarageKey, self))
-		if managed.IsBlocked(denied) || !isCreated(bucket) {
+		if isDenied(denied) || !isCreated(bucket) {
 			continue
 		}
 		into := r.access

@@ -48,7 +48,7 @@ func revokeWithdrawn(ctx context.Context, session *managed.Session, key *v1beta1
 	}
 	err := e.revoke(ctx, foreign)
 	if key.Status.ManagedCreateBucket && (!key.Spec.Permissions.CreateBucket ||
-		managed.IsBlocked(e.Authorize(ctx, v1beta2.KindGarageCluster, key.Spec.ClusterRef))) {
+		isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, key.Spec.ClusterRef))) {
 		err = cmp.Or(err, e.revokeCreateBucket(ctx))
 	}
 	return cmp.Or(err, e.revoke(ctx, own))

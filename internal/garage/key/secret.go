@@ -11,8 +11,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 const (
@@ -39,11 +39,11 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 	t, data := s.key.Spec.SecretTemplate, map[string][]byte{}
 	if kind := corev1.SecretType(t.Type); kind == corev1.SecretTypeServiceAccountToken ||
 		kind == corev1.SecretTypeBootstrapToken {
-		return nil, managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.secretTemplate.type must not be a Kubernetes token.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate.type must not be a Kubernetes token.")
 	}
 	put := func(key, value string) {
 		if _, taken := data[key]; taken {
-			err = managed.Blocked(v1beta1.ReasonInvalidSpec, "spec.secretTemplate uses the data key %s twice.", key)
+			err = resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate uses the data key %s twice.", key)
 		}
 		data[key] = []byte(value)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // Reference returns the reference from an object of the given kind to another object.
@@ -23,19 +24,19 @@ func Reference(fromKind string, from client.Object, toKind string, to v1beta1.Ob
 	}
 }
 
-// Authorize returns a BlockedError unless the object may refer to the given object.
+// Authorize returns a Problem unless the object may refer to the given object.
 func (s *Session) Authorize(ctx context.Context, kind string, to v1beta1.ObjectReference) error {
 	return s.Check(ctx, Reference(s.kind, s.object, kind, to))
 }
 
-// AuthorizeUnmanaged returns a BlockedError unless the object may use a bucket or key that no object manages.
+// AuthorizeUnmanaged returns a Problem unless the object may use a bucket or key that no object manages.
 func (s *Session) AuthorizeUnmanaged(ctx context.Context, kind, id string) error {
 	ref := Reference(s.kind, s.object, kind, v1beta1.ObjectReference{Namespace: s.Target.Cluster.Namespace, Name: id})
 	ref.Unmanaged = true
 	return s.Check(ctx, ref)
 }
 
-// Check returns a BlockedError if the reference crosses namespaces and no grant allows it.
+// Check returns a Problem if the reference crosses namespaces and no grant allows it.
 func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
 	if ref.FromNamespace == ref.ToNamespace {
 		return nil
@@ -50,7 +51,7 @@ func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
 			return err
 		}
 	}
-	return Blocked(v1beta1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
+	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
 		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.",
 		ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName)
 }

@@ -7,36 +7,37 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
+// clusterPoll is the retry interval while a cluster is not ready. Such a retry sends no request to Garage.
+const clusterPoll = 2 * time.Second
+
 // A Session is one reconcile of one object.
 type Session struct {
-	Env
+	*resource.Session
+	Services
 	// Target and Garage are set by Connect.
 	Target connect.Target
 	Garage connect.Connection
 
-	kind, finalizer string
+	kind            string
 	object          Object
-	// saved is the object as the API server last returned it.
-	saved           runtime.Object
 	namespaceLabels map[string]labels.Set
+}
+
+// ClusterNotReady returns the problem of an object whose GarageCluster cannot be used.
+func ClusterNotReady(cause error) error {
+	return resource.Waiting(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", cause).After(clusterPoll)
 }
 
 // Locate returns the namespace and name that a reference in the given object points to.
@@ -62,7 +63,7 @@ func (s *Session) connect(
 		s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster)
 	}
 	if err != nil {
-		return Blocked(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", err)
+		return ClusterNotReady(err)
 	}
 	return nil
 }
@@ -78,12 +79,12 @@ func (s *Session) ClusterGone(ctx context.Context, cluster v1beta1.ObjectReferen
 // Skippable adds the way out to an error that blocks a deletion.
 func Skippable(err error) error {
 	const advice = "To skip the cleanup, set spec.deletionPolicy to Retain"
-	if blocked, ok := errors.AsType[*BlockedError](err); ok {
-		return Blocked(blocked.Reason, "%s %s.", blocked.Message, advice)
+	if problem, ok := errors.AsType[*resource.Problem](err); ok {
+		problem.Message += " " + advice + "."
 	} else if err != nil {
 		return fmt.Errorf("%w. %s", err, advice)
 	}
-	return nil
+	return err
 }
 
 // RecordUnrevoked reports a credential of the object that stays valid. Call it before the finalizer is removed.
@@ -94,52 +95,19 @@ func (s *Session) RecordUnrevoked(ctx context.Context, id string, cluster v1beta
 	})
 }
 
-// failOver reports whether err is a member's failure after which another member should be tried.
-func (s *Session) failOver(err error) bool {
-	if garageErr, ok := errors.AsType[*adminapi.Error](err); !ok || garageErr.Class == adminapi.Refused ||
-		adminapi.IgnoreTooLarge(err) == nil {
-		return false
+// withFailover calls run again with another member if the first one failed.
+func (s *Session) withFailover(run func() error) (err error) {
+	for range 2 {
+		err = run()
+		failure, failed := errors.AsType[*adminapi.Error](adminapi.IgnoreTooLarge(err))
+		if !failed || failure.Class == adminapi.Refused {
+			break
+		}
+		if s.Pool.MarkFailed(s.Garage); !s.Garage.HasFallback {
+			break
+		}
 	}
-	s.Pool.MarkFailed(s.Garage)
-	return s.Garage.HasFallback
-}
-
-// AddFinalizer adds the kind's finalizer. Call it before creating anything.
-func (s *Session) AddFinalizer(ctx context.Context) error {
-	if controllerutil.ContainsFinalizer(s.object, s.finalizer) {
-		return nil
-	}
-	return apply.Edit(ctx, s.Client, s.object, func(next Object) { controllerutil.AddFinalizer(next, s.finalizer) })
-}
-
-// SaveStatus writes the status if it changed. It returns a conflict if the object changed after it was read, so a
-// journal entry fences the action that follows it.
-func (s *Session) SaveStatus(ctx context.Context) error {
-	if equality.Semantic.DeepEqual(s.saved, s.object) {
-		return nil
-	}
-	if err := s.Client.Status().Update(ctx, s.object); err != nil {
-		return fmt.Errorf("writing the status: %w", err)
-	}
-	before, after := s.saved.(Object).CommonStatus(), s.object.CommonStatus()
-	s.Events.Report(s.object, events.Transitions(before.Conditions, after.Conditions, eventRules))
-	s.saved = s.object.DeepCopyObject()
-	return nil
-}
-
-// SetCondition sets one condition in the object's status.
-func (s *Session) SetCondition(conditionType string, isTrue bool, reason, message string) {
-	condition := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, Reason: reason, Message: message}
-	if isTrue {
-		condition.Status = metav1.ConditionTrue
-	}
-	list := &s.object.CommonStatus().Conditions
-	meta.SetStatusCondition(list, kitstatus.Set(*list, s.object.GetGeneration(), s.Clock.Now(), condition)[0])
-}
-
-// Emit reports an action as an event and a log line.
-func (s *Session) Emit(reason, format string, args ...any) {
-	s.Events.Action(s.object, nil, reason, "Sync", fmt.Sprintf(format, args...))
+	return err
 }
 
 // Version identifies the inputs that make an observation obsolete. It includes the annotations, so that the user can

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
@@ -45,15 +46,20 @@ func SetupResources(
 	driftPeriod time.Duration,
 ) error {
 	env := managed.Env{
-		Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
-		Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
-		Unrevoked: unrevoked.Recorder{Client: clusters.Client, Events: clusters.Events},
-		Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
-		Buckets:   managed.NewObservations[adminapi.Bucket](driftPeriod),
-		Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
-		Applier: &apply.Applier{
-			Client: clusters.Client, Reader: clusters.Live,
-			Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
+		Env: resource.Env{
+			Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
+			Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
+			FailureReason: v1beta1.ReasonReconcileFailed,
+		},
+		Services: managed.Services{
+			Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
+			Buckets:   managed.NewObservations[adminapi.Bucket](driftPeriod),
+			Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
+			Unrevoked: unrevoked.Recorder{Client: clusters.Client, Events: clusters.Events},
+			Applier: &apply.Applier{
+				Client: clusters.Client, Reader: clusters.Live,
+				Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
+			},
 		},
 	}
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
