@@ -4,22 +4,16 @@ package export
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"regexp"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
-	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -77,67 +71,4 @@ func (e *Exporter) addExisting(object *unstructured.Unstructured) {
 	}
 	manifest.SetGroupVersionKind(object.GroupVersionKind())
 	e.Manifests = append(e.Manifests, manifest)
-}
-
-// reserveNames keeps the manifests from overwriting existing resources, unless those are exported too.
-func (e *Exporter) reserveNames(ctx context.Context, version schema.GroupVersion, kinds ...string) error {
-	e.taken = map[string]bool{}
-	for _, kind := range kinds {
-		objects, err := kube.List(ctx, e.Session, version.WithKind(kind), client.InNamespace(e.Session.Namespace))
-		if err != nil {
-			return err
-		}
-		for _, object := range objects {
-			e.taken[kind+"/"+object.GetName()] = !e.All
-		}
-	}
-	return nil
-}
-
-// Garage exports the buckets of a GarageCluster.
-func (e *Exporter) Garage(ctx context.Context, name string) error {
-	s, kind := e.Session, garagev1beta1.GroupVersion.WithKind(garagev1beta1.KindGarageBucket)
-	target, err := connect.Resolve(ctx, s, client.ObjectKey{Namespace: s.Namespace, Name: name})
-	if err := cmp.Or(e.reserveNames(ctx, kind.GroupVersion(), kind.Kind), err); err != nil {
-		return err
-	}
-	api, err := connect.NewPool(s, s, s.Dialer(s.Namespace).Transport()).Connect(ctx, target.Cluster)
-	if err != nil {
-		return err
-	}
-	managed, err := e.managedBuckets(ctx)
-	ids, listErr := api.ListBucketIDs(ctx)
-	if err := cmp.Or(err, listErr); err != nil {
-		return err
-	}
-	for _, id := range ids {
-		observed, err := api.GetBucket(ctx, id)
-		if err != nil {
-			return err
-		}
-		switch spec := bucket.SpecOf(observed); {
-		case spec.GlobalAlias == "":
-			e.Skip("bucket "+id, "it has no global alias, and adopting it would add one")
-		case managed[id]:
-			e.Skip("bucket "+spec.GlobalAlias, alreadyManaged)
-		default:
-			spec.ClusterRef.Name = name
-			e.add(kind, spec.GlobalAlias, spec)
-		}
-	}
-	return nil
-}
-
-// managedBuckets returns the IDs of the buckets to leave out.
-func (e *Exporter) managedBuckets(ctx context.Context) (map[string]bool, error) {
-	var list garagev1beta1.GarageBucketList
-	err := e.Session.List(ctx, &list)
-	if apierrors.IsForbidden(err) {
-		err = e.Session.List(ctx, &list, client.InNamespace(e.Session.Namespace))
-	}
-	managed := map[string]bool{}
-	for _, object := range list.Items {
-		managed[object.Status.BucketID] = !e.All
-	}
-	return managed, err
 }

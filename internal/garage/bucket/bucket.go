@@ -230,7 +230,8 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 		if gone == nil && bucket.Spec.DeletionPolicy == v1beta1.DeletionDelete {
 			return managed.Skippable(err)
 		}
-		s.Events.Warning(bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted in Garage: "+cmp.Or(gone, err).Error())
+		s.Events.Warning(bucket, nil, "CleanupSkipped", "Finalize",
+			"Nothing was deleted in Garage: "+cmp.Or(gone, err).Error())
 		return nil
 	}
 	if id == "" {

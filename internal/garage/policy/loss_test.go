@@ -47,7 +47,9 @@ func TestRescueAliases(t *testing.T) {
 		{ID: "unnamed"},
 		{ID: "collided", LocalAliases: []string{"d"}},
 	}}
-	want := []adminapi.Alias{{BucketID: id, Global: long[:46] + "-" + id[:16]}, {BucketID: "collided", Global: "d-collided"}}
+	want := []adminapi.Alias{
+		{BucketID: id, Global: long[:46] + "-" + id[:16]}, {BucketID: "collided", Global: "d-collided"},
+	}
 	if got := RescueAliases(key, AccessOf(parseAccess("inherited:rwo:c collided:rwo")...)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
@@ -62,14 +64,14 @@ func TestMayResume(t *testing.T) {
 		key  adminapi.Key
 		want bool
 	}{
-		"own":                 {adminapi.Key{Name: own}, true},
-		"created bucket":      {with(adminapi.KeyBucket{Permissions: read, LocalAliases: names}), true},
-		"alias only":          {with(adminapi.KeyBucket{LocalAliases: names, GlobalAliases: names}), true},
-		"not suspended":       {adminapi.Key{Name: strings.TrimPrefix(own, suspensionPrefix)}, false},
-		"other namespace":     {adminapi.Key{Name: Suspension{Namespace: "eve2"}.Name()}, false},
-		"manual permission":   {with(adminapi.KeyBucket{Permissions: read}), false},
-		"bucket with a name":  {with(adminapi.KeyBucket{Permissions: read, LocalAliases: names, GlobalAliases: names}), false},
-		"manual createBucket": {adminapi.Key{Name: own, Permissions: adminapi.KeyPermissions{CreateBucket: true}}, false},
+		"own":               {adminapi.Key{Name: own}, true},
+		"created bucket":    {with(adminapi.KeyBucket{Permissions: read, LocalAliases: names}), true},
+		"alias only":        {with(adminapi.KeyBucket{LocalAliases: names, GlobalAliases: names}), true},
+		"not suspended":     {adminapi.Key{Name: strings.TrimPrefix(own, suspensionPrefix)}, false},
+		"other namespace":   {adminapi.Key{Name: Suspension{Namespace: "eve2"}.Name()}, false},
+		"manual permission": {with(adminapi.KeyBucket{Permissions: read}), false},
+		"global alias":      {with(adminapi.KeyBucket{Permissions: read, LocalAliases: names, GlobalAliases: names}), false},
+		"createBucket":      {adminapi.Key{Name: own, Permissions: adminapi.KeyPermissions{CreateBucket: true}}, false},
 	} {
 		if got := MayResume(c.key, "eve"); got != c.want {
 			t.Errorf("%s: got %t", name, got)

@@ -78,7 +78,9 @@ func newFixture(t *testing.T, tenants int) *fixture {
 	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
 	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}, &rbacv1.Role{
 		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}, // the operator's namespace
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}}},
+		Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}},
+		},
 	}}
 	for i := range 1 + tenants {
 		f.watched = append(f.watched, f.env.Namespace(t))

@@ -93,7 +93,8 @@ func TestTenantCannotBlockRevocation(t *testing.T) {
 
 	f.inflate(eve.bucket("big").BucketID)
 	eve.patch(eve.object("Secret", "guest"), `{"immutable":true,"metadata":{"ownerReferences":null}}`)
-	eve.apply(keyKind, "guest", spec+"secretTemplate: {regionKey: host}", "{globalAlias: big, read: true},", alice.namespace)
+	eve.apply(keyKind, "guest", spec+"secretTemplate: {regionKey: host}",
+		"{globalAlias: big, read: true},", alice.namespace)
 	f.Expect(eve.await(keyKind, "guest", v1beta1.ReasonReconcileFailed)).To(gomega.ContainSubstring("larger than"))
 	alice.delete(grantKind, "share")
 	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
@@ -166,7 +167,8 @@ func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	f.ready(keyKind, "indirect", "clusterRef: {name: alias}")
 	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).Should(gomega.HaveLen(1))
 	for _, name := range []string{"alias", "other"} {
-		f.Eventually(func() []string { return read(f, name, &v1beta2.GarageCluster{}).Finalizers }).ShouldNot(gomega.BeEmpty())
+		f.Eventually(func() []string { return read(f, name, &v1beta2.GarageCluster{}).Finalizers }).
+			ShouldNot(gomega.BeEmpty())
 	}
 	token := read(f, "admin", &v1beta1.GarageAdminToken{}).Status.TokenID
 

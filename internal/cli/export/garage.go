@@ -1,0 +1,93 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
+)
+
+var bucketKind = v1beta1.GroupVersion.WithKind(v1beta1.KindGarageBucket)
+
+// Garage exports the buckets of a GarageCluster.
+func (e *Exporter) Garage(ctx context.Context, name string) error {
+	api, err := e.Session.GarageAdmin(ctx, client.ObjectKey{Namespace: e.Session.Namespace, Name: name})
+	if err != nil {
+		return err
+	}
+	managers, err := e.listBucketManagers(ctx)
+	ids, listErr := api.ListBucketIDs(ctx)
+	if err := cmp.Or(err, listErr); err != nil {
+		return err
+	}
+	for _, id := range ids {
+		switch manager := managers[id]; {
+		case manager == nil:
+			observed, err := api.GetBucket(ctx, id)
+			if adminapi.IgnoreTooLarge(err) != nil {
+				return err
+			}
+			e.addBucket(name, id, observed)
+		case manager.GetNamespace() != e.Session.Namespace:
+			e.Skip("bucket "+aliasOf(manager), "a GarageBucket in namespace "+manager.GetNamespace()+" manages it")
+		case e.All:
+			e.addExisting(manager)
+		default:
+			e.Skip("bucket "+aliasOf(manager), alreadyManaged)
+		}
+	}
+	return nil
+}
+
+func (e *Exporter) addBucket(cluster, id string, observed adminapi.Bucket) {
+	switch spec := bucket.SpecOf(observed); {
+	case observed.ID == "":
+		e.Skip("bucket "+id, "its settings are too large to read")
+	case spec.GlobalAlias == "":
+		e.Skip("bucket "+id, "it has no global alias, and adopting it would add one")
+	case strings.HasPrefix(spec.GlobalAlias, "garage-rsv-"):
+		e.Skip("bucket "+id, "the operator has not finished creating it")
+	default:
+		spec.ClusterRef.Name = cluster
+		e.add(bucketKind, spec.GlobalAlias, spec)
+	}
+}
+
+// listBucketManagers returns the GarageBuckets by the ID that they manage or wait to adopt. It also reserves their
+// names, so that no manifest overwrites one.
+func (e *Exporter) listBucketManagers(ctx context.Context) (map[string]*unstructured.Unstructured, error) {
+	objects, err := kube.List(ctx, e.Session, bucketKind)
+	if apierrors.IsForbidden(err) {
+		objects, err = kube.List(ctx, e.Session, bucketKind, client.InNamespace(e.Session.Namespace))
+	}
+	managers := map[string]*unstructured.Unstructured{}
+	e.taken = map[string]bool{}
+	for i, object := range objects {
+		if id := text(&object, "status", "bucketId"); id != "" {
+			managers[id] = &objects[i]
+		} else if id := text(&object, "spec", "bucketId"); managers[id] == nil {
+			managers[id] = &objects[i]
+		}
+		if object.GetNamespace() == e.Session.Namespace {
+			e.taken[bucketKind.Kind+"/"+object.GetName()] = true
+		}
+	}
+	return managers, err
+}
+
+func aliasOf(manager *unstructured.Unstructured) string {
+	return cmp.Or(text(manager, "spec", "globalAlias"), manager.GetName())
+}
+
+func text(object *unstructured.Unstructured, path ...string) string {
+	value, _, _ := unstructured.NestedString(object.Object, path...)
+	return value
+}
