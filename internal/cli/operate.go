@@ -127,6 +127,8 @@ func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Req
 	return steps
 }
 
+var errBlocked = fmt.Errorf("%w: the operator would block this request, so nothing was changed", operate.ErrRefused)
+
 // obtainConsent describes a request and returns it if the user confirms it. yes and acceptLoss are the flags.
 func (a *app) obtainConsent(
 	yes bool, acceptLoss string, build func() (*operate.Request, preview.Steps, error),
@@ -139,7 +141,7 @@ func (a *app) obtainConsent(
 	expected, unaccepted := request.Expected(), len(request.Loss) > 0 && !request.AcceptsLoss
 	switch {
 	case steps.Has(preview.Blocked):
-		return nil, fmt.Errorf("%w: the operator would block this request, so nothing was changed", operate.ErrRefused)
+		return nil, errBlocked
 	case yes && unaccepted && acceptLoss != expected:
 		return nil, fmt.Errorf("%w: --yes does not cover a loss of data, so nothing was changed; to discard it, add "+
 			"--accept-loss %s", operate.ErrRefused, expected)
@@ -150,9 +152,12 @@ func (a *app) obtainConsent(
 		return nil, errors.New("not confirmed, so nothing was changed; in a script, use --yes")
 	}
 	// The answer covers only what the prompt showed. A member can fail, or gain data, while the user decides.
-	now, _, err := build()
+	now, steps, err := build()
 	if err != nil {
 		return nil, err
+	}
+	if steps.Has(preview.Blocked) {
+		return nil, errBlocked
 	}
 	if more := now.Loss.Without(request.Loss); len(more) > 0 {
 		return nil, fmt.Errorf("%w: the operation would now also discard %s, so nothing was changed; run it again",

@@ -42,7 +42,8 @@ type Request struct {
 	Loss loss.Loss
 	// AcceptsLoss reports that the command line already gives up the data of a member that it names.
 	AcceptsLoss bool
-	// Preview, if set, is the annotated object, for which the operator's response can be predicted.
+	// Preview, if set, is the annotated object, for which the operator's response can be predicted. The prediction
+	// can fail, so a request that is itself the consent to a loss must also set Loss.
 	Preview client.Object
 	// Done reports whether the operation has ended or needs the user's next step. Outcome describes that state.
 	Done    func(*status.Cluster) (bool, error)

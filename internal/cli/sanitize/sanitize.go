@@ -20,7 +20,8 @@ var (
 	// urlField matches the fields whose whole value is a URL, which is then redacted even if it is malformed.
 	urlField = regexp.MustCompile(`(?i)(servers|urls?|endpoints?|addr|address)$`)
 	// Other annotations can contain anything, including a copy of the object.
-	knownAnnotation = regexp.MustCompile(`^[\w.]*(rajsingh\.info|mikluko\.io|rook\.io|kubernetes\.io|holdfast\.dev)/`)
+	knownAnnotation = regexp.MustCompile(`^(\w+\.)*(rajsingh\.info|mikluko\.io|rook\.io|holdfast\.dev)/|` +
+		`^(pv|volume|deployment)\.kubernetes\.io/|^kubectl\.kubernetes\.io/restartedAt$`)
 )
 
 // Object returns a redacted copy of an unstructured object.
@@ -32,6 +33,7 @@ func fields(parent string, object map[string]any) map[string]any {
 		switch {
 		case key == "managedFields":
 		case slices.Contains(sensitiveFields, key), parent == "env" && key == "value",
+			parent == "terminated" && key == "message", // the end of the container's log
 			strings.HasSuffix(strings.ToLower(parent), "annotations") &&
 				(!knownAnnotation.MatchString(key) || strings.Contains(fmt.Sprint(field), "{")):
 			out[key] = redact.Placeholder

@@ -15,6 +15,8 @@ metadata:
     kubectl.kubernetes.io/last-applied-configuration: '{"a":"HIDE"}'
     garage.rajsingh.info/node-local-pool-spec: '{"env":"HIDE"}'
     garage.rajsingh.info/drain: KEEP
+    kubernetes.io/change-cause: kubectl set env TOKEN=HIDE
+    pv.kubernetes.io/bind-completed: KEEP
     example.com/token: HIDE
 spec:
   importKey: {accessKeyId: KEEP, secretAccessKey: HIDE}
@@ -27,6 +29,7 @@ spec:
   podAnnotations: {a: HIDE}
   containers: [{args: [HIDE], env: [{name: KEEP, value: HIDE}], tolerations: [{value: KEEP}]}]
 status:
+  containerStatuses: [{lastState: {terminated: {reason: KEEP, message: HIDE}}}]
   jwt: eyJHIDE.HIDE.HIDE
   message: GET /KEEP?X-Amz-Signature=HIDE&KEEP Bearer HIDE SU` + strings.Repeat("HIDE", 14)
 	var object map[string]any

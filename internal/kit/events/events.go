@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/go-logr/logr"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -109,11 +111,17 @@ func (r Recorder) Warning(obj, related runtime.Object, reason, action, note stri
 const ReasonDiscarding = "Discarding"
 
 // Discard emits and logs a Warning event for an action that discards something with the user's consent. cause is a
-// clause such as "spec.maxMsgs is lowered". Discard does nothing if lost is empty.
+// clause such as "spec.maxMsgs is lowered". The event names five items, and the log line all of them. Discard does
+// nothing if lost is empty.
 func (r Recorder) Discard(obj, related runtime.Object, cause string, lost loss.Loss) {
-	if len(lost) > 0 {
-		r.Warning(obj, related, ReasonDiscarding, "Discard", "Discarding "+lost.String()+", because "+cause)
+	if len(lost) == 0 {
+		return
 	}
+	note := "Discarding " + lost.String() + ", because " + cause
+	// The digest keeps client-go from merging two different losses into one event.
+	action := "Discard-" + digest.Of(note)[:8]
+	r.emit(obj, related, action, Event{Type: corev1.EventTypeWarning, Reason: ReasonDiscarding, Note: note},
+		"lost", strings.Join(lost.Phrases(), "; "))
 }
 
 // Gates emits and logs the gates that block an operation, such as "Rollout". An empty list is only logged, because
