@@ -111,6 +111,7 @@ nav:
       - NATS API: reference/nats-api.md
       - reference/nats-permissions.md
       - reference/kubectl-holdfast.md
+      - reference/destructive-actions.md
       - Sample manifests: repository/config/samples/index.md
   - Development:
       - architecture.md
