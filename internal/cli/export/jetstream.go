@@ -45,6 +45,8 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 			what := "consumer " + stream.Name() + "/" + consumer.Name()
 			if consumer.Config.Text("durable_name") == "" {
 				e.Skip(what, "it is not durable")
+			} else if consumer.Config["sourcing"] == true {
+				e.Skip(what, "the server manages it for a mirror or source")
 			} else if !e.addManaged(what, consumer, owners) {
 				e.addConsumer(ref, stream.Name(), consumer.Name(), consumer.Config)
 			}

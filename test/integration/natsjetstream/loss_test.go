@@ -102,6 +102,7 @@ func TestDriftCorrectionDiscardsNothing(t *testing.T) {
 	f.run(f.user, f.intercept)
 	f.await(o, "Ready=False/WouldDiscard", "Stalled=True", "maxMsgs (spec: 5, server: 50)")
 	f.edit(o, "description: unrelated", "Ready=False/WouldDiscard")
+	f.edit(o, "maxMsgs: 6", "Ready=False/WouldDiscard", "in the manifest that you apply")
 	f.edit(o, "maxMsgs: 50", synced)
 	f.expectMessages("s", 20)
 	f.edit(o, "maxMsgs: 5", synced)
@@ -169,6 +170,44 @@ func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {
 	acknowledge(second.Created)
 	f.remove(consumer)
 	f.Expect(f.consumer("jobs", "worker")).To(gomega.BeNil())
+}
+
+func TestRemovingASourceNamesTheMessagesOfItsOrigin(t *testing.T) {
+	f := start(t)
+	f.createSynced("Stream", "jobs", "retention: Interest")
+	archive := f.createSynced("Stream", "archive", "subjects: [archive], maxMsgs: 1, discard: New, sources: []")
+	f.publish("archive", 1) // the full stream copies nothing
+	config := f.stream("archive").Config
+	config.Sources = []*jetstream.StreamSource{{Name: "jobs"}}
+	f.edit(archive, "sources: null", synced)
+	f.ok(f.js.UpdateStream(t.Context(), config))
+	f.Eventually(f.stream).WithArguments("jobs").Should(gomega.HaveField("State.Consumers", 1))
+	f.publish("jobs", 10)
+	f.edit(archive, "sources: [{name: jobs}]", synced)
+
+	config.Sources[0].FilterSubject = "jobs"
+	f.ok(f.js.UpdateStream(t.Context(), config))
+	f.Eventually(f.stream).WithArguments("jobs").Should(gomega.HaveField("State.Consumers", 1))
+	f.await(archive, "Ready=False/WouldDiscard", "data of stream jobs")
+	f.edit(archive, "sources: [{name: jobs, filterSubject: jobs}]", synced)
+	f.expectMessages("jobs", 10)
+	f.edit(archive, "sources: []", synced)
+	f.awaitNote("up to 10 messages of stream jobs, because the spec changes sources")
+	f.Eventually(f.stream).WithArguments("jobs").Should(gomega.HaveField("State.Msgs", uint64(0)))
+}
+
+func TestAdoptionDoesNotMakeAConsumerExpire(t *testing.T) {
+	f := start(t)
+	stream := f.createSynced("Stream", "jobs", "retention: Interest")
+	f.ok(f.js.CreateConsumer(t.Context(), "jobs", jetstream.ConsumerConfig{Durable: "c"}))
+	f.publish("jobs", 3)
+	f.edit(stream, "consumerLimits: {inactiveThreshold: 1h}", synced)
+	f.awaitNote("up to 3 messages of stream jobs, up to 1 consumer of stream jobs")
+	consumer := f.create("Consumer", "c", "stream: jobs, adoptionPolicy: Adopt")
+	f.await(consumer, "Ready=False/WouldDiscard", "consumerLimits.inactiveThreshold")
+	f.edit(stream, "consumerLimits: {inactiveThreshold: 0s}", synced)
+	f.await(consumer, synced)
+	f.Expect(f.consumer("jobs", "c").Config.InactiveThreshold).To(gomega.BeZero())
 }
 
 func TestMemoryStreamsAreRecreatedOnRequest(t *testing.T) {

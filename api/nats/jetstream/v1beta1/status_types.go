@@ -32,7 +32,7 @@ type ResourceStatus struct {
 	// ownership is set once this resource has owned the server object.
 	// +optional
 	Ownership Ownership `json:"ownership,omitzero"`
-	// applied describes the last spec that was applied. It distinguishes an edit of a limit from drift.
+	// applied describes the result of the last successful sync. It distinguishes an edit of a limit from drift.
 	// +optional
 	Applied AppliedSpec `json:"applied,omitzero"`
 	// server is the last observed state of the server object. Counters are updated at most once per resync period.
@@ -49,7 +49,7 @@ type AppliedSpec struct {
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	Generation int64 `json:"generation,omitempty"`
-	// limits maps field names of the JetStream API to their values. A long value is stored as a digest.
+	// limits maps field names of the JetStream API to the server's values. A long value is stored as a digest.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
 	Limits map[string]string `json:"limits,omitempty"`

@@ -205,8 +205,8 @@ spec:
             minProperties: 1
             properties:
               applied:
-                description: applied describes the last spec that was applied. It
-                  distinguishes an edit of a limit from drift.
+                description: applied describes the result of the last successful sync.
+                  It distinguishes an edit of a limit from drift.
                 properties:
                   generation:
                     description: generation is the metadata.generation that was applied.
@@ -216,8 +216,8 @@ spec:
                   limits:
                     additionalProperties:
                       type: string
-                    description: limits maps field names of the JetStream API to their
-                      values. A long value is stored as a digest.
+                    description: limits maps field names of the JetStream API to the
+                      server's values. A long value is stored as a digest.
                     maxProperties: 32
                     type: object
                 required:

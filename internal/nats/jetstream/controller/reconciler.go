@@ -74,6 +74,8 @@ type session struct {
 	drift string
 	// transfer is set while the stream moves to another NATS cluster.
 	transfer v1beta1.Transfer
+	// applied becomes status.applied if the sync succeeds.
+	applied v1beta1.AppliedSpec
 }
 
 // start returns the handler for one reconcile of a resource.
@@ -84,6 +86,7 @@ func (r *reconciler) start(loop *resource.Session, object client.Object) resourc
 		s.memo = m
 	}
 	previous := s.Status.DeepCopy()
+	s.applied = previous.Applied
 	return resource.Handler{
 		Sync: s.sync, Finalize: s.finalize, Explain: s.explain,
 		Report: func(p *resource.Problem) { s.report(p, previous) },

@@ -120,8 +120,10 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 		Watches(&natsv1beta1.NatsConnection{}, dependents).
 		Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
 		WatchesRawSource(wake)
-	if k.Name == v1beta1.KindNatsConsumer {
-		build.Watches(&v1beta1.NatsStream{}, dependents, builder.WithPredicates(predicate.Funcs{UpdateFunc: streamChanged}))
+	for _, parent := range managed.Kinds {
+		if k.Name == v1beta1.KindNatsConsumer && parent.Name != k.Name {
+			build.Watches(parent.Object, dependents, builder.WithPredicates(predicate.Funcs{UpdateFunc: streamChanged}))
+		}
 	}
 	runner := &background{inner: inner, hasSlot: r.slots.has, wake: wake, jobs: map[reconcile.Request]*job{}}
 	if err := mgr.Add(runner); err != nil {
@@ -130,7 +132,7 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 	return build.Complete(runner)
 }
 
-// streamChanged reports whether a NatsStream's readiness changed or its stream was recreated.
+// streamChanged reports whether the readiness of a stream or bucket changed, or it was recreated.
 func streamChanged(e event.UpdateEvent) bool {
 	before, after := managed.View(e.ObjectOld), managed.View(e.ObjectNew)
 	return before.Has(v1beta1.ConditionReady) != after.Has(v1beta1.ConditionReady) ||
@@ -150,30 +152,42 @@ func indexKeys(object client.Object) []string {
 			keys = append(keys, "grant/"+namespace)
 		}
 	}
+	if r.Stream != "" {
+		keys = append(keys, serverKey(r, r.Stream))
+	}
 	return keys
 }
 
-// dependents returns the resources that depend on a NatsConnection, NatsStream or NatsReferenceGrant. A consumer with
+// serverKey identifies a stream by its name on the server and the resource's connection.
+func serverKey(r managed.Resource, stream string) string {
+	return "server/" + r.ConnectionRef.NamespaceFrom(r.Object.GetNamespace()) + "/" + r.ConnectionRef.Name + "/" + stream
+}
+
+// dependents returns the resources that depend on a NatsConnection, a grant, a stream or a bucket. A consumer with
 // an inherited connection is reached through its NatsStream, or by its next resync.
-func (r *reconciler) dependents(ctx context.Context, object client.Object) []reconcile.Request {
-	key := "grant/" + object.GetNamespace()
+func (r *reconciler) dependents(ctx context.Context, object client.Object) (all []reconcile.Request) {
+	keys := []string{"grant/" + object.GetNamespace()}
 	switch object.(type) {
 	case *natsv1beta1.NatsConnection:
-		key = "connection/" + client.ObjectKeyFromObject(object).String()
-	case *v1beta1.NatsStream:
-		key = "stream/" + client.ObjectKeyFromObject(object).String()
+		keys = []string{"connection/" + client.ObjectKeyFromObject(object).String()}
+	case *v1beta1.NatsStream, *v1beta1.NatsKeyValue, *v1beta1.NatsObjectStore:
+		stream := managed.View(object)
+		keys = []string{"stream/" + client.ObjectKeyFromObject(object).String(), serverKey(stream, stream.Spec.ServerName())}
 	}
-	found, err := r.lookup(ctx, r.kind, key)
-	if err != nil {
-		log.FromContext(ctx).Error(err, "Cannot list dependent resources; waiting for the next resync", "key", key)
+	for _, key := range keys {
+		found, err := r.lookup(ctx, r.kind, key)
+		if all = append(all, found...); err != nil {
+			log.FromContext(ctx).Error(err, "Cannot list dependent resources; waiting for the next resync", "key", key)
+		}
 	}
-	return found
+	return all
 }
 
 // lookup returns the cached resources of one kind that have the index key.
 func (r *reconciler) lookup(ctx context.Context, k managed.Kind, key string) (found []reconcile.Request, err error) {
 	list := k.NewList()
-	if err := r.access.Client.List(ctx, list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy); err != nil {
+	err = r.access.Client.List(ctx, list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy)
+	if err != nil {
 		return nil, err
 	}
 	err = meta.EachListItem(list, func(item runtime.Object) error {

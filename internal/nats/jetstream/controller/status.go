@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 )
 
 // terminalReasons stop all requests until the spec changes or the terminal policy allows a retry.
@@ -57,8 +56,7 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 	if p != nil {
 		return
 	}
-	declared, _ := s.Spec.Declared() // valid, because it was applied
-	next.Transfer, next.Applied = s.transfer, discard.Record(s.Object.GetGeneration(), declared)
+	next.Transfer, next.Applied = s.transfer, s.applied
 	if !equality.Semantic.DeepEqual(next, previous) {
 		next.LastSyncedTime = new(metav1.NewTime(now))
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
@@ -23,15 +25,8 @@ import (
 
 // sync brings the server object in line with the spec.
 func (s *session) sync(ctx context.Context) error {
-	if s.Has(v1beta1.ConditionTerminal) {
-		if s.TerminalPolicy != v1beta1.TerminalRetry {
-			return resource.Skip(0, "waiting for a spec change")
-		}
-		if next, now := s.Status.NextCheckTime, s.Clock.Now(); next != nil && next.After(now) {
-			return resource.Skip(next.Sub(now), "the next check is not due")
-		}
-	}
-	if _, err := s.Declared(); err != nil {
+	_, invalid := s.Declared()
+	if err := cmp.Or(s.holdTerminal(), invalid); err != nil {
 		return err
 	}
 	if err := s.connect(ctx); err != nil {
@@ -51,11 +46,25 @@ func (s *session) sync(ctx context.Context) error {
 				return err
 			}
 		}
+		declared, _ := s.Declared() // valid, because it was applied
+		s.applied = discard.Record(s.Object.GetGeneration(), declared, info.Config)
 	}
 	if _, set := s.Object.GetAnnotations()[v1beta1.AnnotationRecreate]; set {
 		return apply.Edit(ctx, s.Client, s.Object, func(o client.Object) {
 			delete(o.GetAnnotations(), v1beta1.AnnotationRecreate)
 		})
+	}
+	return nil
+}
+
+// holdTerminal skips the reconcile of a Terminal resource, as its terminal policy requires.
+func (s *session) holdTerminal() error {
+	switch next, now := s.Status.NextCheckTime, s.Clock.Now(); {
+	case !s.Has(v1beta1.ConditionTerminal):
+	case s.TerminalPolicy != v1beta1.TerminalRetry:
+		return resource.Skip(0, "waiting for a spec change")
+	case next != nil && next.After(now):
+		return resource.Skip(next.Sub(now), "the next check is not due")
 	}
 	return nil
 }
@@ -84,17 +93,29 @@ func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
 	return state, err
 }
 
-// decide calls a decision of package lifecycle, and reads a consumer's stream only if the decision needs it.
+// decide calls a decision of package lifecycle, and reads related streams only if the decision needs them.
 func decide[T any](
 	ctx context.Context, api jsapi.Client, state lifecycle.State, decision func(lifecycle.State) (T, error),
 ) (T, error) {
 	result, err := decision(state)
-	if errors.Is(err, lifecycle.ErrNeedsStream) {
-		if state.Parent, err = api.Parent(ctx); err == nil {
-			return decision(state)
-		}
+	if !errors.Is(err, lifecycle.ErrNeedsStream) {
+		return result, err
 	}
-	return result, err
+	if state.IsConsumer() {
+		if state.Parent, err = api.Parent(ctx); err != nil {
+			return result, err
+		}
+		return decision(state)
+	}
+	state.Origins = map[string]*jsapi.Info{}
+	for _, name := range discard.Origins(state.Current.Config) {
+		info, err := api.Get(ctx, name)
+		if err != nil {
+			break // the remaining origins count as unknown
+		}
+		state.Origins[name] = info
+	}
+	return decision(state)
 }
 
 // converge reads the server object, takes the next step of its lifecycle and returns the resulting state.

@@ -12,29 +12,47 @@ import (
 // maxRecorded is the length above which Record stores the digest of a value.
 const maxRecorded = 64
 
-// Record returns the declared values of the fields that can cause an Effect.
-func Record(generation int64, declared config.Config) v1beta1.AppliedSpec {
-	fields := []string{"num_replicas", "filter_subject", "filter_subjects", "inactive_threshold"}
+// limits are the numeric fields that can cause an Effect.
+var limits = []string{"max_msgs", "max_bytes", "max_age", "max_msgs_per_subject", "inactive_threshold", "num_replicas"}
+
+// Record returns the values that the server has, after a sync, for the declared fields that can cause an Effect.
+func Record(generation int64, declared, current config.Config) v1beta1.AppliedSpec {
+	fields := slices.Concat(limits, []string{"filter_subject", "filter_subjects", "sources"})
 	for _, r := range rules {
 		fields = append(fields, r.fields...)
 	}
 	record := v1beta1.AppliedSpec{Generation: generation, Limits: map[string]string{}}
 	for _, field := range fields {
-		if text, _ := json.Marshal(declared[field]); len(text) > maxRecorded {
-			record.Limits[field] = digest.Of(declared[field])
-		} else if declared[field] != nil {
-			record.Limits[field] = string(text)
+		if declared[field] != nil {
+			record.Limits[field] = encode(current[field])
 		}
 	}
 	return record
 }
 
-// Unrequested returns the causes of the effect that the user has not edited since the spec was last applied. Without
-// a record, no edit is known.
-func (e Effect) Unrequested(applied v1beta1.AppliedSpec, declared config.Config) []string {
-	now := Record(0, declared).Limits
+func encode(value any) string {
+	if text, _ := json.Marshal(value); len(text) <= maxRecorded {
+		return string(text)
+	}
+	return digest.Of(value)
+}
+
+// Drifted returns the causes of the effect that have changed on the server since the last sync. The others result from
+// an edit. An edit is no consent to undo drift, because the user may not know the server's value. Without a record,
+// every cause can be drift.
+func (e Effect) Drifted(applied v1beta1.AppliedSpec, current config.Config) []string {
 	return slices.DeleteFunc(slices.Clone(e.Fields), func(field string) bool {
-		return now[field] == "" || applied.Generation > 0 && now[field] != applied.Limits[field]
+		last, declared := applied.Limits[field]
+		switch {
+		case applied.Generation == 0:
+			return false
+		case !declared || last == encode(current[field]):
+			return true
+		case !slices.Contains(limits, field):
+			return false
+		}
+		// A stricter limit than the recorded one keeps no additional data. An edit whose status write failed leaves one.
+		return !lowers(field)(current, config.Config{field: json.Number(last)})
 	})
 }
 
@@ -48,8 +66,8 @@ func IsHarmless(current, desired config.Config, field string) bool {
 	case "max_msgs", "max_bytes", "max_age", "max_msgs_per_subject", "max_msg_size", "max_consumers", "max_deliver",
 		"inactive_threshold":
 		return !lowers(field)(current, desired)
-	case "num_replicas":
-		return desired.Int(field) > current.Int(field)
+	case "num_replicas": // a consumer with 0 follows its stream
+		return current.Int(field) > 0 && desired.Int(field) > current.Int(field)
 	case "subjects":
 		return covers(desired.Texts(field), current.Texts(field))
 	}

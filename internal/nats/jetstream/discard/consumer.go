@@ -1,6 +1,7 @@
 package discard
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -9,32 +10,75 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
-// ConsumerRisks returns the changed fields with which a consumer can lose interest in messages.
-func ConsumerRisks(current, desired config.Config) (fields []string) {
-	if !covers(filters(desired), filters(current)) {
-		fields = changed(current, desired, "filter_subject", "filter_subjects")
+// ConsumerUpdate returns what replacing the configuration of a consumer discards. With a lower inactiveThreshold, that
+// happens once the consumer has been unused for that long.
+func ConsumerUpdate(consumer, stream *jsapi.Info, desired config.Config) (effect Effect) {
+	current := consumer.Config
+	unprocessed, position := Unprocessed(consumer, stream), Position(consumer)
+	for i := range unprocessed {
+		unprocessed[i].UpperBound = unprocessed[i].Count != nil
 	}
-	if lowers("inactive_threshold")(current, desired) {
-		fields = append(fields, "inactive_threshold")
+	if len(unprocessed) > 0 && !covers(filters(desired), filters(current)) {
+		effect = Effect{changed(current, desired, "filter_subject", "filter_subjects"), unprocessed}
 	}
+	expiry := desired
+	if desired.Int("inactive_threshold") == 0 { // every update applies the stream's limit
+		expiry = consumerLimits(stream.Config)
+	}
+	if lost := slices.Concat(unprocessed, position); len(lost) > 0 && lowers("inactive_threshold")(current, expiry) {
+		effect = Effect{append(effect.Fields, "inactive_threshold"), lost}
+	}
+	replicas := func(c config.Config) int64 { return cmp.Or(c.Int("num_replicas"), stream.Config.Int("num_replicas")) }
+	if fewer := replicas(current) - replicas(desired); fewer > 0 && len(position) > 0 {
+		effect.add("num_replicas", loss.Exactly("consumer", consumer.Name(), uint64(fewer), "replica"))
+	}
+	return effect
+}
+
+func consumerLimits(stream config.Config) config.Config {
+	fields, _ := stream["consumer_limits"].(map[string]any)
 	return fields
 }
 
-// ConsumerUpdate returns what replacing the configuration of a consumer discards. With a lower inactiveThreshold, that
-// happens once the consumer has been unused for that long.
-func ConsumerUpdate(consumer, stream *jsapi.Info, desired config.Config) Effect {
-	fields := ConsumerRisks(consumer.Config, desired)
-	lost := Unprocessed(consumer, stream)
-	for i := range lost {
-		lost[i].UpperBound = lost[i].Count != nil
+// Origins returns the streams of the same account that a stream mirrors or sources.
+func Origins(stream config.Config) (names []string) {
+	for _, origin := range origins(stream) {
+		if origin["external"] == nil {
+			names = append(names, origin.Text("name"))
+		}
 	}
-	if slices.Contains(fields, "inactive_threshold") {
-		lost = append(lost, Position(consumer)...)
+	return names
+}
+
+// origins returns the mirror and the sources for which the server manages a consumer on the origin.
+func origins(stream config.Config) (found []config.Config) {
+	sources, _ := stream["sources"].([]any)
+	for _, item := range slices.Concat(sources, []any{stream["mirror"]}) {
+		if origin, set := item.(map[string]any); set && origin["consumer"] == nil {
+			found = append(found, origin)
+		}
 	}
-	if len(fields) == 0 || len(lost) == 0 {
-		return Effect{}
+	return found
+}
+
+// uncopied returns the messages that Interest streams can drop when the server deletes the consumers through which
+// current replicates them and desired does not. known has nil for a missing origin, and omits one that was not read.
+func uncopied(current, desired config.Config, known map[string]*jsapi.Info) (lost loss.Loss) {
+	if config.Same(current, desired, "sources") && config.Same(current, desired, "mirror") {
+		return nil
 	}
-	return Effect{Fields: fields, Loss: lost}
+	kept := origins(desired)
+	for _, origin := range origins(current) {
+		name := origin.Text("name")
+		switch info, read := known[name]; {
+		case slices.ContainsFunc(kept, func(c config.Config) bool { return len(config.Diff(origin, c)) == 0 }):
+		case !read || origin["external"] != nil:
+			lost = append(lost, loss.Unknown("origin stream", name, "message"))
+		case info != nil && isInterest(info.Config):
+			lost = append(lost, messages(info, bound{count: info.State.Messages})...)
+		}
+	}
+	return lost
 }
 
 // Position returns what deleting a consumer discards of the consumer itself.

@@ -21,6 +21,12 @@ type Effect struct {
 	Loss   loss.Loss
 }
 
+func (e *Effect) add(field string, lost ...loss.Item) {
+	if len(lost) > 0 {
+		e.Fields, e.Loss = append(e.Fields, field), append(e.Loss, lost...)
+	}
+}
+
 // A bound is a number of messages, or an upper limit of it.
 type bound struct {
 	count int64
@@ -54,6 +60,9 @@ var rules = []rule{
 	}},
 	{[]string{"retention"}, becomesInterest, func(s *jsapi.Info, _ config.Config) bound {
 		return bound{s.State.Messages, s.State.Consumers == 0}
+	}},
+	{[]string{"consumer_limits"}, expiresConsumers, func(s *jsapi.Info, desired config.Config) bound {
+		return allIf(isInterest(desired) && s.State.Consumers > 0, s, false)
 	}},
 	{[]string{"allow_msg_ttl", "subject_delete_marker_ttl"}, enablesTTL, func(s *jsapi.Info, _ config.Config) bound {
 		return bound{count: s.State.Messages}
@@ -94,14 +103,20 @@ func becomesInterest(current, desired config.Config) bool {
 	return isInterest(desired) && !isInterest(current)
 }
 
+// expiresConsumers reports whether existing consumers get an inactiveThreshold at their next update or restart.
+func expiresConsumers(current, desired config.Config) bool {
+	return lowers("inactive_threshold")(consumerLimits(current), consumerLimits(desired))
+}
+
 // enablesTTL reports whether stored TTL headers take effect. Only replicated messages can have one already.
 func enablesTTL(current, desired config.Config) bool {
 	return current["allow_msg_ttl"] != true && (current["mirror"] != nil || current["sources"] != nil) &&
 		(desired["allow_msg_ttl"] == true || desired.Int("subject_delete_marker_ttl") > 0)
 }
 
-// StreamUpdate returns what replacing the configuration of a stream discards.
-func StreamUpdate(stream *jsapi.Info, desired config.Config) Effect {
+// StreamUpdate returns what replacing the configuration of a stream discards. origins has the replies about the streams
+// that Origins names: nil if one does not exist, and no entry if it is unknown.
+func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]*jsapi.Info) Effect {
 	var effect Effect
 	var total bound
 	for _, r := range rules {
@@ -120,21 +135,24 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config) Effect {
 	}
 	fewer := stream.Config.Int("num_replicas") - max(desired.Int("num_replicas"), 1)
 	if fewer > 0 && (stream.State.Messages > 0 || !isAuthoritative(stream)) {
-		effect.Fields = append(effect.Fields, "num_replicas")
-		effect.Loss = append(effect.Loss, loss.Exactly("stream", stream.Name(), uint64(fewer), "replica"))
+		effect.add("num_replicas", loss.Exactly("stream", stream.Name(), uint64(fewer), "replica"))
 	}
+	if stream.State.Consumers > 0 && expiresConsumers(stream.Config, desired) {
+		effect.add("consumer_limits", loss.AtMost("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
+	}
+	effect.add("sources", uncopied(stream.Config, desired, origins)...)
 	slices.Sort(effect.Fields)
 	effect.Fields = slices.Compact(effect.Fields)
 	return effect
 }
 
-// StreamDeletion returns what deleting a stream discards.
-func StreamDeletion(stream *jsapi.Info) loss.Loss {
+// StreamDeletion returns what deleting a stream discards. origins is as in StreamUpdate.
+func StreamDeletion(stream *jsapi.Info, origins map[string]*jsapi.Info) loss.Loss {
 	lost := messages(stream, bound{stream.State.Messages, true})
 	if stream.State.Consumers > 0 {
 		lost = append(lost, loss.Exactly("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
 	}
-	return lost
+	return append(lost, uncopied(stream.Config, nil, origins)...)
 }
 
 // isAuthoritative reports whether a leader replied. Without one, a replica that is behind can answer.

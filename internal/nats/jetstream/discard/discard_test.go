@@ -36,6 +36,11 @@ func describe(e Effect) string {
 }
 
 func TestStreamUpdate(t *testing.T) {
+	origins := map[string]*jsapi.Info{
+		"jobs": stream(t, "name: jobs, retention: interest"), "log": stream(t, ""), "gone": nil,
+	}
+	consumed := func(s *jsapi.Info) { s.State.Consumers = 2 }
+	const expiry = "consumer_limits: {inactive_threshold: 5}"
 	empty := func(s *jsapi.Info) { s.State = jsapi.State{} }
 	leaderless := func(s *jsapi.Info) { s.State, s.Cluster.Name = jsapi.State{}, "east" }
 	for _, c := range []struct {
@@ -65,6 +70,13 @@ func TestStreamUpdate(t *testing.T) {
 		{"retention: interest", "retention: limits", nil, ""},
 		{"mirror: {name: a}", "allow_msg_ttl: true", nil, "allow_msg_ttl up to 100 messages"},
 		{"", "allow_msg_ttl: true", nil, ""},
+		{"", expiry, nil, ""},
+		{"", expiry, consumed, "consumer_limits up to 2 consumers"},
+		{"retention: interest", expiry, consumed, "consumer_limits up to 100 messages, up to 2 consumers"},
+		{"sources: [{name: jobs}]", "sources: []", nil, "sources up to 100 messages of stream jobs"},
+		{"sources: [{name: jobs}]", "sources: [{name: log}, {name: jobs}]", nil, ""},
+		{"sources: [{name: log}, {name: gone}, {name: jobs, consumer: {name: c}}]", "sources: []", nil, ""},
+		{"sources: [{name: offline}]", "sources: []", nil, "sources an unknown number of messages of origin stream offline"},
 		{"", "num_replicas: 1", nil, "num_replicas 2 replicas"},
 		{"", "num_replicas: 5", nil, ""},
 		{"", "max_msgs: 10, max_msgs_per_subject: 1", nil, "max_msgs,max_msgs_per_subject up to 100 messages"},
@@ -76,7 +88,7 @@ func TestStreamUpdate(t *testing.T) {
 		if c.prepare != nil {
 			c.prepare(s)
 		}
-		if got := describe(StreamUpdate(s, s.Config.With(parse(t, c.change)))); got != c.want {
+		if got := describe(StreamUpdate(s, s.Config.With(parse(t, c.change)), origins)); got != c.want {
 			t.Errorf("%q to %q: got %q, want %q", c.current, c.change, got, c.want)
 		}
 	}
@@ -95,6 +107,10 @@ func TestConsumerUpdate(t *testing.T) {
 		{"interest", "", "inactive_threshold: 5", "inactive_threshold up to 7 messages, the position of consumer c"},
 		{"limits", "inactive_threshold: 9", "inactive_threshold: 5", "inactive_threshold the position of consumer c"},
 		{"interest", "inactive_threshold: 5", "inactive_threshold: 9", ""},
+		{"limits, consumer_limits: {inactive_threshold: 5}", "", "", "inactive_threshold the position of consumer c"},
+		{"limits, consumer_limits: {inactive_threshold: 5}", "inactive_threshold: 5", "inactive_threshold: 0", ""},
+		{"limits", "", "num_replicas: 1", "num_replicas 2 replicas of consumer c"},
+		{"limits", "num_replicas: 3", "num_replicas: 0", ""},
 	} {
 		s, consumer := stream(t, "retention: "+c.retention), &jsapi.Info{Config: parse(t, "name: c, "+c.current)}
 		s.State.Consumers, consumer.Pending, consumer.Delivered.Count = 2, 7, 1
@@ -113,9 +129,11 @@ func TestUnprocessed(t *testing.T) {
 		cluster   jsapi.Cluster
 		want      string
 	}{
-		"last consumer":     {consumers: 1, want: "100 messages"},
-		"caught up":         {consumers: 2},
-		"behind":            {jsapi.Info{Pending: 1, AckPending: 2, Redelivered: 4, Cluster: led}, 2, led, "up to 7 messages"},
+		"last consumer": {consumers: 1, want: "100 messages"},
+		"caught up":     {consumers: 2},
+		"behind": {
+			jsapi.Info{Pending: 1, AckPending: 2, Redelivered: 4, Cluster: led}, 2, led, "up to 7 messages",
+		},
 		"starting consumer": {consumers: 2, cluster: led, want: "up to 100 messages"},
 		"leaderless stream": {jsapi.Info{Cluster: led}, 2, leaderless, "an unknown number of messages"},
 	} {
@@ -127,25 +145,36 @@ func TestUnprocessed(t *testing.T) {
 	}
 }
 
-func TestOnlyAnEditOfTheCauseIsConsent(t *testing.T) {
-	effect, declared := Effect{Fields: []string{"max_msgs", "filter_subject"}}, parse(t, "max_msgs: 5, max_age: 1")
-	for name, c := range map[string]struct {
-		applied v1beta1.AppliedSpec
-		want    []string
+func TestDriftIsNotConsent(t *testing.T) {
+	for _, c := range []struct {
+		field, synced, current string
+		drifted                bool
 	}{
-		"edited":         {Record(1, parse(t, "max_msgs: 9")), nil},
-		"added":          {Record(1, nil), nil},
-		"drift":          {Record(1, declared), []string{"max_msgs"}},
-		"unrelated edit": {Record(1, parse(t, "max_msgs: 5")), []string{"max_msgs"}},
-		"no record":      {v1beta1.AppliedSpec{}, []string{"max_msgs"}},
+		{"max_msgs", "max_msgs: 9", "max_msgs: 9", false},
+		{"max_msgs", "", "max_msgs: 9", false},
+		{"max_msgs", "max_msgs: 9", "max_msgs: 8", false},
+		{"max_msgs", "max_msgs: 9", "max_msgs: 10", true},
+		{"max_msgs", "max_msgs: 9", "max_msgs: -1", true},
+		{"num_replicas", "num_replicas: 1", "", true},
+		{"retention", "retention: interest", "retention: limits", true},
+		{"filter_subjects", "filter_subjects: [a]", "filter_subjects: [a]", false},
+		{"filter_subjects", "filter_subjects: [a]", "", true},
+		{"sources", "sources: []", "sources: [{name: " + strings.Repeat("a", 99) + "}]", true},
 	} {
-		if got := effect.Unrequested(c.applied, declared); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v", name, got)
+		effect, synced := Effect{Fields: []string{c.field}}, parse(t, c.synced)
+		if got := effect.Drifted(Record(1, synced, synced), parse(t, c.current)); len(got) > 0 != c.drifted {
+			t.Errorf("%+v: got %v", c, got)
+		}
+		if got := effect.Drifted(v1beta1.AppliedSpec{}, synced); !slices.Equal(got, effect.Fields) {
+			t.Errorf("%+v without a record: got %v", c, got)
 		}
 	}
 }
 
 func TestIsHarmless(t *testing.T) {
+	if IsHarmless(parse(t, "num_replicas: 0"), parse(t, "num_replicas: 1"), "num_replicas") {
+		t.Error("a consumer that follows its stream can have more than one replica")
+	}
 	current := parse(t, "max_msgs: 5, max_age: 0, subjects: [a.b], num_replicas: 3, retention: limits")
 	for change, want := range map[string]bool{
 		"max_msgs: 6": true, "max_msgs: -1": true, "max_msgs: 4": false, "max_age: 99": false,

@@ -19,8 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
-// ErrNeedsStream means that a decision about a consumer depends on its stream. Set State.Parent and ask again.
-var ErrNeedsStream = errors.New("the consumer's stream was not read")
+// ErrNeedsStream means that a decision depends on other streams. Set State.Parent for a consumer, or State.Origins for
+// a stream, and ask again.
+var ErrNeedsStream = errors.New("a related stream was not read")
 
 // State is a resource and what the server reported about it.
 type State struct {
@@ -28,6 +29,8 @@ type State struct {
 
 	// Current is nil if the object does not exist. Parent is a consumer's stream, if it was read.
 	Current, Parent *jsapi.Info
+	// Origins has the streams that Current replicates, if they were read. See discard.StreamUpdate.
+	Origins map[string]*jsapi.Info
 	// OwnerExists reports whether a resource has the UID in Current's marker.
 	OwnerExists bool
 	// UpToDate reports that Current is the result of applying this generation, even if the server overrode a value.
@@ -96,7 +99,7 @@ func (s State) input(declared config.Config) (Input, error) {
 	return in, nil
 }
 
-// update blocks if it would discard something because of a field that the user has not edited.
+// update blocks if it would discard something that no edit of the spec asks for.
 func (s State) update(next Step) (Step, error) {
 	current, owner := s.Current.Config, s.Current.Config.Owner()
 	switch {
@@ -110,31 +113,43 @@ func (s State) update(next Step) (Step, error) {
 		owner, next.Adopts = v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}, true
 	}
 	next.Desired = config.Merge(current, next.Declared).OwnedBy(owner)
-	var effect discard.Effect
-	if !s.IsConsumer() {
-		effect = discard.StreamUpdate(s.Current, next.Desired)
-	} else if len(discard.ConsumerRisks(current, next.Desired)) > 0 {
-		if s.Parent == nil {
-			return next, ErrNeedsStream
-		}
-		effect = discard.ConsumerUpdate(s.Current, s.Parent, next.Desired)
+	effect, err := s.effectOf(next.Desired)
+	if slices.Contains(effect.Fields, "inactive_threshold") && next.Desired.Int("inactive_threshold") == 0 {
+		return next, resource.Stalled(v1beta1.ReasonWouldDiscard, "Any update gives %s the "+
+			"consumerLimits.inactiveThreshold of stream %s, so that the server deletes it when it is unused. Remove that "+
+			"limit, or set the threshold yourself: in the spec if this resource owns the consumer, and otherwise on the "+
+			"server.", s.Title(), s.Parent.Name())
 	}
-	if fields := effect.Unrequested(s.Status.Applied, next.Declared); len(fields) > 0 {
-		return next, resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s differs from its spec in %s, and restoring "+
-			"that would discard data of %s. Set the server's values in the spec. To discard the data, change them back "+
-			"afterwards.", s.Title(), s.Spec.Compare(fields, current), effect.Loss[:1].Objects())
+	if fields := effect.Drifted(s.Status.Applied, current); len(fields) > 0 {
+		return next, resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s was changed on the server, and applying %s "+
+			"would discard data of %s. Set the server's values in the manifest that you apply, not with kubectl edit: "+
+			"changing them back afterwards, as a GitOps tool would, discards the data.",
+			s.Title(), s.Spec.Compare(fields, current), effect.Loss[:1].Objects())
 	}
 	next.Loss, next.Cause = effect.Loss, "the spec changes "+s.Spec.FieldNames(effect.Fields)
-	return next, nil
+	return next, err
+}
+
+func (s State) effectOf(desired config.Config) (none discard.Effect, err error) {
+	switch changes := config.Diff(s.Current.Config, desired); {
+	case len(changes) == 0:
+		return none, nil
+	case s.IsConsumer() && s.Parent != nil:
+		return discard.ConsumerUpdate(s.Current, s.Parent, desired), nil
+	case s.IsConsumer(), s.Origins == nil && slices.Contains(changes, "sources"):
+		return none, ErrNeedsStream
+	}
+	return discard.StreamUpdate(s.Current, desired, s.Origins), nil
 }
 
 // DeletionLoss returns what deleting Current discards. The policies of a consumer do not cover the messages of its
 // stream, so it returns a problem if any are at stake and the user has not acknowledged that.
 func (s State) DeletionLoss() (loss.Loss, error) {
-	if !s.IsConsumer() {
-		return discard.StreamDeletion(s.Current), nil
-	} else if s.Parent == nil {
+	if s.Parent == nil && s.Origins == nil {
 		return nil, ErrNeedsStream
+	}
+	if !s.IsConsumer() {
+		return discard.StreamDeletion(s.Current, s.Origins), nil
 	}
 	messages, created := discard.Unprocessed(s.Current, s.Parent), s.Current.CreatedAt()
 	if len(messages) == 0 || s.Object.GetAnnotations()[v1beta1.AnnotationDiscardMessages] == string(created) {
