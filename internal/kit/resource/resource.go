@@ -96,6 +96,8 @@ type Handler struct {
 	// Report completes the status after the loop has set Ready, Stalled and observedGeneration, and before it is
 	// written. The problem is nil if Sync succeeded.
 	Report func(*Problem)
+	// Done runs last in every reconcile, after the status is written. It releases what Start acquired.
+	Done func()
 }
 
 // NewReconciler returns the reconciler of a kind.
@@ -137,6 +139,9 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 	}
 	defer func() { r.env.Metrics.Conditions(r.kind.Name, request.NamespacedName, *conditionsOf(s.saved)) }()
 	h := r.kind.Start(s, object)
+	if h.Done != nil {
+		defer h.Done()
+	}
 	if object.GetDeletionTimestamp() == nil || r.kind.Finalizer == "" {
 		return r.finish(ctx, s, h, h.Sync(ctx))
 	}

@@ -5,6 +5,7 @@ package natsauth
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +50,10 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 	} {
 		l.create(tc.kind, tc.name, tc.spec)
 		l.awaitReady(tc.kind, tc.name, tc.reason)
-		l.Expect(get(l, tc.name, l.object(tc.kind, tc.name)).Object["status"]).NotTo(gomega.HaveKey("jwt"))
+		status := get(l, tc.name, l.object(tc.kind, tc.name)).Object["status"]
+		l.Expect(status).NotTo(gomega.HaveKey("jwt"))
+		waits := slices.Contains([]string{"no-seed", "orphan", "spare"}, tc.name)
+		l.Expect(strings.Contains(fmt.Sprint(status), "type:Stalled")).To(gomega.Equal(!waits), tc.name)
 		l.removeAndWait(tc.kind, tc.name)
 	}
 	l.Expect(get(l, "taken-creds", &corev1.Secret{}).Data).To(gomega.HaveKey("seed"))

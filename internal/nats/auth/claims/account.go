@@ -12,7 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
@@ -37,14 +37,14 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 	for _, export := range spec.Exports {
 		for _, expanded := range expand(export) {
 			if names.Has(expanded.Name) {
-				return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "The export name %s is not unique.", expanded.Name)
+				return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The export name %s is not unique.", expanded.Name)
 			}
 			names.Insert(expanded.Name)
 			claims.Exports.Add(expanded)
 		}
 	}
 	if Size(claims) > maxSize {
-		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove exports or imports.")
+		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove exports or imports.")
 	}
 	return claims, Validate(claims)
 }

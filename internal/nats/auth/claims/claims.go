@@ -4,6 +4,7 @@ package claims
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
@@ -24,13 +25,17 @@ const (
 	envelopeSize = 512
 )
 
+// ErrSameSecond means that a JWT must be signed in the next second. JWTs and revocations have a resolution of one
+// second, so two of them in the same second cannot be ordered.
+var ErrSameSecond = errors.New("a JWT was already issued in this second")
+
 // Size returns an upper bound for the size of the JWT for claims, in bytes.
 func Size(claims jwt.Claims) int {
 	encoded, _ := json.Marshal(claims) // claims contain nothing that JSON cannot represent
 	return base64.RawURLEncoding.EncodedLen(len(encoded)) + envelopeSize
 }
 
-// Validate returns a blocked.Error if nats-server would reject the claims. It ignores expiry.
+// Validate returns a problem if nats-server would reject the claims. It ignores expiry.
 func Validate(claims jwt.Claims) error {
 	var results jwt.ValidationResults
 	claims.Validate(&results)
@@ -42,7 +47,7 @@ func Validate(claims jwt.Claims) error {
 		return nil
 	}
 	slices.Sort(problems)
-	return blocked.Errorf(v1beta1.ReasonInvalidJWT, "The spec is invalid: %s.", msgfmt.Reasons(problems))
+	return resource.Stalled(v1beta1.ReasonInvalidJWT, "The spec is invalid: %s.", msgfmt.Reasons(problems))
 }
 
 // Sign returns a JWT for wanted. It returns current if that JWT has the same issuer and content, ignoring the times of
@@ -85,22 +90,22 @@ func DecodeOfflineOperator(token string, now time.Time) (*jwt.OperatorClaims, er
 	claims, err := jwt.DecodeOperatorClaims(token)
 	switch {
 	case err != nil || claims.Issuer != claims.Subject:
-		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "spec.jwt is not a self-signed NATS operator JWT.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt is not a self-signed NATS operator JWT.")
 	case claims.Expires != 0 && claims.Expires <= now.Unix():
-		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "spec.jwt has expired. Sign a new JWT.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt has expired. Sign a new JWT.")
 	}
 	return claims, Validate(claims)
 }
 
-// CheckOfflineOperator returns a blocked.Error unless the claims allow the system account and every signing key.
+// CheckOfflineOperator returns a problem unless the claims allow the system account and every signing key.
 func CheckOfflineOperator(claims *jwt.OperatorClaims, systemAccount string, signingKeys []string) error {
 	if claims.SystemAccount != "" && claims.SystemAccount != systemAccount {
-		return blocked.Errorf(v1beta1.ReasonInvalidJWT,
+		return resource.Stalled(v1beta1.ReasonInvalidJWT,
 			"spec.jwt has the system account %s, but spec.systemAccountRef has the key %s.", claims.SystemAccount, systemAccount)
 	}
 	for _, key := range signingKeys {
 		if !claims.SigningKeys.Contains(key) {
-			return blocked.Errorf(v1beta1.ReasonInvalidJWT,
+			return resource.Stalled(v1beta1.ReasonInvalidJWT,
 				"spec.jwt does not list the signing key %s. Add the key and sign the JWT again.", key)
 		}
 	}

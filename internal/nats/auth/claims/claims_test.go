@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
@@ -48,7 +48,7 @@ func TestInvalidAccountsAreBlocked(t *testing.T) {
 		"overlap":        "{name: a, type: Stream, subject: a.b}, {name: b, type: Stream, subject: a.*}",
 		"too large":      "{name: a, type: Stream, subject: " + strings.Repeat("a", maxSize) + "}",
 	} {
-		if _, err := build(t, "exports: ["+exports+"]"); blocked.Reason(err) != v1beta1.ReasonInvalidJWT {
+		if _, err := build(t, "exports: ["+exports+"]"); resource.ReasonOf(err) != v1beta1.ReasonInvalidJWT {
 			t.Errorf("%s: got %v, want InvalidJWT", name, err)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // presetSubjects lists the subjects that each preset can publish to. Removing one revokes the existing credentials
@@ -39,7 +39,7 @@ func inbox(preset v1beta1.UserPreset) string { return "_INBOX." + string(preset)
 // claims together with the error.
 func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.UserClaims, error) {
 	if !nkeys.IsValidPublicUserKey(publicKey) {
-		return nil, blocked.Errorf(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.")
 	}
 	claims := jwt.NewUserClaims(publicKey)
 	claims.Name, claims.IssuerAccount = name, account
@@ -50,7 +50,7 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 	case spec.Preset == v1beta1.PresetLeafnode:
 		claims.AllowedConnectionTypes.Add(jwt.ConnectionTypeLeafnode)
 	case spec.Preset != "":
-		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "Preset %s is unknown. Upgrade the controller.", spec.Preset)
+		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Preset %s is unknown. Upgrade the controller.", spec.Preset)
 	case spec.Permissions != nil:
 		claims.Pub, claims.Sub = permission(spec.Permissions.Publish), permission(spec.Permissions.Subscribe)
 	}
@@ -58,7 +58,7 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 		claims.AllowedConnectionTypes.Add(string(connectionType))
 	}
 	if Size(claims) > maxSize {
-		return claims, blocked.Errorf(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove permissions.")
+		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove permissions.")
 	}
 	return claims, Validate(claims)
 }

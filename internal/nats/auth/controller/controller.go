@@ -1,5 +1,7 @@
 // Package controller reconciles NATS operators, accounts, users and the trust objects that reference them.
 //
+// It only wires: packages account, user, claims and revocation decide, and keys and distribute act.
+//
 // The reconcilers communicate through status, which contains only public keys and JWTs. Signing never requires a
 // running server, because servers need the signed system account to start. See package revocation for the crash-safety
 // argument, and docs/concepts/nats-auth.md for an overview.
@@ -16,21 +18,22 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/clock"
 	"k8s.io/utils/keymutex"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 )
@@ -65,18 +68,15 @@ type Options struct {
 	ServerGrace time.Duration
 }
 
-// reconciler contains the dependencies that all kinds share.
-type reconciler struct {
-	options   Options
-	client    client.Client
-	live      client.Reader
-	events    events.Recorder
-	unrevoked unrevoked.Recorder
-	metrics   *metrics.Recorder
-	expiry    *expiryCollector
-	keys      *keys.Store
-	pool      *connect.Pool
-	roster    *resolver.Roster
+// shared contains the dependencies that all kinds share, besides those of the resource loop.
+type shared struct {
+	cache            client.Reader
+	systemConnection client.ObjectKey
+	unrevoked        unrevoked.Recorder
+	expiry           *expiryCollector
+	keys             *keys.Store
+	pool             *connect.Pool
+	roster           *resolver.Roster
 	// rosterWatchers has one channel per kind that depends on the server roster.
 	rosterWatchers []chan event.GenericEvent
 	// claiming serializes the objects that are about to record the same public key.
@@ -101,15 +101,18 @@ func Cached() map[client.Object]cache.ByObject {
 
 // Setup adds the auth controller to the manager. workers applies to each kind.
 func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Options, options Options) error {
-	options.RetryPeriod = cmp.Or(options.RetryPeriod, defaultRetryPeriod)
-	r := &reconciler{
-		options: options,
-		client:  mgr.GetClient(),
-		live:    mgr.GetAPIReader(),
-		events:  events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
-		metrics: metrics.New(options.Registry, "nats_operator"),
-		expiry:  &expiryCollector{times: map[objectID]int64{}},
-		keys:    keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
+	env := resource.Env{
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{},
+		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
+		Metrics:      metrics.New(options.Registry, "nats_operator"),
+		ResyncPeriod: options.ResyncPeriod, RetryPeriod: cmp.Or(options.RetryPeriod, defaultRetryPeriod),
+		FailureReason: v1beta1.ReasonReconcileError,
+	}
+	r := &shared{
+		cache: env.Client, systemConnection: options.SystemConnection,
+		unrevoked: unrevoked.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
+		expiry:    &expiryCollector{times: map[refs.ID]int64{}},
+		keys:      keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
 		pool: &connect.Pool{
 			Preset: string(v1beta1.PresetAuthController), Secrets: mgr.GetAPIReader(),
 			TryHeadless: true, // a server with streams of an unknown account is not ready until it gets the JWT
@@ -117,19 +120,18 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		claiming:  keymutex.NewHashed(keyLocks),
 		deletions: keymutex.NewHashed(keyLocks),
 	}
-	r.unrevoked = unrevoked.Recorder{Client: r.client, Events: r.events, Namespace: options.Namespace}
 	r.roster = resolver.NewRoster(resolver.Options{
 		Connect: r.connect, OnChange: r.notifyRosterWatchers,
 		Period: cmp.Or(options.PollPeriod, defaultPollPeriod), Grace: cmp.Or(options.ServerGrace, defaultServerGrace),
 	})
 	for kind := range Cached() {
-		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, indexName, indexValues); err != nil {
+		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, refs.Index, refs.IndexValues); err != nil {
 			return fmt.Errorf("indexing %T: %w", kind, err)
 		}
 	}
 	return errors.Join(
 		options.Registry.Register(r.expiry),
-		r.addControllers(mgr, workers),
+		r.addControllers(mgr, workers, env),
 		mgr.Add(ctrlmanager.RunnableFunc(func(ctx context.Context) error {
 			defer r.pool.Close()
 			return r.roster.Start(ctx)
@@ -139,13 +141,13 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 
 // connect returns the system connection. It keeps an open connection when the Secret changes, because the servers may
 // need a push before they accept the new credentials. They close the connection when the old ones become invalid.
-func (r *reconciler) connect(ctx context.Context) (*nats.Conn, error) {
-	name := r.options.SystemConnection
+func (r *shared) connect(ctx context.Context) (*nats.Conn, error) {
+	name := r.systemConnection
 	if name.Name == "" {
 		return nil, fmt.Errorf("%w: set the chart value auth.systemConnection", resolver.ErrNotConfigured)
 	}
 	var connection natsv1beta1.NatsConnection
-	if err := r.client.Get(ctx, name, &connection); apierrors.IsNotFound(err) {
+	if err := r.cache.Get(ctx, name, &connection); apierrors.IsNotFound(err) {
 		r.pool.Forget(name)
 		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
 	} else if err != nil {
@@ -157,19 +159,7 @@ func (r *reconciler) connect(ctx context.Context) (*nats.Conn, error) {
 	return r.pool.Get(ctx, &connection)
 }
 
-// setFinalizer adds or removes a finalizer, unless the object is already in that state.
-func (r *reconciler) setFinalizer(ctx context.Context, object client.Object, finalizer string, present bool) error {
-	if controllerutil.ContainsFinalizer(object, finalizer) == present {
-		return nil
-	}
-	return apply.Edit(ctx, r.client, object, func(next client.Object) {
-		if present {
-			controllerutil.AddFinalizer(next, finalizer)
-		} else {
-			controllerutil.RemoveFinalizer(next, finalizer)
-		}
-	})
-}
+func isDeleting(object client.Object) bool { return object.GetDeletionTimestamp() != nil }
 
 // lock locks key and returns the function that unlocks it.
 func lock(locks keymutex.KeyMutex, key string) (unlock func()) {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
 var expiryMetric = prometheus.NewDesc("nats_operator_account_jwt_expiry_seconds",
@@ -14,11 +16,11 @@ var expiryMetric = prometheus.NewDesc("nats_operator_account_jwt_expiry_seconds"
 // An expiryCollector computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
 type expiryCollector struct {
 	mu    sync.Mutex
-	times map[objectID]int64
+	times map[refs.ID]int64
 }
 
 // set records an expiry in Unix seconds. Zero removes the series.
-func (c *expiryCollector) set(id objectID, expires int64) {
+func (c *expiryCollector) set(id refs.ID, expires int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if expires == 0 {
@@ -39,6 +41,6 @@ func (c *expiryCollector) Collect(found chan<- prometheus.Metric) {
 	defer c.mu.Unlock()
 	for id, expires := range c.times {
 		remaining := time.Until(time.Unix(expires, 0)).Seconds()
-		found <- prometheus.MustNewConstMetric(expiryMetric, prometheus.GaugeValue, remaining, id.kind, id.Namespace, id.Name)
+		found <- prometheus.MustNewConstMetric(expiryMetric, prometheus.GaugeValue, remaining, id.Kind, id.Namespace, id.Name)
 	}
 }

@@ -23,12 +23,14 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
 // addControllers registers one controller per kind. Watches cover the changes that need a prompt reaction. The retry
 // and resync periods cover the rest, including Secrets, which are never watched.
-func (r *reconciler) addControllers(mgr ctrlmanager.Manager, workers controller.Options) error {
+func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Options, env resource.Env) error {
 	var (
 		operators, users         = &v1beta1.NatsOperatorList{}, &v1beta1.NatsUserList{}
 		accounts, systemAccounts = &v1beta1.NatsAccountList{}, &v1beta1.NatsSystemAccountList{}
@@ -37,7 +39,7 @@ func (r *reconciler) addControllers(mgr ctrlmanager.Manager, workers controller.
 	)
 	control := func(kind client.Object, list client.ObjectList, filters ...predicate.Predicate) *builder.Builder {
 		byGrant := func(ctx context.Context, grant client.Object) []reconcile.Request {
-			return r.requests(ctx, list, needingGrantIn(grant.GetNamespace()))
+			return r.requests(ctx, list, refs.NeedingGrantIn(grant.GetNamespace()))
 		}
 		return builder.ControllerManagedBy(mgr).WithOptions(workers).For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
@@ -46,7 +48,7 @@ func (r *reconciler) addControllers(mgr ctrlmanager.Manager, workers controller.
 	controlAccount := func(kind client.Object, list client.ObjectList) *builder.Builder {
 		return control(kind, list, external).
 			Watches(&v1beta1.NatsOperator{}, r.referrers(list), onChange(operatorSummary)).
-			Watches(&v1beta1.NatsUser{}, revokingAccount(idOf(kind).kind), onChange(pendingRevocations)).
+			Watches(&v1beta1.NatsUser{}, revokingAccount(refs.Of(kind).Kind), onChange(pendingRevocations)).
 			WatchesRawSource(r.watchRoster(list))
 	}
 	userController := control(&v1beta1.NatsUser{}, users, external)
@@ -58,45 +60,39 @@ func (r *reconciler) addControllers(mgr ctrlmanager.Manager, workers controller.
 		control(&v1beta1.NatsOperator{}, operators).
 			Watches(&v1beta1.NatsSystemAccount{}, r.referrers(operators)).
 			WatchesRawSource(r.watchRoster(operators)).
-			Complete(byName(r, r.reconcileOperator)),
+			Complete(loop(env, resource.Kind[*v1beta1.NatsOperator]{
+				Object: &v1beta1.NatsOperator{}, Start: r.startOperator,
+				ReadyReason: v1beta1.ReasonSigned, ReadyMessage: "The NATS operator and its system account are signed.",
+			})),
 		controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
 			Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.stepdownImporters), onChange(accountSummary)).
-			Complete(byName(r, func(ctx context.Context, o *v1beta1.NatsSystemAccount) (reconcile.Result, error) {
-				return r.reconcileAccount(ctx, o)
-			})),
+			Complete(loop(env, resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount})),
 		controlAccount(&v1beta1.NatsAccount{}, accounts).
 			Watches(&v1beta1.NatsAccount{}, r.referrers(accounts), onChange(accountSummary)).
-			Complete(byName(r, func(ctx context.Context, o *v1beta1.NatsAccount) (reconcile.Result, error) {
-				return r.reconcileAccount(ctx, o)
+			Complete(loop(env, resource.Kind[client.Object]{
+				Object: &v1beta1.NatsAccount{}, Start: r.startAccount, Finalizer: v1beta1.FinalizerDelete,
+				Forget: func(key client.ObjectKey) { r.expiry.set(refs.ID{Kind: v1beta1.KindNatsAccount, ObjectKey: key}, 0) },
 			})),
-		userController.Complete(byName(r, r.reconcileUser)),
+		userController.Complete(loop(env, resource.Kind[*v1beta1.NatsUser]{
+			Object: &v1beta1.NatsUser{}, Start: r.startUser, Finalizer: v1beta1.FinalizerRevoke,
+		})),
 		control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
 			Watches(&v1beta1.NatsOperator{}, r.referrers(operatorTrusts)).
-			Complete(byName(r, r.reconcileOperatorTrust)),
+			Complete(loop(env, resource.Kind[*natsv1beta1.NatsOperatorTrust]{
+				Object: &natsv1beta1.NatsOperatorTrust{}, Start: startOperatorTrust,
+			})),
 		control(&natsv1beta1.NatsAccountTrust{}, accountTrusts).
 			Watches(&v1beta1.NatsAccount{}, r.referrers(accountTrusts)).
-			Complete(byName(r, r.reconcileAccountTrust)),
+			Complete(loop(env, resource.Kind[*natsv1beta1.NatsAccountTrust]{
+				Object: &natsv1beta1.NatsAccountTrust{}, Start: startAccountTrust,
+			})),
 	)
 }
 
-type reconcileFunc[P client.Object] func(context.Context, P) (reconcile.Result, error)
-
-// Reconcile implements reconcile.ObjectReconciler.
-func (f reconcileFunc[P]) Reconcile(ctx context.Context, object P) (reconcile.Result, error) {
-	return f(ctx, object)
-}
-
-// byName calls f with the requested object, or removes its metrics if it was deleted.
-func byName[T any, P interface {
-	*T
-	client.Object
-}](r *reconciler, f reconcileFunc[P]) reconcile.Reconciler {
-	kind := idOf(P(new(T))).kind
-	return manager.ByName[T, P](r.client, f, func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
-		r.metrics.Forget(kind, request.NamespacedName)
-		r.expiry.set(objectID{kind, request.NamespacedName}, 0)
-		return reconcile.Result{}, nil
-	})
+// loop returns the reconciler of a kind.
+func loop[T client.Object](env resource.Env, kind resource.Kind[T]) reconcile.Reconciler {
+	kind.Name, kind.EventRules = refs.Of(kind.Object).Kind, eventRules
+	return resource.NewReconciler(env, kind)
 }
 
 // onChange drops the updates that leave an object's summary unchanged.
@@ -116,11 +112,12 @@ func operatorSummary(operator *v1beta1.NatsOperator) any {
 // accountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one
 // revocation does not reconcile all of them.
 func accountSummary(object client.Object) any {
-	view := viewAccount(object)
-	rotating := meta.IsStatusConditionTrue(view.status.Conditions, v1beta1.ConditionRetiringKeysInUse)
+	view := refs.View(object)
+	rotating := view.Is(v1beta1.ConditionRetiringKeysInUse)
 	return []any{
-		object.GetGeneration(), view.status.PublicKey, view.status.SigningKeys,
-		view.lacksSystemConnection(), rotating && view.isDistributed(), revocation.List(view.status.Revocations)[jwt.All],
+		object.GetGeneration(), view.Status.PublicKey, view.Status.SigningKeys,
+		view.LacksSystemConnection(), rotating && view.Is(v1beta1.ConditionDistributed),
+		revocation.List(view.Status.Revocations)[jwt.All],
 	}
 }
 
@@ -132,11 +129,11 @@ func hasEmptyStatus(object client.Object) bool {
 	if user, ok := object.(*v1beta1.NatsUser); ok {
 		return len(user.Status.Conditions) == 0
 	}
-	return len(viewAccount(object).status.Conditions) == 0
+	return len(refs.View(object).Status.Conditions) == 0
 }
 
 // requests returns a request for each matching object. kind is an empty list and is not modified.
-func (r *reconciler) requests(
+func (r *shared) requests(
 	ctx context.Context, kind client.ObjectList, options ...client.ListOption,
 ) []reconcile.Request {
 	list, _ := kind.DeepCopyObject().(client.ObjectList)
@@ -152,17 +149,17 @@ func (r *reconciler) requests(
 }
 
 // listForWatch reads the cache without waiting for pending writes, which would block the delivery of events.
-func (r *reconciler) listForWatch(ctx context.Context, list client.ObjectList, options ...client.ListOption) {
+func (r *shared) listForWatch(ctx context.Context, list client.ObjectList, options ...client.ListOption) {
 	options = append(options, client.UnsafeDisableDeepCopy, client.DisableReadYourWritesConsistency)
-	if err := r.client.List(ctx, list, options...); err != nil && ctx.Err() == nil {
+	if err := r.cache.List(ctx, list, options...); err != nil && ctx.Err() == nil {
 		log.FromContext(ctx).Error(err, "Cannot list the affected objects; waiting for the next resync")
 	}
 }
 
 // referrers enqueues the objects of one kind that reference the changed object.
-func (r *reconciler) referrers(kind client.ObjectList) handler.EventHandler {
+func (r *shared) referrers(kind client.ObjectList) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
-		return r.requests(ctx, kind, referencing(idOf(object)))
+		return r.requests(ctx, kind, refs.To(refs.Of(object)))
 	})
 }
 
@@ -173,15 +170,15 @@ func revokingAccount(kind string) handler.EventHandler {
 		if !ok || len(user.Status.ReplacedKeys) == 0 && !isDeleting(user) || string(user.Spec.AccountRef.Kind) != kind {
 			return nil
 		}
-		return []reconcile.Request{{NamespacedName: accountTarget(user, user.Spec.AccountRef).ObjectKey}}
+		return []reconcile.Request{{NamespacedName: refs.AccountTarget(user, user.Spec.AccountRef).ObjectKey}}
 	})
 }
 
 // waitingUsers returns the users that wait for a change in their account's status.
-func (r *reconciler) waitingUsers(ctx context.Context, object client.Object) []reconcile.Request {
+func (r *shared) waitingUsers(ctx context.Context, object client.Object) []reconcile.Request {
 	var users v1beta1.NatsUserList
-	r.listForWatch(ctx, &users, referencing(idOf(object)))
-	signingKeys := viewAccount(object).status.SigningKeys
+	r.listForWatch(ctx, &users, refs.To(refs.Of(object)))
+	signingKeys := refs.View(object).Status.SigningKeys
 	var found []reconcile.Request
 	for i := range users.Items {
 		user := &users.Items[i]
@@ -192,23 +189,23 @@ func (r *reconciler) waitingUsers(ctx context.Context, object client.Object) []r
 	return found
 }
 
-func (r *reconciler) stepdownImporters(ctx context.Context, object client.Object) []reconcile.Request {
-	view := viewAccount(object)
-	if !view.exportsStepdown() {
+func (r *shared) stepdownImporters(ctx context.Context, object client.Object) []reconcile.Request {
+	view := refs.View(object)
+	if !view.ExportsStepdown() {
 		return nil
 	}
-	return r.requests(ctx, &v1beta1.NatsSystemAccountList{}, referencing(view.operatorID()))
+	return r.requests(ctx, &v1beta1.NatsSystemAccountList{}, refs.To(view.Operator()))
 }
 
 // watchRoster enqueues every object of one kind when the server roster changes.
-func (r *reconciler) watchRoster(kind client.ObjectList) source.Source {
+func (r *shared) watchRoster(kind client.ObjectList) source.Source {
 	changes := make(chan event.GenericEvent, 1)
 	r.rosterWatchers = append(r.rosterWatchers, changes)
 	all := func(ctx context.Context, _ client.Object) []reconcile.Request { return r.requests(ctx, kind) }
 	return source.Channel(changes, handler.EnqueueRequestsFromMapFunc(all))
 }
 
-func (r *reconciler) notifyRosterWatchers() {
+func (r *shared) notifyRosterWatchers() {
 	for _, watcher := range r.rosterWatchers {
 		select {
 		case watcher <- event.GenericEvent{Object: &natsv1beta1.NatsConnection{}}:

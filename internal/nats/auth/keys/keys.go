@@ -1,4 +1,4 @@
-// Package keys loads and generates NKey seeds, and selects the key that signs a JWT.
+// Package keys stores NKey seeds and user credentials in Secrets, and selects the key that signs a JWT.
 //
 // Generated Secrets have fixed names and are only ever created, so a crash or a second leader cannot replace a seed.
 // Errors never include the content of a Secret.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/utils/ptr"
@@ -16,7 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
 const (
@@ -70,15 +70,6 @@ func OwnerOf(object client.Object) Owner {
 	return Owner{Object: object}
 }
 
-// CredentialsOf returns where a user's spec stores the credentials. It is empty if the client keeps its own seed.
-func CredentialsOf(user *v1beta1.NatsUser) v1beta1.SeedSecretKeySelector {
-	if user.Spec.PublicKey != "" {
-		return v1beta1.SeedSecretKeySelector{}
-	}
-	ref := user.Spec.Credentials.SecretKeyRef
-	return v1beta1.SeedSecretKeySelector{Name: cmp.Or(ref.Name, user.Name+"-creds"), Key: cmp.Or(ref.Key, "user.creds")}
-}
-
 // IsAdopted reports whether the user supplied the identity.
 func (o Owner) IsAdopted() bool { return o.Offline != "" || o.Keys.Identity.SecretKeyRef.Name != "" }
 
@@ -112,15 +103,15 @@ type Set struct {
 	Signers  Signers
 }
 
-// A Store reads and creates seed Secrets. It is safe for concurrent use.
+// A Store reads and writes the Secrets of the auth kinds. It is safe for concurrent use.
 type Store struct {
 	reader  client.Reader
-	writer  client.Writer
+	writer  client.Client
 	signers *utilcache.LRUExpireCache
 }
 
 // NewStore returns a Store. reader must not be cached.
-func NewStore(reader client.Reader, writer client.Writer) *Store {
+func NewStore(reader client.Reader, writer client.Client) *Store {
 	return &Store{reader: reader, writer: writer, signers: utilcache.NewLRUExpireCache(cacheSize)}
 }
 
@@ -131,7 +122,7 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 		return Set{}, err
 	}
 	if owner.Recorded != "" && owner.Recorded != identity.Public {
-		return Set{}, blocked.Errorf(v1beta1.ReasonInvalidKeys,
+		return Set{}, resource.Stalled(v1beta1.ReasonInvalidKeys,
 			"The identity cannot change from %s to %s. Restore the previous key, or create a new object.",
 			owner.Recorded, identity.Public)
 	}
@@ -154,13 +145,23 @@ func (s *Store) Signers(ctx context.Context, owner Owner) (Signers, error) {
 	if err == nil {
 		s.signers.Add(owner.cacheKey(), signers, cacheTTL)
 	}
-	return signers, blocked.Ignore(err)
+	return signers, resource.IgnoreProblem(err)
+}
+
+// Listed returns the signing keys of an object that have a seed and are listed in its JWT.
+func (s *Store) Listed(ctx context.Context, object client.Object, listed []string) (Signers, error) {
+	signers, err := s.Signers(ctx, OwnerOf(object))
+	if signers = signers.Only(listed...); err == nil && len(signers) == 0 {
+		err = resource.Waiting(v1beta1.ReasonKeysPending,
+			"%s has no usable signing key. Check its Ready condition.", refs.Of(object))
+	}
+	return signers, err
 }
 
 func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	if owner.Offline != "" {
 		if nkeys.Prefix(owner.Offline) != owner.prefix() {
-			return Key{}, blocked.Errorf(v1beta1.ReasonInvalidKeys, "The public key is not a valid %s key.", owner.prefix())
+			return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys, "The public key is not a valid %s key.", owner.prefix())
 		}
 		return Key{Public: owner.Offline}, nil
 	}
@@ -169,8 +170,8 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	}
 	name := owner.Generated().Identity
 	key, err := s.generated(ctx, owner, name, owner.Recorded == "")
-	if blocked.Reason(err) == v1beta1.ReasonKeysPending {
-		return Key{}, blocked.Errorf(v1beta1.ReasonSeedLost,
+	if resource.ReasonOf(err) == v1beta1.ReasonKeysPending {
+		return Key{}, resource.Stalled(v1beta1.ReasonSeedLost,
 			"Secret %s, which contained the seed of %s, is missing. Restore it from a backup.", name, owner.Recorded)
 	}
 	return key, err
@@ -181,8 +182,8 @@ func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers 
 	if len(owner.Keys.Signing) == 0 {
 		name := owner.Generated().Signing[0]
 		key, err := s.generated(ctx, owner, name, create && !owner.KeepSigning)
-		if blocked.Reason(err) == v1beta1.ReasonKeysPending {
-			return nil, blocked.Errorf(v1beta1.ReasonSeedLost,
+		if resource.ReasonOf(err) == v1beta1.ReasonKeysPending {
+			return nil, resource.Stalled(v1beta1.ReasonSeedLost,
 				"Secret %s, which contained the signing seed, is missing. Restore it from a backup, "+
 					"or set spec.keys.signing to a new key, which replaces the credentials of every user.", name)
 		} else if err != nil {
@@ -192,7 +193,7 @@ func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers 
 	}
 	for _, spec := range owner.Keys.Signing {
 		key, err := s.read(ctx, owner, spec.SecretKeyRef, "")
-		if blocked.Ignore(err) != nil {
+		if resource.IgnoreProblem(err) != nil {
 			return nil, err
 		}
 		if err != nil {
@@ -208,7 +209,7 @@ func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers 
 // generated reads a generated seed. If create is true, it creates a missing Secret.
 func (s *Store) generated(ctx context.Context, owner Owner, name string, create bool) (Key, error) {
 	key, err := s.read(ctx, owner, v1beta1.SeedSecretKeySelector{Name: name, Key: seedKey}, owner.marker())
-	if !create || blocked.Reason(err) != v1beta1.ReasonKeysPending {
+	if !create || resource.ReasonOf(err) != v1beta1.ReasonKeysPending {
 		return key, err
 	}
 	if key, err = Generate(owner.prefix()); err != nil {
@@ -234,22 +235,21 @@ func (s *Store) generated(ctx context.Context, owner Owner, name string, create 
 
 // read returns the key in a Secret. If marker is not empty, the Secret must be annotated with it.
 func (s *Store) read(ctx context.Context, owner Owner, ref v1beta1.SeedSecretKeySelector, marker string) (Key, error) {
-	var secret corev1.Secret
-	err := s.reader.Get(ctx, client.ObjectKey{Namespace: owner.GetNamespace(), Name: ref.Name}, &secret)
+	secret, err := s.get(ctx, owner.GetNamespace(), ref.Name)
 	switch {
-	case apierrors.IsNotFound(err):
-		return Key{}, blocked.Errorf(v1beta1.ReasonKeysPending,
+	case secret == nil && err == nil:
+		return Key{}, resource.Waiting(v1beta1.ReasonKeysPending,
 			"Secret %s does not exist. Create it, or correct spec.keys.", ref.Name)
 	case err != nil:
 		return Key{}, fmt.Errorf("reading Secret %s: %w", ref.Name, err)
 	case marker != "" && secret.Annotations[v1beta1.AnnotationGeneratedFor] != marker:
-		return Key{}, blocked.Errorf(v1beta1.ReasonSecretConflict,
+		return Key{}, resource.Stalled(v1beta1.ReasonSecretConflict,
 			"Secret %s was not generated for %s. Reference it in spec.keys, or use another name for this object.",
 			ref.Name, marker)
 	}
 	key, ok := Parse(secret.Data[ref.Key], owner.prefix())
 	if !ok {
-		return Key{}, blocked.Errorf(v1beta1.ReasonInvalidKeys,
+		return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys,
 			"Key %s of Secret %s does not contain an %s seed.", ref.Key, ref.Name, owner.prefix())
 	}
 	return key, nil

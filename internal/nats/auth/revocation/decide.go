@@ -85,3 +85,11 @@ func covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
 		return !list.IsRevoked(key.PublicKey, key.At.Time)
 	})
 }
+
+// IsRejection reports whether a reason of an account's Ready condition means that no NatsOperator accepts it.
+func IsRejection(reason string) bool {
+	return slices.Contains([]string{
+		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonReferenceNotFound, v1beta1.ReasonNotReferenced,
+		v1beta1.ReasonPublicKeyInUse,
+	}, reason)
+}

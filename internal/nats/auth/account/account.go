@@ -1,0 +1,174 @@
+// Package account decides what an account's JWT contains, and whether the account can be deleted. It does no I/O.
+package account
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// State is what is known about one account. Its methods edit the account's status in place.
+type State struct {
+	refs.Account
+	// Current contains the claims in JWT, or is nil if the account is not signed.
+	Current *jwt.AccountClaims
+	// Requests are the user keys that need a revocation.
+	Requests []revocation.Request
+	// Others are the servers' JWTs that differ from the current one, oldest first.
+	Others []*jwt.AccountClaims
+	// MaxSize is the size of the largest JWT that can be stored and pushed, in bytes.
+	MaxSize int
+}
+
+// SetJWT makes token the account's JWT. An empty token removes everything that describes one, except the revocations.
+func (s *State) SetJWT(token string) {
+	if token != s.JWT || s.Current == nil {
+		s.JWT, s.Current = token, claims.DecodeAccount(token, s.Status.PublicKey)
+	}
+	signed := ptr.Deref(s.Current, jwt.AccountClaims{})
+	s.Status.JWTHash, s.Status.SigningKeys = digest.Of(token), slices.Sorted(maps.Keys(signed.SigningKeys))
+	if token == "" {
+		s.Status.JWTHash, s.Status.Distribution = "", nil
+	}
+	if o, ok := s.Object.(*v1beta1.NatsAccount); ok {
+		o.Status.JWT, o.Status.Imports = token, claims.ImportStatuses(signed.Imports)
+	}
+}
+
+// IsRecovering reports whether the servers may have a JWT of the account that the controller has not seen.
+func (s *State) IsRecovering() bool {
+	return s.Current == nil || s.Is(v1beta1.ConditionRevocationsUnrecovered)
+}
+
+// Revocations merges the revocations from every source, for a JWT with the given signing keys, if they are known.
+func (s *State) Revocations(signingKeys []string, archived ...v1beta1.Revocation) []v1beta1.Revocation {
+	sources := revocation.Sources{
+		Recorded: slices.Concat(s.Status.Revocations, archived), JWTs: slices.Clone(s.Others), Requests: s.Requests,
+		Identity: s.Status.PublicKey, Adopted: keys.OwnerOf(s.Object).IsAdopted(), SigningKeys: signingKeys,
+	}
+	if s.Current != nil {
+		sources.JWTs = append(sources.JWTs, s.Current)
+	}
+	return revocation.Merge(sources)
+}
+
+// Build returns the claims of the spec, unless they are invalid or leave no room for the revocations.
+func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, error) {
+	wanted, err := claims.Account(s.Object.GetName(), s.Spec, set, imports)
+	if err == nil && revocation.Capacity(wanted, s.MaxSize) < max(len(s.Revocations(set.Signers.Public())), 1) {
+		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes. Remove exports or imports, "+
+			"rotate the signing key to clear the revocations, or raise the servers' maxPayload.", s.MaxSize)
+	}
+	return wanted, err
+}
+
+// Recover returns the claims that wanted discards from an account whose history is unknown. It returns a problem if
+// the user has not accepted that, or if revocations could be lost because a server is silent.
+func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []string, err error) {
+	if silent && s.Current == nil && len(s.Status.Revocations) == 0 && s.Status.Distribution != nil {
+		return nil, resource.Waiting(v1beta1.ReasonRecoveringRevocations,
+			"The status lost its JWT and revocations, and not every server responds. "+
+				"The account is signed when they do. Check the servers and the system connection.")
+	}
+	if s.Status.DroppedClaims = nil; len(s.Others) > 0 {
+		dropped = claims.Dropped(s.Others[len(s.Others)-1], wanted)
+	}
+	if len(dropped) == 0 || s.Spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
+		return dropped, nil
+	}
+	s.Status.DroppedClaims = bounded(dropped, 256, 512)
+	return nil, resource.Stalled(v1beta1.ReasonTakeoverDropsClaims,
+		"The servers have %d claims for this account that the spec lacks: %s. "+
+			"Add status.droppedClaims to the spec, or set spec.takeover.droppedClaims to Accept.",
+		len(dropped), msgfmt.Within(s.Status.DroppedClaims, 512))
+}
+
+// RemovesAccess reports whether a revocation is pending, or wanted lacks an import that a server may have.
+func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
+	hasMore := func(other *jwt.AccountClaims) bool {
+		return len(claims.RetainImports(other.Imports, wanted.Imports)) < len(other.Imports)
+	}
+	return s.Current != nil && (len(s.Requests) > 0 || hasMore(s.Current) || slices.ContainsFunc(s.Others, hasMore))
+}
+
+// AddRevocations puts the revocations into wanted and returns them. If the JWT removes access and would be too large,
+// it also shrinks wanted and returns what that discards.
+func (s *State) AddRevocations(
+	wanted *jwt.AccountClaims, archived []v1beta1.Revocation, now time.Time,
+) (revocations []v1beta1.Revocation, lost loss.Loss) {
+	revocations = s.Revocations(wanted.SigningKeys.Keys(), archived...)
+	if s.RemovesAccess(wanted) {
+		if revocation.Capacity(wanted, s.MaxSize) < 1 {
+			wanted.Imports, wanted.Exports = nil, nil
+			lost = append(lost, loss.Whole("the imports and exports of account", s.Status.PublicKey))
+		}
+		var all bool
+		if revocations, all = revocation.Compact(revocations, revocation.Capacity(wanted, s.MaxSize), now); all {
+			lost = append(lost, loss.Unknown("account", s.Status.PublicKey, "user JWT"))
+		}
+	}
+	wanted.Revocations = revocation.List(revocations)
+	return revocations, lost
+}
+
+// ChooseSigner never replaces a valid JWT with one whose signer a server may reject. accepted lists the keys that every
+// server trusts, and listed those in the NATS operator's JWT.
+func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (keys.Key, error) {
+	issuer := ptr.Deref(s.Current, jwt.AccountClaims{}).Issuer
+	signer := signers.Choose(issuer, accepted)
+	if signer.Public != issuer && !slices.Contains(accepted, signer.Public) && slices.Contains(listed, issuer) {
+		return signer, resource.Waiting(v1beta1.ReasonKeysPending,
+			"The seed of signing key %s is gone, and not every server trusts its replacement yet. "+
+				"Wait for the servers to restart, or add the key to %s again as retiring.", issuer, s.Operator())
+	}
+	return signer, nil
+}
+
+// Sign returns the current JWT if it is up to date, and otherwise one that is strictly newer than every known JWT.
+// Servers order JWTs by their second of issue. Signing at most once per second also batches revocations.
+func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, now time.Time) (string, error) {
+	ttl, err := time.ParseDuration(cmp.Or(s.Spec.JWTTTL, "0s"))
+	if err != nil {
+		return "", resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
+	}
+	ttl, current := ttl.Truncate(time.Second), ptr.Deref(s.Current, jwt.AccountClaims{})
+	reusable, newest := s.JWT, current.IssuedAt
+	for _, other := range s.Others {
+		if other.IssuedAt >= newest {
+			reusable, newest = "", other.IssuedAt
+		}
+	}
+	if claims.NeedsRenewal(current.ClaimsData, ttl, now) {
+		reusable = ""
+	}
+	if wanted.Expires = 0; ttl > 0 {
+		wanted.Expires = now.Add(ttl).Unix()
+	}
+	token, err := claims.Sign(wanted, signer, reusable)
+	switch {
+	case len(token) > revocation.MaxJWT:
+		return "", errors.New("the signed JWT is too large to store")
+	case err != nil || token == reusable || wanted.IssuedAt > newest:
+		return token, err
+	case wanted.IssuedAt == newest:
+		return "", claims.ErrSameSecond
+	}
+	return "", resource.Waiting(v1beta1.ReasonPending,
+		"The newest JWT of this account was issued in the future, at %s. Signing resumes then. Check the clocks.",
+		time.Unix(newest, 0).UTC().Format(time.RFC3339))
+}

@@ -1,0 +1,304 @@
+package account
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+func newKey(prefix nkeys.PrefixByte) keys.Key {
+	key, err := keys.Generate(prefix)
+	if err != nil {
+		panic(err)
+	}
+	return key
+}
+
+var operator, accountSigner = newKey(nkeys.PrefixByteOperator), newKey(nkeys.PrefixByteAccount)
+
+// newState returns an account that is signed, and has JetStream.
+func newState(t *testing.T, name string) *State {
+	t.Helper()
+	object := &v1beta1.NatsAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+	object.Status.PublicKey = newKey(nkeys.PrefixByteAccount).Public
+	s := &State{Account: refs.View(object), MaxSize: revocation.MaxJWT}
+	signed := jwt.NewAccountClaims(object.Status.PublicKey)
+	signed.Limits.DiskStorage = jwt.NoLimit
+	signed.SigningKeys.Add(accountSigner.Public)
+	token, err := signed.Encode(operator.Pair)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.SetJWT(token)
+	return s
+}
+
+func (s *State) with(conditionType string, status metav1.ConditionStatus, reason string) {
+	s.Status.Conditions = append(s.Status.Conditions, metav1.Condition{Type: conditionType, Status: status, Reason: reason})
+}
+
+func TestSignOrdersJWTs(t *testing.T) {
+	issued := func(offset int64) func(*State) {
+		return func(s *State) {
+			s.Others = []*jwt.AccountClaims{{ClaimsData: jwt.ClaimsData{IssuedAt: s.Current.IssuedAt + offset}}}
+		}
+	}
+	for name, tc := range map[string]struct {
+		change func(*State)
+		want   string
+	}{
+		"up to date":            {func(*State) {}, "reused"},
+		"a server is behind":    {issued(-5), "reused"},
+		"a server is far ahead": {issued(3600), v1beta1.ReasonPending},
+		"the lifetime changed":  {func(s *State) { s.Spec.JWTTTL, s.Current.IssuedAt = "1h", 1 }, "new"},
+		"the content changed":   {func(s *State) { s.Current.Name, s.Current.IssuedAt = "x", 1 }, "new"},
+		"an invalid lifetime":   {func(s *State) { s.Spec.JWTTTL = "2d" }, v1beta1.ReasonInvalidJWT},
+	} {
+		s := newState(t, "a")
+		tc.change(s)
+		token, err := s.Sign(new(*s.Current), operator, time.Now())
+		got := map[bool]string{true: "reused", false: "new"}[token == s.JWT]
+		if err != nil {
+			got = resource.ReasonOf(err)
+		}
+		if got != tc.want {
+			t.Errorf("%s: got %s (%v), want %s", name, got, err, tc.want)
+		}
+	}
+}
+
+func TestChooseSignerKeepsATrustedJWT(t *testing.T) {
+	s, next := newState(t, "a"), newKey(nkeys.PrefixByteOperator)
+	old := []string{operator.Public}
+	for name, tc := range map[string]struct {
+		accepted, listed []string
+		want             string
+	}{
+		"the replacement is trusted":     {[]string{next.Public}, old, ""},
+		"the replacement is not trusted": {old, old, v1beta1.ReasonKeysPending},
+		"the old JWT is invalid anyway":  {nil, nil, ""},
+	} {
+		if _, err := s.ChooseSigner(keys.Signers{next}, tc.accepted, tc.listed); resource.ReasonOf(err) != tc.want {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestOnlyARevocationShrinksTheJWT(t *testing.T) {
+	request := []revocation.Request{{RevokedKey: v1beta1.RevokedKey{PublicKey: "new", At: metav1.Unix(1, 0)}}}
+	for name, tc := range map[string]struct {
+		requests                   []revocation.Request
+		size                       int
+		revocations, exports, lost int
+	}{
+		"everything fits":      {request, 1 << 20, 101, 1, 0},
+		"nothing is pending":   {nil, 2 << 10, 100, 1, 0},
+		"the list is too long": {request, 8 << 10, 1, 1, 1},
+		"even the claims are":  {request, 2 << 10, 1, 0, 2},
+		"an import is dropped": {nil, 8 << 10, 1, 1, 1},
+	} {
+		s := newState(t, "a")
+		s.Requests, s.MaxSize = tc.requests, tc.size
+		for i := range 100 {
+			s.Current.RevokeAt(fmt.Sprint(i), time.Unix(1, 0))
+		}
+		wanted := new(*s.Current)
+		wanted.Exports.Add(&jwt.Export{Name: strings.Repeat("x", 2<<10)})
+		if name == "an import is dropped" {
+			s.Current.Imports.Add(&jwt.Import{Subject: "a"})
+		}
+		_, lost := s.AddRevocations(wanted, nil, time.Unix(2, 0))
+		if len(wanted.Revocations) != tc.revocations || len(wanted.Exports) != tc.exports || len(lost) != tc.lost {
+			t.Errorf("%s: %d revocations, %d exports, lost %v", name, len(wanted.Revocations), len(wanted.Exports), lost)
+		}
+	}
+}
+
+func TestRecover(t *testing.T) {
+	foreign := func(s *State) {
+		s.Others = []*jwt.AccountClaims{jwt.NewAccountClaims(s.Status.PublicKey)}
+		s.Others[0].Description = "made with nsc"
+	}
+	lost := func(s *State) { s.Status.Distribution = &v1beta1.Distribution{} }
+	for name, tc := range map[string]struct {
+		change  func(*State)
+		silent  bool
+		dropped int
+		want    string
+	}{
+		"a new account":           {change: func(*State) {}, silent: true},
+		"lost, everyone responds": {change: lost},
+		"lost, a silent server":   {change: lost, silent: true, want: v1beta1.ReasonRecoveringRevocations},
+		"adoption drops a claim":  {change: foreign, want: v1beta1.ReasonTakeoverDropsClaims},
+		"the user accepts that": {dropped: 1, change: func(s *State) {
+			foreign(s)
+			s.Spec.Takeover.DroppedClaims = v1beta1.DroppedClaimsAccept
+		}},
+	} {
+		s := newState(t, "a")
+		s.SetJWT("")
+		tc.change(s)
+		dropped, err := s.Recover(jwt.NewAccountClaims(s.Status.PublicKey), tc.silent)
+		if resource.ReasonOf(err) != tc.want || len(dropped) != tc.dropped {
+			t.Errorf("%s: got %v, %v", name, dropped, err)
+		}
+	}
+}
+
+func TestUnknownStreamsBlockLikeExistingOnes(t *testing.T) {
+	const remains, failed = v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonObservationFailed
+	now, silent, one := time.Now(), errors.New("no reply"), []claims.Stream{{Name: "S"}}
+	for name, tc := range map[string]struct {
+		streams   []claims.Stream
+		err       error
+		ready     string
+		pushedAgo time.Duration
+		want      string
+	}{
+		"empty":                    {},
+		"a stream":                 {streams: one, want: remains},
+		"a stream and no reply":    {streams: one, err: silent, want: remains},
+		"no reply":                 {err: silent, want: failed},
+		"restored a moment ago":    {ready: failed, pushedAgo: loadTime - time.Second, want: failed},
+		"restored long enough ago": {ready: failed, pushedAgo: loadTime},
+	} {
+		s := newState(t, "a")
+		s.with(v1beta1.ConditionReady, metav1.ConditionFalse, tc.ready)
+		s.Status.Distribution = &v1beta1.Distribution{LastPushTime: &metav1.Time{Time: now.Add(-tc.pushedAgo)}}
+		list := func(bool) ([]claims.Stream, error) { return tc.streams, tc.err }
+		for _, signed := range []*jwt.AccountClaims{s.Current, nil} {
+			if err := s.CheckEmpty(signed, list, now); resource.ReasonOf(err) != tc.want {
+				t.Errorf("%s: deletion: got %v", name, err)
+			}
+		}
+		removed, strict := jwt.NewAccountClaims("a"), new(*s.Current)
+		strict.Limits.MaxBytesRequired = true
+		if err := s.CheckEmpty(removed, list, now); err != nil {
+			t.Errorf("%s: without JetStream: got %v", name, err)
+		}
+		for _, wanted := range []*jwt.AccountClaims{removed, strict} {
+			err := s.RetainJetStream(wanted, list, now)
+			retained := wanted.Limits.JetStreamLimits == s.Current.Limits.JetStreamLimits
+			if resource.ReasonOf(err) != tc.want || retained != (tc.want != "") {
+				t.Errorf("%s: limits: got %v, retained %t", name, err, retained)
+			}
+		}
+	}
+}
+
+func TestRemoval(t *testing.T) {
+	s := newState(t, "a")
+	s.Current.Expires = 5
+	if entry := s.Removal(false); entry.State != v1beta1.DeletedAccountDisabled || entry.Expires != nil {
+		t.Errorf("an account that may have streams: %+v", entry)
+	}
+	if entry := s.Removal(true); entry.State != "" || entry.Expires.Unix() != 5 {
+		t.Errorf("an empty account: %+v", entry)
+	}
+	s.with(v1beta1.ConditionRevocationsUnrecovered, metav1.ConditionTrue, "")
+	if !s.OwnsServerAccount() {
+		t.Error("a generated key must be removed")
+	}
+	s.Object.(*v1beta1.NatsAccount).Spec.PublicKey = s.Status.PublicKey
+	if s.OwnsServerAccount() {
+		t.Error("an incomplete adoption must leave the servers alone")
+	}
+}
+
+func TestResolveImports(t *testing.T) {
+	ref := func(name string) v1beta1.AccountReference {
+		return v1beta1.AccountReference{
+			Kind: v1beta1.KindNatsAccount, ObjectReference: natsv1beta1.ObjectReference{Name: name},
+		}
+	}
+	private := func(importer string) func(*State) {
+		return func(e *State) {
+			e.Spec.Exports[0].Access, e.Spec.Exports[0].Importers = v1beta1.AccessPrivate, []v1beta1.AccountReference{ref(importer)}
+		}
+	}
+	usable := keys.Signers{accountSigner}
+	for name, tc := range map[string]struct {
+		change  func(exporter *State)
+		denial  error
+		signers keys.Signers
+		omitted string
+	}{
+		"public":           {change: func(*State) {}},
+		"private":          {change: private("a"), signers: usable},
+		"no seed":          {change: private("a"), omitted: "no usable signing key"},
+		"not listed":       {change: private("other"), signers: usable, omitted: "does not list this account"},
+		"export removed":   {change: func(e *State) { e.Spec.Exports = nil }, omitted: "no export with that name"},
+		"invalid subject":  {change: func(e *State) { e.Spec.Exports[0].Subject = "a b" }, omitted: "spaces"},
+		"another operator": {change: func(e *State) { e.Spec.OperatorRef.Name = "x" }, omitted: "another NatsOperator"},
+		"unsigned":         {change: func(e *State) { e.Status.PublicKey = "" }, omitted: "not signed yet"},
+		"no grant": {
+			change: func(*State) {}, denial: resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "no"), omitted: "b/e",
+		},
+	} {
+		s, exporter := newState(t, "a"), newState(t, "b")
+		s.Spec.Imports = []v1beta1.Import{{AccountRef: ref("b"), Export: "e"}}
+		exporter.Spec.Exports = []v1beta1.Export{{Name: "e", Subject: "e"}}
+		tc.change(exporter)
+		got := s.ResolveImports(Exporters{
+			Get:     func(refs.ID) (refs.Account, error) { return exporter.Account, tc.denial },
+			Signers: func(refs.Account) (keys.Signers, error) { return tc.signers, nil },
+		})
+		allowed := len(got.Allowed) == 1 && (got.Allowed[0].Token != "") == (tc.signers != nil)
+		if allowed != (tc.omitted == "") || !strings.Contains(fmt.Sprint(got.Omitted), tc.omitted) ||
+			got.Denied != (tc.denial != nil) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestRecordPushIsQuietWhileAServerKeepsFailing(t *testing.T) {
+	s := newState(t, "a")
+	for i, step := range []struct {
+		behind           []string
+		needed, received bool
+	}{
+		{[]string{"a", "b"}, true, false}, {[]string{"b"}, true, true}, {[]string{"b"}, true, false}, {nil, true, true},
+		{nil, false, false},
+	} {
+		got := s.RecordPush(2, step.behind, step.needed, time.Now())
+		if got != step.received || (s.Status.Distribution == nil) != (i == 0) {
+			t.Errorf("step %d: got %t, %+v", i, got, s.Status.Distribution)
+		}
+	}
+}
+
+func TestRetiringKeys(t *testing.T) {
+	retiring, next := operator, newKey(nkeys.PrefixByteOperator)
+	retiring.Retiring = true
+	system, other := newState(t, "sys"), newState(t, "a")
+	accounts := []refs.Account{other.Account}
+	if got := UsingRetiringOperatorKeys(keys.Signers{operator}, system.Account, accounts); got != nil {
+		t.Errorf("no rotation: %v", got)
+	}
+	if got := UsingRetiringOperatorKeys(keys.Signers{retiring, next}, system.Account, accounts); len(got) != 2 {
+		t.Errorf("a rotation: %v", got)
+	}
+	status := v1beta1.NatsOperatorStatus{SigningKeys: []string{operator.Public}}
+	status.SystemAccount.JWT = system.JWT
+	if got := OperatorKeys(keys.Signers{next}, status); len(got) != 2 {
+		t.Errorf("the signer of the system account must stay listed: %v", got)
+	}
+	users := []v1beta1.NatsUser{{Status: v1beta1.NatsUserStatus{Issuer: retiring.Public}}, {}}
+	if got := UsingRetiringKeys(keys.Signers{retiring, next}, users, accounts); len(got) != 1 {
+		t.Errorf("users: %v", got)
+	}
+}

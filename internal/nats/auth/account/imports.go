@@ -1,0 +1,137 @@
+package account
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+)
+
+// Exporters gives access to the accounts that an account imports from.
+type Exporters struct {
+	// Get returns an account if the importer may reference it, and it may reference its NatsOperator.
+	Get func(refs.ID) (refs.Account, error)
+	// Signers returns an account's signing keys. If it is nil, private imports get no activation token.
+	Signers func(refs.Account) (keys.Signers, error)
+}
+
+// Imports are the imports that an account is allowed.
+type Imports struct {
+	Allowed jwt.Imports
+	// Omitted is a problem that lists the other imports, or nil. Denied is true if one of them lacks a grant.
+	Omitted error
+	Denied  bool
+	// Retiring is true if a retiring key signed one of the activation tokens.
+	Retiring bool
+}
+
+// ResolveImports resolves the imports in the spec.
+func (s *State) ResolveImports(exporters Exporters) (result Imports) {
+	var problems []string
+	for _, spec := range s.Spec.Imports {
+		id := refs.AccountTarget(s.Object, spec.AccountRef)
+		name := strings.TrimPrefix(id.ObjectKey.String(), s.Object.GetNamespace()+"/") + "/" + spec.Export
+		exporter, err := exporters.Get(id)
+		if err == nil {
+			err = s.addImport(&result, name, spec, exporter, exporters)
+		}
+		if err != nil {
+			result.Denied = result.Denied || refs.IsDenied(err)
+			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(err.Error(), ".")))
+		}
+	}
+	if len(problems) > 0 {
+		result.Omitted = resource.Waiting(v1beta1.ReasonImportsUnresolved,
+			"Some imports are omitted. %s.", msgfmt.Reasons(problems))
+	}
+	return result
+}
+
+func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporter refs.Account, from Exporters) error {
+	previous := &jwt.Import{}
+	for _, imported := range ptr.Deref(s.Current, jwt.AccountClaims{}).Imports {
+		if imported.Name == name {
+			previous = imported
+		}
+	}
+	export, err := s.findExport(exporter, spec.Export)
+	if err != nil {
+		return err
+	}
+	// The previous key keeps the import working while the exporter rebuilds a lost status.
+	key := cmp.Or(exporter.Status.PublicKey, previous.Account)
+	if key == "" || exporter.Status.PublicKey == "" && len(exporter.Status.Conditions) > 0 {
+		return refs.NotSigned(exporter.ID())
+	}
+	imported := claims.Import(name, key, export, spec.LocalSubject)
+	if export.Access == v1beta1.AccessPrivate && from.Signers != nil {
+		signers, unread := from.Signers(exporter)
+		signer := activationSigner(exporter, signers, previous.Token)
+		switch imported.Token, to.Retiring = previous.Token, to.Retiring || signer.Retiring; {
+		case signer.Pair != nil:
+			imported.Token, err = claims.Sign(claims.Activation(s.Status.PublicKey, imported), signer, previous.Token)
+		case previous.Token == "":
+			err = cmp.Or(unread, errors.New("the account has no usable signing key"))
+		}
+	}
+	// An exporter's edit can make an import invalid, which must not invalidate the whole account.
+	if err = cmp.Or(err, claims.ValidateImport(s.Status.PublicKey, imported)); err == nil {
+		to.Allowed.Add(imported)
+	}
+	return err
+}
+
+func (s *State) findExport(exporter refs.Account, name string) (none v1beta1.Export, err error) {
+	exports := exporter.Spec.Exports
+	isSelf := func(ref v1beta1.AccountReference) bool { return refs.AccountTarget(exporter.Object, ref) == s.ID() }
+	i := slices.IndexFunc(exports, func(export v1beta1.Export) bool { return export.Name == name })
+	switch {
+	case exporter.ID() == s.ID():
+		return none, errors.New("an account cannot import from itself")
+	case exporter.Operator() != s.Operator():
+		return none, errors.New("the account belongs to another NatsOperator")
+	case i < 0:
+		return none, errors.New("the account has no export with that name")
+	case exports[i].Access == v1beta1.AccessPrivate && !slices.ContainsFunc(exports[i].Importers, isSelf):
+		return none, errors.New("the export is private and does not list this account in importers")
+	}
+	return exports[i], nil
+}
+
+// activationSigner returns the key for the token that replaces previous, or the zero Key if none is usable.
+func activationSigner(exporter refs.Account, signers keys.Signers, previous string) keys.Key {
+	// Two accounts that import from each other need tokens before either can be adopted and signed.
+	if exporter.JWT != "" {
+		signers = signers.Only(exporter.Status.SigningKeys...)
+	}
+	var accepted []string
+	if exporter.IsInEffect() {
+		accepted = exporter.Status.SigningKeys
+	}
+	return signers.Choose(claims.Header(previous).Issuer, accepted)
+}
+
+// StepdownImports returns the system account's imports from every signed account with the jetstream-stepdown preset.
+func StepdownImports(accounts []refs.Account) (imports jwt.Imports) {
+	exporters := sets.New[string]()
+	for _, view := range accounts {
+		if view.ExportsStepdown() && view.JWT != "" && view.Object.GetDeletionTimestamp() == nil {
+			exporters.Insert(view.Status.PublicKey)
+		}
+	}
+	for _, key := range sets.List(exporters.Delete("")) {
+		imports.Add(claims.StepdownImports(key)...)
+	}
+	return imports
+}

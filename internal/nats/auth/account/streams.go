@@ -1,0 +1,109 @@
+package account
+
+import (
+	"errors"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+)
+
+// A Lister returns the account's stream replicas, and an error if there may be more.
+type Lister func(withConsumers bool) ([]claims.Stream, error)
+
+// loadTime allows a server that had lost the account to recover its streams after a push.
+const loadTime = 30 * time.Second
+
+// checkComplete returns a problem unless a list of streams that ended with err is complete. It may not be if the
+// streams could not be listed before, and the JWT was pushed only recently.
+func (s *State) checkComplete(err error, now time.Time) error {
+	pushed, wait := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{}).LastPushTime, loadTime
+	if signed := s.Current; signed != nil && signed.Expires != 0 { // renewals must not extend the wait forever
+		wait = min(wait, time.Duration(signed.Expires-signed.IssuedAt)*time.Second/4)
+	}
+	if err == nil && pushed != nil && now.Sub(pushed.Time) < wait &&
+		s.Condition(v1beta1.ConditionReady).Reason == v1beta1.ReasonObservationFailed {
+		err = errors.New("a server may still be loading them")
+	}
+	if err == nil {
+		return nil
+	}
+	return resource.Waiting(v1beta1.ReasonObservationFailed,
+		"The account's streams cannot be listed (%v). Check the servers' logs and the Distributed condition", err)
+}
+
+// CheckEmpty returns a problem if the account may have streams. signed is its latest JWT, or nil if that is unknown.
+// The message lacks its last clause.
+//
+// When a server loses an account or the account's JetStream limits, it discards the memory streams. It also fails its
+// startup probe after the next restart, because it cannot load the other streams.
+func (s *State) CheckEmpty(signed *jwt.AccountClaims, list Lister, now time.Time) error {
+	if signed != nil && !signed.Limits.IsJSEnabled() {
+		return nil
+	}
+	streams, err := list(false)
+	names := sets.New[string]()
+	for _, stream := range streams {
+		names.Insert(stream.Name)
+	}
+	if names.Len() == 0 {
+		return s.checkComplete(err, now)
+	}
+	return resource.Waiting(v1beta1.ReasonJetStreamDataRemains,
+		"The account has streams (%s). Delete them", msgfmt.Names(sets.List(names)))
+}
+
+// RetainJetStream keeps the previous JetStream limits in wanted, and returns a problem, if the new ones may reject a
+// stream or consumer. A running server accepts any limits, but cannot load what they reject after its next restart.
+func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time.Time) (err error) {
+	previous := s.Current
+	if len(s.Others) > 0 && (previous == nil || s.Status.Distribution == nil) {
+		previous = s.Others[len(s.Others)-1]
+	}
+	if previous == nil || !claims.MayRejectStreams(previous, wanted) {
+		return nil
+	}
+	if !wanted.Limits.IsJSEnabled() {
+		err = s.CheckEmpty(previous, list, now)
+	} else {
+		streams, incomplete := list(true)
+		err = s.checkComplete(incomplete, now)
+		if rejected := claims.RejectedStreams(previous, wanted, streams); len(rejected) > 0 {
+			err = resource.Waiting(v1beta1.ReasonJetStreamDataRemains,
+				"The new limits reject existing objects (%s). Change or delete them", msgfmt.Reasons(rejected))
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	claims.CopyJetStreamLimits(wanted, previous)
+	return resource.Waiting(resource.ReasonOf(err),
+		"%v, or revert spec.limits.jetstream; the previous limits apply until then", err)
+}
+
+// OwnsServerAccount reports whether the account on the servers may have come from this object. An adoption that never
+// completed must leave the existing account alone.
+func (s *State) OwnsServerAccount() bool {
+	adopting := keys.OwnerOf(s.Object).IsAdopted() && s.Is(v1beta1.ConditionRevocationsUnrecovered)
+	return s.Status.PublicKey != "" && (s.Status.Distribution != nil || s.JWT != "" && !adopting)
+}
+
+// Removal returns the entry that makes the NatsOperator delete an account that is known to be empty, and disable any
+// other.
+func (s *State) Removal(empty bool) v1beta1.DeletedAccount {
+	entry := v1beta1.DeletedAccount{PublicKey: s.Status.PublicKey}
+	if !empty {
+		entry.State = v1beta1.DeletedAccountDisabled
+	} else if s.Current != nil && s.Current.Expires != 0 {
+		entry.Expires = new(metav1.Unix(s.Current.Expires, 0))
+	}
+	return entry
+}

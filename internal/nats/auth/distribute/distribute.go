@@ -1,0 +1,187 @@
+// Package distribute sends the account JWTs and account removals of one NATS operator to the servers that trust it.
+package distribute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// deleteBatch is the number of accounts per delete request, which keeps it within 8 KiB.
+const deleteBatch = 96
+
+// A Link is the system connection from the perspective of one NATS operator.
+type Link struct {
+	Signers keys.Signers
+	// Accepted lists the signing keys that every server trusts. Without a system connection, it lists all of them.
+	Accepted []string
+	// Err is a problem, with a reason of the Distributed condition, if the servers cannot be used.
+	Err error
+	// Stored is the result of Lookup.
+	Stored resolver.Stored
+
+	servers *resolver.Servers
+	trust   map[string]resolver.Trust
+}
+
+// Open checks that the servers trust one of the NATS operator's signing keys. Servers store any JWT that is pushed, so
+// without this check a tenant's own NatsOperator could overwrite other accounts.
+//
+// wasConnected is true if the NATS operator is known to own the servers. Rejected keys are then a fault to report, and
+// otherwise mean that its servers are elsewhere.
+func Open(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wasConnected bool) *Link {
+	unconfigured := func(cause string) *Link {
+		return &Link{Signers: signers, Accepted: signers.Public(), Err: resource.Waiting(v1beta1.ReasonNoSystemConnection,
+			"Account JWTs and revocations do not reach the servers. There is %s.", cause)}
+	}
+	servers, err := roster.Servers(ctx)
+	if errors.Is(err, resolver.ErrNotConfigured) {
+		return unconfigured(err.Error())
+	} else if err != nil {
+		return &Link{Signers: signers, Err: unreachable(err)}
+	}
+	link := &Link{Signers: signers, servers: servers, trust: map[string]resolver.Trust{}}
+	trusted, rejected := false, false
+	for _, key := range signers {
+		trust, err := servers.Trust(ctx, key)
+		if err != nil {
+			return &Link{Signers: signers, Err: unreachable(err)}
+		}
+		link.trust[key.Public] = trust
+		trusted, rejected = trusted || trust.Any, rejected || len(trust.Rejecting) > 0
+		if trust.All {
+			link.Accepted = append(link.Accepted, key.Public)
+		}
+	}
+	if !trusted && rejected && !wasConnected {
+		return unconfigured("no system connection to servers that trust this NatsOperator's signing keys")
+	} else if !trusted {
+		link.Err = errUntrusted
+	}
+	return link
+}
+
+var errUntrusted error = resource.Waiting(v1beta1.ReasonUntrustedSigner,
+	"No server confirms that it trusts the NatsOperator's signing key. "+
+		"The servers need the current NATS operator JWT and a resolver with allow_delete.")
+
+func unreachable(err error) error {
+	return resource.Waiting(v1beta1.ReasonUnreachable, "The system connection failed: %v", err)
+}
+
+// IsConfigured reports whether there is a system connection to the NATS operator's servers, working or not.
+func (l *Link) IsConfigured() bool {
+	return resource.ReasonOf(l.Err) != v1beta1.ReasonNoSystemConnection
+}
+
+// Lookup returns the servers' JWTs of an account that differ from token, oldest first.
+func (l *Link) Lookup(ctx context.Context, account, token string) (others []*jwt.AccountClaims) {
+	if l.Err != nil {
+		return nil
+	}
+	var err error
+	if l.Stored, err = l.servers.Lookup(ctx, account); err != nil {
+		l.Err = unreachable(err)
+	}
+	for _, stored := range sets.List(sets.New(l.Stored.JWTs...).Delete(token)) {
+		if other := claims.DecodeAccount(stored, account); other != nil {
+			others = append(others, other)
+		}
+	}
+	slices.SortStableFunc(others, func(x, y *jwt.AccountClaims) int { return cmp.Compare(x.IssuedAt, y.IssuedAt) })
+	return others
+}
+
+// A Result describes the servers after a push.
+type Result struct {
+	Total  int
+	Failed resolver.Failures
+	// Needed is true if a server had another JWT, and Untrusted if one rejects the signing key.
+	Needed, Untrusted bool
+}
+
+// Push sends the JWT of the account that was looked up, unless every server has it.
+func (l *Link) Push(ctx context.Context, token, issuer string) (r Result, err error) {
+	if l.Err != nil || !l.trust[issuer].Any {
+		return r, cmp.Or(l.Err, errUntrusted)
+	}
+	confirmed := l.Stored.Count(token)
+	r = Result{Total: l.servers.Len(), Failed: resolver.Failures{}, Needed: confirmed < len(l.Stored.JWTs)}
+	if r.Needed || confirmed < r.Total {
+		if r.Failed, err = l.servers.Push(ctx, token); err != nil {
+			return r, unreachable(err)
+		}
+	}
+	for _, server := range l.trust[issuer].Rejecting {
+		r.Untrusted, r.Failed[server] = true, "does not trust the signing key"
+	}
+	return r, nil
+}
+
+// Remove deletes or disables accounts. The error has the reason ServersBehind if only some servers failed.
+func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries []v1beta1.DeletedAccount) (err error) {
+	if l.Err != nil {
+		return l.Err
+	}
+	signer := l.Signers.Choose(claims.Header(system.JWT).Issuer, l.Accepted)
+	failed, accounts := resolver.Failures{}, []string{}
+	collect := func(servers resolver.Failures, failure error) {
+		maps.Copy(failed, servers)
+		err = cmp.Or(err, failure)
+	}
+	for _, deleted := range entries {
+		switch {
+		case deleted.PublicKey == system.PublicKey: // servers would reject the whole request
+		case deleted.State == v1beta1.DeletedAccountDisabled:
+			collect(l.disable(ctx, signer, deleted.PublicKey))
+		default:
+			accounts = append(accounts, deleted.PublicKey)
+		}
+	}
+	for batch := range slices.Chunk(accounts, deleteBatch) {
+		collect(l.servers.Delete(ctx, signer, batch))
+	}
+	if err != nil || len(failed) == 0 {
+		return err
+	}
+	return resource.Waiting(v1beta1.ReasonServersBehind,
+		"Some servers may still accept deleted accounts (%s). The controller retries.", failed)
+}
+
+// disable replaces an account's newest JWT on the servers with one that allows no connections.
+func (l *Link) disable(ctx context.Context, signer keys.Key, account string) (resolver.Failures, error) {
+	if !l.trust[signer.Public].Any {
+		return nil, errUntrusted
+	}
+	stored, err := l.servers.Lookup(ctx, account)
+	if err != nil {
+		return nil, err
+	}
+	newest := slices.MaxFunc(stored.JWTs, func(x, y string) int { // a successful lookup has at least one reply
+		return cmp.Compare(claims.Header(x).IssuedAt, claims.Header(y).IssuedAt)
+	})
+	wanted := claims.Disabled(account, claims.DecodeAccount(newest, account))
+	if revocation.Capacity(wanted, l.servers.MaxPayload()) < len(wanted.Revocations) {
+		wanted.Revocations = nil // the status or the seed Secret keeps them
+	}
+	token, err := claims.Sign(wanted, signer, newest)
+	switch {
+	case err != nil || stored.Count(token) >= l.servers.Len():
+		return nil, err
+	case token != newest && wanted.IssuedAt <= claims.Header(newest).IssuedAt:
+		return nil, claims.ErrSameSecond
+	}
+	return l.servers.Push(ctx, token)
+}

@@ -1,0 +1,171 @@
+// Package user decides which key a NatsUser gets, and which of its keys are revoked. It does no I/O.
+package user
+
+import (
+	"slices"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// maxClockSkew is how far in the future a previous leader may have issued a JWT.
+const maxClockSkew = 24 * time.Hour
+
+// State is what is known about one user. Its methods edit the user's status in place.
+type State struct {
+	User *v1beta1.NatsUser
+	Now  time.Time
+	// IsTaken reports whether a key belongs to another user, which keeps it from being revoked.
+	IsTaken func(key string) bool
+	// Discarded is called for each key that is revoked while the user stays.
+	Discarded func(key, cause string)
+	// Account is the zero value until it is known. Claims are those in its JWT, or nil if it is not signed.
+	Account refs.Account
+	Claims  *jwt.AccountClaims
+}
+
+// Record stores a key and its JWT in the status. Empty values clear them.
+func (s *State) Record(key, token, issuer string) {
+	status := &s.User.Status
+	status.PublicKey, status.Issuer, status.JWT, status.IssuedJWT = key, issuer, "", token
+	if s.User.Spec.PublicKey != "" {
+		status.JWT, status.IssuedJWT = token, ""
+	}
+}
+
+func (s *State) journal(key string, at time.Time) {
+	if key != "" && !s.IsTaken(key) {
+		s.User.Status.ReplacedKeys = revocation.Journal(s.User.Status.ReplacedKeys, key, at)
+	}
+}
+
+// discard moves a key from the status to the journal.
+func (s *State) discard(key string, at time.Time, cause string) {
+	s.journal(key, at)
+	s.Record("", "", "")
+	s.Discarded(key, cause)
+}
+
+// lastIssue returns a time at or after the issue of every JWT of the user. A tenant can write the Secret, so the time
+// in its token counts only if the account signed it.
+func (s *State) lastIssue(token string) time.Time {
+	last, header := revocation.Recorded(s.User.Status, s.Now).At.Unix(), claims.Header(token)
+	if s.isSigner(header.Issuer) {
+		last = max(last, min(header.IssuedAt, s.Now.Add(maxClockSkew).Unix()))
+	}
+	return time.Unix(last, 0)
+}
+
+func (s *State) isSigner(key string) bool {
+	return s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key)
+}
+
+// RevokeOutdated journals the recorded key if the spec no longer matches it, whether or not a replacement can be issued.
+func (s *State) RevokeOutdated() {
+	if key, cause := revocation.Outdated(s.User.Spec, s.User.Status, s.Now); cause != "" {
+		s.discard(key.PublicKey, key.At.Time, cause)
+	}
+}
+
+// RevokeUnless journals the recorded key unless it is the key in the Secret.
+func (s *State) RevokeUnless(key string) {
+	if recorded := s.User.Status.PublicKey; recorded != "" && recorded != key {
+		s.discard(recorded, s.lastIssue(""), discard.CauseSecret)
+	}
+}
+
+// RevokeAll journals every key that the user may have a JWT for. That includes a key that is missing from the status
+// after a crash or the loss of the status, but only with evidence that the user was entitled to it.
+func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
+	owned, header, at := sets.New(s.User.Status.PublicKey), claims.Header(creds.Token), s.lastIssue(creds.Token)
+	if granted || s.isSigner(header.Issuer) && header.Subject == creds.Key.Public {
+		owned.Insert(creds.Key.Public)
+	}
+	if granted && len(s.User.Status.Conditions) == 0 && nkeys.IsValidPublicUserKey(s.User.Spec.PublicKey) {
+		owned.Insert(s.User.Spec.PublicKey)
+	}
+	for _, key := range sets.List(owned) {
+		s.journal(key, at)
+	}
+}
+
+// KeepsKey reports whether the generated key in the Secret stays in use, which it never does after it was revoked by
+// name. It journals a key whose JWT allows more than the spec, which the status does not show after a crash.
+func (s *State) KeepsKey(creds keys.Credentials) bool {
+	key, status := creds.Key.Public, s.User.Status
+	_, revoked := s.Claims.Revocations[key]
+	switch {
+	case key == "":
+	case revoked || slices.ContainsFunc(status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }):
+		if !s.isRevoked(key, claims.Header(status.IssuedJWT).IssuedAt) { // the last JWT is newer than the revocation
+			s.journal(key, s.lastIssue(""))
+		}
+	case creds.Token != "" && creds.Token == status.IssuedJWT, !revocation.Narrowed(s.User.Spec, key, creds.Token):
+		return true
+	default:
+		s.discard(key, s.lastIssue(creds.Token), revocation.CauseNarrowed)
+	}
+	return false
+}
+
+// isRevoked reports whether a JWT for key that was issued at the given Unix time is, or is about to be, revoked.
+func (s *State) isRevoked(key string, issued int64) bool {
+	at := time.Unix(issued, 0)
+	return s.Claims.Revocations.IsRevoked(key, at) ||
+		slices.ContainsFunc(s.User.Status.ReplacedKeys, func(replaced v1beta1.RevokedKey) bool {
+			return replaced.PublicKey == key && !replaced.At.Time.Before(at)
+		})
+}
+
+// Sign returns a JWT for the key in creds, which is the JWT in creds if that is still correct, and its signer.
+func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers keys.Signers) (string, keys.Key, error) {
+	if s.isRevoked(wanted.Subject, s.Now.Unix()) {
+		return "", keys.Key{}, resource.Waiting(v1beta1.ReasonPending,
+			"A JWT issued now would be revoked. Signing resumes after the time in the account's status.revocations.",
+		).After(time.Second)
+	}
+	header := claims.Header(creds.Token)
+	if s.isRevoked(wanted.Subject, header.IssuedAt) {
+		creds.Token = ""
+	}
+	var accepted []string
+	if s.Account.IsInEffect() {
+		accepted = signers.Public()
+	}
+	signer := signers.Choose(header.Issuer, accepted)
+	token, err := claims.Sign(wanted, signer, creds.Token)
+	return token, signer, err
+}
+
+// Phase returns the next step of the revocation of the journalled keys. Account must be the zero value only if it does
+// not exist. pushes is true if the controller has a name for its system connection, and connected if that exists.
+func (s *State) Phase(pushes, connected bool) revocation.Phase {
+	// The controller removes a NatsAccount from the servers or reports it, but a system account always stays.
+	stays := pushes && s.User.Spec.AccountRef.Kind == v1beta1.KindNatsSystemAccount
+	a, pending := s.Account, s.User.Status.ReplacedKeys
+	if a.Object == nil {
+		return revocation.Decide(revocation.Account{Gone: true, OnServers: stays}, pending)
+	}
+	return revocation.Decide(revocation.Account{
+		Unsigned:     s.Claims == nil && revocation.IsRejection(a.Condition(v1beta1.ConditionReady).Reason),
+		OperatorGone: a.Condition(v1beta1.ConditionReferencesResolved).Reason == v1beta1.ReasonReferenceNotFound,
+		Recorded:     revocation.List(a.Status.Revocations),
+		Signed:       ptr.Deref(s.Claims, jwt.AccountClaims{}).Revocations,
+		Distributed:  a.IsInEffect() && a.Is(v1beta1.ConditionDistributed),
+		// The condition may predate the connection. An account that was never distributed can also have it while the
+		// controller is connected to another NATS operator's servers.
+		NoSystemConnection: a.LacksSystemConnection() && (!connected || a.Status.Distribution == nil),
+		OnServers:          a.Status.Distribution != nil || stays && !a.LacksSystemConnection(),
+	}, pending)
+}

@@ -1,0 +1,166 @@
+package user
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+func newKey(prefix nkeys.PrefixByte) keys.Key {
+	key, err := keys.Generate(prefix)
+	if err != nil {
+		panic(err)
+	}
+	return key
+}
+
+var signer = newKey(nkeys.PrefixByteAccount)
+
+func issue(by keys.Key) keys.Credentials {
+	key := newKey(nkeys.PrefixByteUser)
+	token, err := jwt.NewUserClaims(key.Public).Encode(by.Pair)
+	if err != nil {
+		panic(err)
+	}
+	return keys.Credentials{Key: key, Token: token}
+}
+
+// newState returns a user that has recorded creds, in a signed account.
+func newState(creds keys.Credentials) *State {
+	s := &State{
+		User: &v1beta1.NatsUser{}, Now: time.Now(), IsTaken: func(string) bool { return false },
+		Discarded: func(_, _ string) {}, Account: refs.View(&v1beta1.NatsAccount{}), Claims: jwt.NewAccountClaims("a"),
+	}
+	s.Account.Status.SigningKeys = []string{signer.Public}
+	s.Record(creds.Key.Public, creds.Token, signer.Public)
+	return s
+}
+
+func (s *State) journalled() (list []string) {
+	for _, key := range s.User.Status.ReplacedKeys {
+		list = append(list, key.PublicKey)
+	}
+	return list
+}
+
+func narrow(s *State) { s.User.Spec.Preset = v1beta1.PresetReadonly }
+
+func TestKeyIsReplacedAndRevoked(t *testing.T) {
+	creds := issue(signer)
+	key, issued := creds.Key.Public, claims.Header(creds.Token).IssuedAt
+	revokedAt := func(key string, at int64) func(*State) {
+		return func(s *State) { s.Claims.RevokeAt(key, time.Unix(at, 0)) }
+	}
+	for name, tc := range map[string]struct {
+		change        func(*State)
+		secret        keys.Credentials
+		keeps, revoke bool
+	}{
+		"unchanged":               {func(*State) {}, creds, true, false},
+		"narrowed":                {narrow, creds, false, true},
+		"narrowed, status lost":   {func(s *State) { narrow(s); s.Record("", "", "") }, creds, false, true},
+		"Secret deleted":          {func(*State) {}, keys.Credentials{}, false, true},
+		"JWT in the Secret lost":  {func(*State) {}, keys.Credentials{Key: creds.Key}, false, true},
+		"revoked by the account":  {revokedAt(key, issued), creds, false, false},
+		"revoked before this JWT": {revokedAt(key, issued-1), creds, false, true},
+		"every user is revoked":   {revokedAt(jwt.All, issued), creds, true, false},
+		"another user has the key": {
+			func(s *State) { narrow(s); s.IsTaken = func(string) bool { return true } }, keys.Credentials{}, false, false,
+		},
+	} {
+		s := newState(creds)
+		tc.change(s)
+		s.RevokeOutdated()
+		s.RevokeUnless(tc.secret.Key.Public)
+		if keeps := s.KeepsKey(tc.secret); keeps != tc.keeps || slices.Contains(s.journalled(), key) != tc.revoke {
+			t.Errorf("%s: keeps the key: %t, journal: %v", name, keeps, s.journalled())
+		}
+	}
+}
+
+func TestRevokeAllNeedsEvidenceForAnUnrecordedKey(t *testing.T) {
+	recorded, unrecorded, forged := issue(signer), issue(signer), issue(newKey(nkeys.PrefixByteAccount))
+	for name, tc := range map[string]struct {
+		secret  keys.Credentials
+		granted bool
+		want    int
+	}{
+		"no Secret":               {keys.Credentials{}, false, 1},
+		"signed by the account":   {unrecorded, false, 2},
+		"forged":                  {forged, false, 1},
+		"forged, but granted":     {forged, true, 2},
+		"the JWT of another user": {keys.Credentials{Key: forged.Key, Token: unrecorded.Token}, false, 1},
+	} {
+		s := newState(recorded)
+		s.Now = time.Unix(5, 0) // a clock that is behind must not let a JWT escape
+		s.RevokeAll(tc.secret, tc.granted)
+		if len(s.journalled()) != tc.want || !s.isRevoked(recorded.Key.Public, claims.Header(recorded.Token).IssuedAt) {
+			t.Errorf("%s: got %v", name, s.User.Status.ReplacedKeys)
+		}
+	}
+}
+
+func TestSignWaitsUntilANewJWTWouldBeValid(t *testing.T) {
+	creds := issue(signer)
+	s, wanted := newState(creds), jwt.NewUserClaims(creds.Key.Public)
+	if token, _, err := s.Sign(wanted, creds, keys.Signers{signer}); err != nil || token != creds.Token {
+		t.Errorf("a correct JWT was replaced: %v", err)
+	}
+	s.Claims.RevokeAt(jwt.All, s.Now)
+	if _, _, err := s.Sign(wanted, creds, keys.Signers{signer}); err == nil {
+		t.Error("a revoked JWT was issued")
+	}
+}
+
+func TestPhase(t *testing.T) {
+	const system, plain = v1beta1.KindNatsSystemAccount, v1beta1.KindNatsAccount
+	condition := func(conditionType string, status metav1.ConditionStatus, reason string) *metav1.Condition {
+		return &metav1.Condition{Type: conditionType, Status: status, Reason: reason}
+	}
+	distributed := condition(v1beta1.ConditionDistributed, metav1.ConditionTrue, "")
+	unconnected := condition(v1beta1.ConditionDistributed, metav1.ConditionFalse, v1beta1.ReasonNoSystemConnection)
+	for name, tc := range map[string]struct {
+		kind v1beta1.AccountKind
+		// condition is nil if the account does not exist.
+		condition         *metav1.Condition
+		pushes, connected bool
+		want              revocation.Phase
+	}{
+		"distributed":                 {plain, distributed, true, true, revocation.Kicking},
+		"connection deleted":          {plain, unconnected, true, false, revocation.Abandoned},
+		"connection restored":         {plain, unconnected, true, true, revocation.Distributing},
+		"account deleted":             {plain, nil, true, true, revocation.Done},
+		"system account deleted":      {system, nil, true, false, revocation.Abandoned},
+		"the controller never pushes": {system, nil, false, false, revocation.Done},
+		"operator deleted": {
+			plain, condition(v1beta1.ConditionReferencesResolved, metav1.ConditionFalse, v1beta1.ReasonReferenceNotFound),
+			true, true, revocation.Abandoned,
+		},
+	} {
+		s := newState(issue(signer))
+		s.User.Spec.AccountRef.Kind = tc.kind
+		s.RevokeAll(keys.Credentials{}, true)
+		status := s.Account.Status
+		status.Revocations = []v1beta1.Revocation{{RevokedKey: s.User.Status.ReplacedKeys[0]}}
+		status.JWTHash, status.Distribution = digest.Of(""), &v1beta1.Distribution{}
+		if s.Claims.Revocations = revocation.List(status.Revocations); tc.condition == nil {
+			s.Account = refs.Account{}
+		} else {
+			status.Conditions = []metav1.Condition{*tc.condition}
+		}
+		if got := s.Phase(tc.pushes, tc.connected); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
