@@ -266,7 +266,7 @@ spec:
                   overlapSeconds:
                     description: |-
                       overlapSeconds is how long the previous credentials stay valid after the Secret is updated. Defaults to 3600. A
-                      running overlap can be shortened, but not extended.
+                      running overlap can be shortened, but not extended. With 0, they stop working before the Secret is updated.
                     format: int32
                     minimum: 0
                     type: integer
@@ -619,6 +619,16 @@ spec:
                 required:
                 - name
                 type: object
+              sharedBucketIds:
+                description: sharedBucketIds lists the buckets in a tenant's managedGrants
+                  that are not its own. They are revoked first.
+                items:
+                  maxLength: 64
+                  minLength: 64
+                  type: string
+                maxItems: 8192
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec

@@ -163,7 +163,7 @@ type KeyRotation struct {
 	// +kubebuilder:validation:MaxLength=63
 	Revision string `json:"revision,omitempty"`
 	// overlapSeconds is how long the previous credentials stay valid after the Secret is updated. Defaults to 3600. A
-	// running overlap can be shortened, but not extended.
+	// running overlap can be shortened, but not extended. With 0, they stop working before the Secret is updated.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	OverlapSeconds *int32 `json:"overlapSeconds,omitempty"`
@@ -281,6 +281,13 @@ type GarageKeyStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=8192
 	ManagedGrants []BucketAccess `json:"managedGrants,omitempty"`
+	// sharedBucketIds lists the buckets in a tenant's managedGrants that are not its own. They are revoked first.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8192
+	// +kubebuilder:validation:items:MinLength=64
+	// +kubebuilder:validation:items:MaxLength=64
+	SharedBucketIDs []string `json:"sharedBucketIds,omitempty"`
 	// managedCreateBucket reports whether the operator revokes createBucket when it is no longer declared.
 	// +optional
 	ManagedCreateBucket bool `json:"managedCreateBucket,omitempty"`

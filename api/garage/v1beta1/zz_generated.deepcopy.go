@@ -570,6 +570,11 @@ func (in *GarageKeyStatus) DeepCopyInto(out *GarageKeyStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.SharedBucketIDs != nil {
+		in, out := &in.SharedBucketIDs, &out.SharedBucketIDs
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.PreviousKey != nil {
 		in, out := &in.PreviousKey, &out.PreviousKey
 		*out = new(PreviousKey)

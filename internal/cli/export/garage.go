@@ -32,10 +32,12 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 		switch manager := managers[id]; {
 		case manager == nil:
 			observed, err := api.GetBucket(ctx, id)
-			if adminapi.IgnoreTooLarge(err) != nil {
+			if err = adminapi.IgnoreTooLarge(err); err == nil {
+				err = e.addBucket(ctx, name, id, observed)
+			}
+			if err != nil {
 				return err
 			}
-			e.addBucket(name, id, observed)
 		case manager.GetNamespace() != e.Session.Namespace:
 			e.Skip("bucket "+aliasOf(manager), "a GarageBucket in namespace "+manager.GetNamespace()+" manages it")
 		case e.All:
@@ -47,7 +49,7 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 	return nil
 }
 
-func (e *Exporter) addBucket(cluster, id string, observed adminapi.Bucket) {
+func (e *Exporter) addBucket(ctx context.Context, cluster, id string, observed adminapi.Bucket) error {
 	switch spec := bucket.SpecOf(observed); {
 	case observed.ID == "":
 		e.Skip("bucket "+id, "its settings are too large to read")
@@ -58,7 +60,17 @@ func (e *Exporter) addBucket(cluster, id string, observed adminapi.Bucket) {
 	default:
 		spec.ClusterRef.Name = cluster
 		e.add(bucketKind, spec.GlobalAlias, spec)
+		last := len(e.Manifests) - 1
+		name := client.ObjectKey{Namespace: e.Session.Namespace, Name: e.Manifests[last].Metadata["name"].(string)}
+		grant, err := bucket.SharingGrant(ctx, e.Session, name)
+		if grant != "" {
+			e.Manifests = e.Manifests[:last]
+			e.Skip("bucket "+spec.GlobalAlias, "GarageReferenceGrant "+grant+" would share it with other namespaces; "+
+				"name the shared buckets in its spec.to")
+		}
+		return err
 	}
+	return nil
 }
 
 // listBucketManagers returns the GarageBuckets by the ID that they manage or wait to adopt. It also reserves their

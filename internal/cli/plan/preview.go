@@ -62,13 +62,7 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 			steps, err = p.previewGarage(ctx, c, cluster, object)
 		}
 	case *garagev1beta1.GarageBucket:
-		steps = bucket.Preview(ctx, object, func(ctx context.Context, id string) (adminapi.Bucket, error) {
-			api, err := p.Session.GarageAdmin(ctx, managed.Locate(object, object.Spec.ClusterRef))
-			if err != nil {
-				return adminapi.Bucket{}, err
-			}
-			return api.GetBucket(ctx, id)
-		})
+		steps, err = p.previewBucket(ctx, object)
 	case *garagev1beta1.GarageKey:
 		steps = key.Preview(object)
 	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
@@ -80,6 +74,24 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		steps = jetstreamcontroller.Preview(ctx, c, pool, object)
 	}
 	return steps, cmp.Or(c.Denied(), err)
+}
+
+func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.GarageBucket) (preview.Steps, error) {
+	steps := bucket.Preview(ctx, object, func(ctx context.Context, id string) (adminapi.Bucket, error) {
+		api, err := p.Session.GarageAdmin(ctx, managed.Locate(object, object.Spec.ClusterRef))
+		if err != nil {
+			return adminapi.Bucket{}, err
+		}
+		return api.GetBucket(ctx, id)
+	})
+	if !steps.Has(preview.Adopt) {
+		return steps, nil
+	}
+	grant, err := bucket.SharingGrant(ctx, p.Session, client.ObjectKeyFromObject(object))
+	if grant != "" {
+		steps.Note(preview.Update, "GarageReferenceGrant "+grant+" then shares the bucket with other namespaces.")
+	}
+	return steps, err
 }
 
 // operator returns the installed controller, whose flags affect what it renders.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -72,4 +73,17 @@ func Preview(
 		steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", bucket.Name)
 	}
 	return steps
+}
+
+// SharingGrant returns the name of a grant that would give other namespaces access to the bucket once a GarageBucket
+// with the given name has adopted it, or "".
+func SharingGrant(ctx context.Context, reader client.Reader, name client.ObjectKey) (string, error) {
+	var grants v1beta1.GarageReferenceGrantList
+	err := reader.List(ctx, &grants, client.InNamespace(name.Namespace))
+	for _, grant := range grants.Items {
+		if policy.SharesBucket(&grant, name.Name) {
+			return grant.Name, nil
+		}
+	}
+	return "", err
 }

@@ -46,6 +46,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		status.AccessKeyID, status.RotationRevision, s.observed = newAccessKeyID(), revision, adminapi.Key{}
 	}
 	status.ManagedGrants, status.ManagedCreateBucket = s.declared.access.List(), s.key.Spec.Permissions.CreateBucket
+	status.SharedBucketIDs = s.sharedBuckets(ctx)
 	if err := s.SaveStatus(ctx); err != nil || s.observed.ID != "" {
 		return err
 	}
@@ -165,7 +166,7 @@ func (e editor) checkUnmanaged(ctx context.Context, id string) error {
 	for _, other := range others.Items {
 		if other.UID != e.key.UID && e.InCluster(ctx, &other, other.Spec.ClusterRef) {
 			return resource.Waiting(v1beta1.ReasonKeyConflict,
-				"Another GarageKey already manages key %e. Import a different key.", id)
+				"Another GarageKey already manages key %s. Import a different key.", id)
 		}
 	}
 	return nil
@@ -188,7 +189,7 @@ func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
 	id, secret = strings.TrimSpace(string(source.Data[idKey])), strings.TrimSpace(string(source.Data[secretKey]))
 	if id == "" || secret == "" || id == secret { // the ID is published in the status
 		return "", "", resource.Waiting(v1beta1.ReasonSecretNotReady,
-			"Waiting for Secret %s with different values in the keys %s and %e.", source.Name, idKey, secretKey)
+			"Waiting for Secret %s with different values in the keys %s and %s.", source.Name, idKey, secretKey)
 	}
 	return id, secret, nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -16,9 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
-
-// longAgo is an expiry that has passed on every node, whatever its clock.
-var longAgo = time.Unix(1, 0).UTC()
 
 // finalize needs no grant, because it only removes access. The garbage collector deletes the Secret.
 func finalize(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
@@ -54,19 +50,30 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 
 // abandon reports the keys that stay valid, in a place that outlives the GarageKey's namespace.
 func (e editor) abandon(ctx context.Context, cause string) error {
+	command := "/garage key delete"
+	if e.key.Spec.ImportKey != nil {
+		command = "/garage key set --expires-in 0s"
+		cause += ". The key was imported: expire it instead of deleting it, or it can never be imported again"
+	}
 	for _, id := range managed.KeyIDs(e.key) {
 		if err := e.RecordUnrevoked(ctx, id, e.key.Spec.ClusterRef, cause); err != nil {
 			return err
 		}
 		e.Events.Warning(e.key, nil, "KeyNotRevoked", "Finalize", "Key "+id+" stays valid if the cluster's data is "+
-			"used again. Revoke it then with /garage key delete")
+			"used again. Unless a GarageKey manages it then, revoke it with "+command)
 	}
 	return nil
 }
 
-// expire ends all access of a key with one write, however many buckets it has. The result is zero for a missing key.
+// expire ends all access of a key with one write, however many buckets it has. The result is zero if there is nothing
+// to delete: the key is missing, or stays because its buckets cannot be listed.
 func (e editor) expire(ctx context.Context, id string) (adminapi.Key, error) {
-	key, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: longAgo})
+	key, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
+	if err != nil && adminapi.IgnoreTooLarge(err) == nil {
+		e.Events.Warning(e.key, nil, "KeyNotDeleted", "Delete", "Key "+id+" is expired but stays in Garage, because "+
+			"it has too many buckets to list. They may have no other name")
+		return key, nil
+	}
 	return key, adminapi.IgnoreNotFound(err)
 }
 
@@ -77,7 +84,12 @@ func (e editor) deleteKey(ctx context.Context, key adminapi.Key, successor polic
 		return nil
 	}
 	for _, alias := range policy.RescueAliases(key, successor) {
-		if _, err := e.Garage.AddBucketAlias(ctx, alias); adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+		_, err := e.Garage.AddBucketAlias(ctx, alias)
+		if isRejected(err) { // anyone can take the name
+			alias.Global = "bucket-" + managed.RandomHex(16)
+			_, err = e.Garage.AddBucketAlias(ctx, alias)
+		}
+		if adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
 			return err
 		}
 		e.Events.Warning(e.key, nil, "BucketRenamed", "Rename", fmt.Sprintf("A bucket was named only by key %s, and "+
@@ -108,7 +120,7 @@ func (e editor) suspend(ctx context.Context) error {
 		Namespace: e.key.Namespace, Expiration: ptr.Deref(e.key.Status.ExpiresAt, metav1.Time{}).Time,
 	}
 	_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{
-		Name: suspension.Name(), Expiration: longAgo,
+		Name: suspension.Name(), Expiration: policy.LongAgo,
 		Deny: adminapi.KeyPermissions{CreateBucket: e.key.Status.ManagedCreateBucket},
 	})
 	if err := adminapi.IgnoreTooLarge(err); err != nil {

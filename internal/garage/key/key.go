@@ -46,7 +46,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		},
 		Sync: sync, Finalize: finalize,
 		Cluster: func(key *v1beta1.GarageKey) v1beta1.ObjectReference { return key.Spec.ClusterRef },
-		Revoke:  revokeWithdrawn,
+		Revoke:  revocations,
 	})
 }
 
@@ -66,8 +66,10 @@ type syncer struct {
 }
 
 func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-	if err := revokeWithdrawn(ctx, session, key); err != nil {
-		return err
+	for _, revoke := range revocations {
+		if err := revoke(ctx, session, key); err != nil {
+			return err
+		}
 	}
 	started := time.Now()
 	s := &syncer{editor: editor{session, key}, checkedAt: started}

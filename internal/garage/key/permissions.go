@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// resolveAccess computes the declared access, and revokes what revokeWithdrawn could not decide.
+// resolveAccess computes the declared access, and revokes what the revocations could not decide.
 func (s *syncer) resolveAccess(ctx context.Context) error {
 	r := resolver{editor: s.editor, observed: s.observed, isFresh: s.isFresh, checkpoint: s.checkpoint}
 	s.declared = r.declare(ctx)
@@ -27,8 +27,7 @@ func (s *syncer) resolveAccess(ctx context.Context) error {
 // many or slow buckets.
 func (s *syncer) checkpoint(ctx context.Context) error {
 	if !s.isInterrupted && time.Since(s.checkedAt) > time.Second {
-		s.isInterrupted = slices.ContainsFunc(s.declareOffline(ctx).obsolete(s.key).List(),
-			func(entry v1beta1.BucketAccess) bool { return entry.Permissions != v1beta1.Permissions{} })
+		s.isInterrupted = len(s.declareOffline(ctx).obsolete(s.key).Permissions()) > 0
 		s.checkedAt = time.Now()
 	}
 	if s.isInterrupted {

@@ -167,7 +167,13 @@ func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 		return r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
 	ref := v1beta1.ObjectReference{Namespace: managers[0].Namespace, Name: managers[0].Name}
-	return r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
+	err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
+	if err != nil && ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
+		if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
+			return byID
+		}
+	}
+	return err
 }
 
 // addFromBuckets adds what GarageBuckets declare for the key. A denied reference is reported on the GarageBucket only.

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // An editor changes the keys of one GarageKey. It needs only the journal in the status.
@@ -26,39 +27,84 @@ type editor struct {
 // isTenant reports whether the key is outside the GarageCluster's namespace, which has access to the admin token.
 func (e editor) isTenant() bool { return e.key.Namespace != e.Target.Cluster.Namespace }
 
-// revokeWithdrawn is the first step of every reconcile. It decides from the journal, the GarageBuckets and the grants,
-// and reads no Secret, bucket or key first, so nothing that a tenant controls can make it fail.
-func revokeWithdrawn(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-	if key.Status.AccessKeyID == "" {
-		return nil
-	}
-	e := editor{session, key}
-	if err := e.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
-		return err
-	}
-	// Other namespaces come first, because a tenant can have any number of its own buckets.
-	own, foreign := policy.Access{}, policy.Access{}
-	for id, entry := range e.declareOffline(ctx).obsolete(key) {
-		managers, _ := e.ListBuckets(ctx, managed.WithBucketID(id))
-		if len(managers) > 0 && managers[0].Namespace == key.Namespace {
-			own.Add(id, entry.Permissions)
-		} else {
-			foreign.Add(id, entry.Permissions)
+// revocations are the first steps of every reconcile. They decide from the journal, the GarageBuckets and the grants,
+// and read no Secret, bucket or key first, so nothing that a tenant controls can make them fail. The key's own buckets
+// come last, because a tenant can have any number of them.
+var revocations = []func(context.Context, *managed.Session, *v1beta1.GarageKey) error{
+	connected(editor.revokeShared), connected(editor.revokeOwn),
+}
+
+func connected(
+	step func(editor, context.Context) error,
+) func(context.Context, *managed.Session, *v1beta1.GarageKey) error {
+	return func(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
+		if key.Status.AccessKeyID == "" {
+			return nil
 		}
+		if err := session.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
+			return err
+		}
+		return step(editor{session, key}, ctx)
 	}
-	err := e.revoke(ctx, foreign)
-	if key.Status.ManagedCreateBucket && (!key.Spec.Permissions.CreateBucket ||
-		isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, key.Spec.ClusterRef))) {
+}
+
+// revokeShared revokes withdrawn permissions on other namespaces' buckets, and whatever takes only one request.
+func (e editor) revokeShared(ctx context.Context) error {
+	obsolete := e.declareOffline(ctx).obsolete(e.key).Permissions()
+	maps.DeleteFunc(obsolete, func(id string, _ v1beta1.BucketAccess) bool {
+		managers, _ := e.ListBuckets(ctx, managed.WithBucketID(id))
+		if len(managers) > 0 {
+			return managers[0].Namespace == e.key.Namespace
+		}
+		return !slices.Contains(e.key.Status.SharedBucketIDs, id)
+	})
+	err := cmp.Or(e.revoke(ctx, obsolete), e.endValidity(ctx))
+	if e.key.Status.ManagedCreateBucket && (!e.key.Spec.Permissions.CreateBucket ||
+		isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, e.key.Spec.ClusterRef))) {
 		err = cmp.Or(err, e.revokeCreateBucket(ctx))
 	}
-	return cmp.Or(err, e.revoke(ctx, own))
+	return err
+}
+
+func (e editor) revokeOwn(ctx context.Context) error {
+	return e.revoke(ctx, e.declareOffline(ctx).obsolete(e.key).Permissions())
+}
+
+// sharedBuckets returns the buckets of a tenant's journal that belong to another namespace, or to none.
+func (e editor) sharedBuckets(ctx context.Context) (ids []string) {
+	for _, entry := range e.key.Status.ManagedGrants {
+		managers, _ := e.ListBuckets(ctx, managed.WithBucketID(entry.BucketID))
+		if e.isTenant() && (len(managers) == 0 || managers[0].Namespace != e.key.Namespace) {
+			ids = append(ids, entry.BucketID)
+		}
+	}
+	return ids
+}
+
+// endValidity expires the keys whose time is over.
+func (e editor) endValidity(ctx context.Context) (failed error) {
+	if e.key.DeletionTimestamp != nil {
+		if err := e.CheckCurrent(ctx); err != nil {
+			return err
+		}
+	}
+	for id, at := range policy.Overdue(e.key, e.Clock.Now()) {
+		e.Keys.Forget(e.Target, id)
+		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: at})
+		failed = cmp.Or(failed, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)))
+		if failed == nil && id == e.key.Status.AccessKeyID && e.key.DeletionTimestamp == nil {
+			e.key.Status.ExpiresAt = managed.Timestamp(at)
+			e.Emit("KeyUpdated", "Expired key %s", id)
+		}
+	}
+	return failed
 }
 
 func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
 	e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
 	for _, id := range managed.KeyIDs(e.key) {
 		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Deny: adminapi.KeyPermissions{CreateBucket: true}})
-		if failed = cmp.Or(failed, adminapi.IgnoreNotFound(err)); err == nil {
+		if failed = cmp.Or(failed, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))); err == nil {
 			e.Emit("PermissionsRevoked", "Revoked createBucket from key %s", id)
 		}
 	}
@@ -66,43 +112,58 @@ func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
 	return failed
 }
 
-// revoke removes access from the current and the previous key, and then from the journal. It continues after an error,
-// because one bucket must not keep the others accessible.
+// revocationTurn is how long a revocation runs before it saves its progress and lets more urgent ones go first.
+const revocationTurn = 3 * time.Second
+
+// revoke removes access from the current and the previous key, and then from the journal. It continues after an error
+// and takes the buckets in random order, because one bucket must not keep the others accessible.
 func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed error) {
-	if len(obsolete) == 0 {
-		return nil
-	}
-	e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
-	done := maps.Clone(obsolete)
-	for _, id := range managed.KeyIDs(e.key) {
-		for _, entry := range e.remaining(ctx, id, obsolete).List() {
-			_, err := e.change(ctx, id, entry, e.Garage.DenyBucketKey, e.Garage.RemoveBucketAlias)
-			switch {
-			case err == nil:
-				e.Emit("PermissionsRevoked", "Revoked %s from key %s", describe(entry), id)
-			case errors.Is(err, adminapi.ErrInvalidRequest) && len(entry.LocalAliases) > 0:
-				// Garage keeps a bucket's last name, which gives no access.
-			case adminapi.IgnoreNotFound(err) != nil:
-				failed = cmp.Or(failed, err)
-				delete(done, entry.BucketID)
-			}
+	started, done := time.Now(), policy.Access{}
+	interrupted := false
+	for id, entry := range obsolete {
+		if interrupted = time.Since(started) > revocationTurn; interrupted {
+			break
+		}
+		e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
+		var err error
+		for _, keyID := range managed.KeyIDs(e.key) {
+			err = cmp.Or(err, e.revokeEntry(ctx, keyID, entry))
+		}
+		if failed = cmp.Or(failed, err); err == nil {
+			done[id] = entry
 		}
 	}
-	e.key.Status.ManagedGrants = policy.AccessOf(e.key.Status.ManagedGrants...).Without(done).List()
+	if len(done) > 0 {
+		e.key.Status.ManagedGrants = policy.AccessOf(e.key.Status.ManagedGrants...).Without(done).List()
+	}
+	if interrupted && failed == nil {
+		return cmp.Or(e.SaveStatus(ctx), resource.ErrStale)
+	}
 	return failed
 }
 
-// remaining omits what the key no longer has, if that matters: a long revocation must make progress across reconciles,
-// and Garage refuses to remove an alias twice. A key that cannot be read may have everything.
-func (e editor) remaining(ctx context.Context, id string, obsolete policy.Access) policy.Access {
-	const few = 100
-	hasAlias := func(entry v1beta1.BucketAccess) bool { return len(entry.LocalAliases) > 0 }
-	if len(obsolete) > few || slices.ContainsFunc(obsolete.List(), hasAlias) {
-		if key, err := e.Garage.GetKey(ctx, id); adminapi.IgnoreNotFound(err) == nil {
-			return obsolete.Without(obsolete.Without(accessOf(key)))
+func (e editor) revokeEntry(ctx context.Context, keyID string, entry v1beta1.BucketAccess) error {
+	if len(entry.LocalAliases) > 0 { // Garage refuses to remove an alias twice
+		key, err := e.Garage.GetKey(ctx, keyID)
+		if adminapi.IgnoreTooLarge(err) != nil {
+			return adminapi.IgnoreNotFound(err)
+		}
+		has := accessOf(key)[entry.BucketID].LocalAliases
+		entry.LocalAliases = slices.DeleteFunc(slices.Clone(entry.LocalAliases), func(alias string) bool {
+			return !slices.Contains(has, alias)
+		})
+		if len(policy.AccessOf(entry)) == 0 {
+			return nil
 		}
 	}
-	return obsolete
+	_, err := e.change(ctx, keyID, entry, e.Garage.DenyBucketKey, e.Garage.RemoveBucketAlias)
+	if err == nil {
+		e.Emit("PermissionsRevoked", "Revoked %s from key %s", describe(entry), keyID)
+	}
+	if errors.Is(err, adminapi.ErrInvalidRequest) && len(entry.LocalAliases) > 0 {
+		return nil // Garage keeps a bucket's last name, which gives no access
+	}
+	return adminapi.IgnoreNotFound(err)
 }
 
 // change adds or removes one entry. It shares Garage's response with the bucket's reconciler, which saves a request.

@@ -24,15 +24,25 @@ func (s *syncer) prepareRotation(ctx context.Context) error {
 	if rotation == nil || rotation.ReplacedAt != nil {
 		return nil
 	}
+	if err := s.endValidity(ctx); err != nil {
+		return err
+	}
 	previous, err := s.Garage.GetKey(ctx, rotation.AccessKeyID)
 	if err != nil {
-		return adminapi.IgnoreNotFound(err)
+		return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
 	}
 	if previous.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket {
 		if _, err := s.Garage.UpdateKey(ctx, s.observed.ID, adminapi.KeyUpdate{Allow: previous.Permissions}); err != nil {
 			return err
 		}
 		s.observed.Permissions = previous.Permissions
+	}
+	// Whoever has the previous key could otherwise create buckets faster than they are copied.
+	const many = 100
+	if previous.Permissions.CreateBucket && len(policy.Inherited(s.key, accessOf(previous), accessOf(s.observed))) > many {
+		if _, err := s.Garage.UpdateKey(ctx, previous.ID, adminapi.KeyUpdate{Deny: previous.Permissions}); err != nil {
+			return err
+		}
 	}
 	return s.inherit(ctx, previous)
 }
@@ -86,11 +96,11 @@ func (s *syncer) retirePrevious(ctx context.Context) error {
 		return err
 	}
 	previous, err := s.Garage.GetKey(ctx, id)
-	if err == nil && (previous.Expiration.IsZero() || previous.Expiration.After(end)) {
+	if adminapi.IgnoreTooLarge(err) == nil && (previous.Expiration.IsZero() || previous.Expiration.After(end)) {
 		_, err = s.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: end.UTC()})
 	}
 	if err != nil {
-		return adminapi.IgnoreNotFound(err)
+		return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
 	}
 	return s.inherit(ctx, previous)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // maxLanes is the number of full lanes that a controller's workers can serve at once.
-const maxLanes = 32
+const maxLanes = 48
 
 // lanes limits concurrent reconciles per group of objects, so that one slow server cannot occupy every worker. An
 // object that waits for its turn occupies no worker. It is enqueued again when its turn comes.

@@ -3,8 +3,10 @@
 package managed
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -49,8 +51,8 @@ type Kind[T Object] struct {
 	Sync, Finalize func(context.Context, *Session, T) error
 	// Cluster returns the object's clusterRef. It is nil for a kind that sends no request to Garage.
 	Cluster func(T) v1beta1.ObjectReference
-	// Revoke is the part of Sync that must not wait for other objects. It is optional.
-	Revoke func(context.Context, *Session, T) error
+	// Revoke has the steps of Sync that must not wait for other objects, the most urgent first.
+	Revoke []func(context.Context, *Session, T) error
 }
 
 var eventRules = events.Rules{
@@ -64,7 +66,7 @@ var eventRules = events.Rules{
 }
 
 // Complete registers the reconciler of a kind. The concurrency in options applies to each namespace with
-// GarageClusters, and separately to syncs, deletions and revocations.
+// GarageClusters, and separately to the deletions and revocations of each tenant.
 func Complete[T Object](b *builder.Builder, options controller.Options, env Env, kind Kind[T]) error {
 	turns := &lanes{width: max(options.MaxConcurrentReconciles, 1)}
 	if kind.Cluster != nil {
@@ -80,7 +82,8 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 		return resource.Handler{
 			Sync: func(ctx context.Context) error { return kind.takeTurn(ctx, s, turns, "sync", kind.Sync) },
 			Finalize: func(ctx context.Context) error {
-				return kind.takeTurn(ctx, s, turns, "deletion", func(ctx context.Context, s *Session, object T) error {
+				lane := object.GetNamespace() + "/deletion"
+				return kind.takeTurn(ctx, s, turns, lane, func(ctx context.Context, s *Session, object T) error {
 					if err := s.CheckCurrent(ctx); err != nil {
 						return err
 					}
@@ -96,7 +99,7 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 
 // takeTurn runs the function if its lane has room. Otherwise the object only revokes access while it waits.
 func (k Kind[T]) takeTurn(
-	ctx context.Context, s *Session, turns *lanes, purpose string, run func(context.Context, *Session, T) error,
+	ctx context.Context, s *Session, turns *lanes, lane string, run func(context.Context, *Session, T) error,
 ) error {
 	object := s.object.(T)
 	if k.Cluster == nil {
@@ -105,22 +108,22 @@ func (k Kind[T]) takeTurn(
 	var waiting []string
 	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)}
 	defer func() { turns.leave(request, waiting) }()
-	enter := func(purpose string) bool {
-		lane := Locate(object, k.Cluster(object)).Namespace + "/" + purpose
+	enter := func(lane string) bool {
+		lane = Locate(object, k.Cluster(object)).Namespace + "/" + lane
 		admitted := turns.enter(lane, request)
 		if !admitted {
 			waiting = append(waiting, lane)
 		}
 		return admitted
 	}
-	if enter(purpose) {
+	if enter(lane) {
 		return s.withFailover(func() error { return run(ctx, s, object) })
 	}
-	if k.Revoke != nil && enter("revocation") {
-		if err := s.withFailover(func() error { return k.Revoke(ctx, s, object) }); err != nil {
-			return err
+	for i, revoke := range k.Revoke {
+		if !enter(fmt.Sprint(object.GetNamespace(), "/revocation/", i)) {
+			break
 		}
-		if err := s.SaveStatus(ctx); err != nil {
+		if err := cmp.Or(s.withFailover(func() error { return revoke(ctx, s, object) }), s.SaveStatus(ctx)); err != nil {
 			return err
 		}
 	}

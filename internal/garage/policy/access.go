@@ -54,6 +54,15 @@ func (a Access) Without(other Access) Access {
 	return left
 }
 
+// Permissions returns the access without its local aliases.
+func (a Access) Permissions() Access {
+	permissions := Access{}
+	for id, entry := range a {
+		permissions.Add(id, entry.Permissions)
+	}
+	return permissions
+}
+
 // List returns the entries, sorted by bucket ID.
 func (a Access) List() []v1beta1.BucketAccess {
 	return slices.SortedFunc(maps.Values(a), func(x, y v1beta1.BucketAccess) int {

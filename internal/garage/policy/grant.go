@@ -51,3 +51,9 @@ func coversTarget(targets []v1beta1.GrantTo, ref Reference) bool {
 		return to.Kind == ref.ToKind && (to.Name == ref.ToName || to.Name == "" && !ref.Unmanaged)
 	})
 }
+
+// SharesBucket reports whether the grant gives any other namespace's keys access to a GarageBucket of that name.
+func SharesBucket(grant *v1beta1.GarageReferenceGrant, name string) bool {
+	return coversTarget(grant.Spec.To, Reference{ToKind: v1beta1.KindGarageBucket, ToName: name}) &&
+		slices.ContainsFunc(grant.Spec.From, func(from v1beta1.GrantFrom) bool { return from.Kind == v1beta1.KindGarageKey })
+}

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -19,6 +22,28 @@ func RotationLoss(key *v1beta1.GarageKey) loss.Loss {
 		return nil
 	}
 	return loss.Loss{loss.Whole("key", key.Status.AccessKeyID)}
+}
+
+// LongAgo is an expiry that has passed on every node, whatever its clock.
+var LongAgo = time.Unix(1, 0).UTC()
+
+// Overdue returns the expiry to set on each key that must no longer work and may still do so. Every expiry is in the
+// past, so applying it needs no grant.
+func Overdue(key *v1beta1.GarageKey, now time.Time) map[string]time.Time {
+	overdue, status := map[string]time.Time{}, key.Status
+	passed := func(at *metav1.Time) bool { return at != nil && !at.After(now) }
+	deleted := key.DeletionTimestamp != nil && key.Spec.DeletionPolicy != v1beta1.DeletionRetain
+	if deleted {
+		overdue[status.AccessKeyID] = LongAgo
+	} else if passed(key.Spec.ExpiresAt) && !passed(status.ExpiresAt) {
+		overdue[status.AccessKeyID] = key.Spec.ExpiresAt.UTC()
+	}
+	end, started := OverlapEnd(key)
+	noOverlap := ptr.Deref(key.Spec.Rotation.OverlapSeconds, defaultOverlapSeconds) == 0
+	if status.PreviousKey != nil && (deleted || noOverlap || passed(key.Spec.ExpiresAt) || started && !end.After(now)) {
+		overdue[status.PreviousKey.AccessKeyID] = LongAgo
+	}
+	return overdue
 }
 
 // Inherited returns what a rotation must still copy from the previous key to the current one. Journalled access is

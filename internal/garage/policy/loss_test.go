@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -170,6 +172,39 @@ func TestOverwrittenSettings(t *testing.T) {
 		}
 		if got := OverwrittenSettings(adminapi.Bucket{}, c.update); len(got) > 0 {
 			t.Errorf("%s: a bucket without settings loses %q", name, got)
+		}
+	}
+}
+
+func TestOverdue(t *testing.T) {
+	type key = v1beta1.GarageKey
+	now := time.Unix(9000, 0)
+	past, future := new(metav1.Unix(8000, 0)), new(metav1.Unix(9001, 0))
+	rotating := func(overlap int32, replaced *metav1.Time) func(*key) {
+		return func(k *key) {
+			k.Spec.Rotation.OverlapSeconds = &overlap
+			k.Status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: "old", ReplacedAt: replaced}
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*key)
+		want   string
+	}{
+		"steady":             {func(*key) {}, ""},
+		"future expiry":      {func(k *key) { k.Spec.ExpiresAt = future }, ""},
+		"past expiry":        {func(k *key) { k.Spec.ExpiresAt, k.Status.ExpiresAt = past, future }, "new"},
+		"already expired":    {func(k *key) { k.Spec.ExpiresAt, k.Status.ExpiresAt = past, past }, ""},
+		"deleted":            {func(k *key) { k.DeletionTimestamp = past; rotating(5000, past)(k) }, "new old"},
+		"retained":           {func(k *key) { k.DeletionTimestamp, k.Spec.DeletionPolicy = past, v1beta1.DeletionRetain }, ""},
+		"Secret not written": {rotating(1, nil), ""},
+		"no overlap":         {rotating(0, nil), "old"},
+		"overlapping":        {rotating(1001, past), ""},
+		"overlap ended":      {rotating(1000, past), "old"},
+	} {
+		k := &key{Status: v1beta1.GarageKeyStatus{AccessKeyID: "new"}}
+		c.change(k)
+		if got := strings.Join(slices.Sorted(maps.Keys(Overdue(k, now))), " "); got != c.want {
+			t.Errorf("%s: got %q", name, got)
 		}
 	}
 }

@@ -281,7 +281,7 @@ func TestKeyImport(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.apply(keyKind, "app", readWrite+`deletionPolicy: Retain,
 		importKey: {secretRef: {name: old}, accessKeyIdKey: id, secretAccessKeyKey: key}`)
-	f.await(keyKind, "app", v1beta1.ReasonSecretNotReady)
+	f.Expect(f.await(keyKind, "app", v1beta1.ReasonSecretNotReady)).To(gomega.HaveSuffix("keys id and key."))
 	f.createSecret("old", map[string]string{"id": old.AccessKey, "key": old.SecretKey})
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 	f.deleteAndWait(keyKind, "app")

@@ -3,6 +3,7 @@
 package garageresources
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"testing"
@@ -45,13 +46,15 @@ func TestRotationKeepsBuckets(t *testing.T) {
 	last, err := f.admin.GetKey(ctx, f.key("app").AccessKeyID)
 	f.must(err)
 	f.Expect(last.Buckets).To(gomega.HaveLen(3))
-	f.deleteAndWait(keyKind, "app")
+	ids := map[string]string{}
 	for _, bucket := range last.Buckets {
-		if bucket.ID != manual.ID {
-			f.Expect(f.observed(bucket.LocalAliases[0] + "-" + bucket.ID[:16]).ID).To(gomega.Equal(bucket.ID))
-			f.awaitEvent("BucketRenamed", "is now named")
-		}
+		ids[cmp.Or(bucket.LocalAliases...)] = bucket.ID
 	}
+	f.Expect(f.admin.CreateBucket(ctx, "late-"+ids["late"][:16])).Error().To(gomega.Succeed())
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(f.observed("early-" + ids["early"][:16]).ID).To(gomega.Equal(ids["early"]))
+	f.Expect(f.admin.GetBucket(ctx, ids["late"])).To(gomega.HaveField("GlobalAliases", gomega.HaveLen(1)))
+	f.awaitEvent("BucketRenamed", "is now named")
 }
 
 func TestImportedKeySurvivesRecreation(t *testing.T) {
@@ -86,6 +89,18 @@ func TestImportedKeySurvivesRecreation(t *testing.T) {
 	eve.ready(keyKind, "again", imported)
 	f.Expect(key.list()).To(beForbidden(), "the grant was withdrawn while the GarageKey did not exist")
 	f.Expect(f.admin.GetKey(ctx, key.AccessKey)).To(gomega.HaveField("Expiration", gomega.BeZero()))
+
+	// A grant for a bucket's ID outlasts its adoption in the cluster's namespace.
+	legacy, err := f.admin.CreateBucket(ctx, "legacy")
+	f.must(err)
+	f.apply(grantKind, "legacy", "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageBucket, name: %q}]",
+		eve.namespace, legacy.ID)
+	f.ready(bucketKind, "legacy", "bucketId: %q", legacy.ID)
+	eve.ready(keyKind, "again", imported+"bucketPermissions: [{globalAlias: legacy, read: true}]")
+
+	f.deleteAndWait(clusterKind, "garage")
+	eve.deleteAndWait(keyKind, "again")
+	eve.awaitEvent("KeyNotRevoked", "--expires-in")
 }
 
 func TestRestoredSecretKeepsItsCredentials(t *testing.T) {

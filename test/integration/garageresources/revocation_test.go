@@ -5,8 +5,10 @@ package garageresources
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -111,6 +114,82 @@ func TestTenantCannotBlockRevocation(t *testing.T) {
 	f.Eventually(eve.s3("guest", "videos").list).Should(beForbidden())
 	f.Eventually(func() bool { return eve.key("guest").ManagedCreateBucket }).Should(gomega.BeFalse())
 	f.Expect(eve.s3("guest", "second").put("", "")).To(beForbidden())
+
+	f.must(eve.s3("guest", "first").list())
+	eve.patch(eve.object(keyKind, "guest"), `{"spec":{"expiresAt":"2020-01-01T00:00:00Z"}}`)
+	f.Eventually(eve.s3("guest", "first").list).Should(beForbidden())
+}
+
+// The tenant deletes its own GarageBuckets, so that the operator has slow revocations of unmanaged buckets to do.
+func TestOwnRevocationsComeLast(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const buckets = 8
+	var slow sync.Map
+	var slowDenials atomic.Int32
+	f := newFixture(t, 2)
+	transport := roundTripper(func(request *http.Request) (*http.Response, error) {
+		if endpointOf(request) == "DenyBucketKey" {
+			body, _ := request.GetBody()
+			var change adminapi.PermissionChange
+			_ = json.NewDecoder(body).Decode(&change)
+			if _, isSlow := slow.Load(change.BucketID); isSlow {
+				slowDenials.Add(1)
+				<-time.After(2 * time.Second)
+			}
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	})
+	f.startOperator(nil, transport)
+	f.startServer()
+	alice, eve := f.startTenants()
+	for i := range buckets {
+		eve.ready(bucketKind, fmt.Sprint("own", i), "")
+		slow.Store(eve.bucket(fmt.Sprint("own", i)).BucketID, true)
+	}
+	eve.ready(keyKind, "guest", "allBuckets: {read: true}, bucketPermissions: [{globalAlias: photos, read: true}]")
+	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta1.GarageBucket{}, client.InNamespace(eve.namespace)))
+	f.Eventually(slowDenials.Load).Should(gomega.BeNumerically(">", 0))
+
+	alice.deleteAndWait(bucketKind, "photos")
+	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
+	f.Expect(slowDenials.Load()).To(gomega.BeNumerically("<", buckets))
+	f.Eventually(func() []v1beta1.BucketAccess { return eve.key("guest").ManagedGrants }).Should(gomega.BeEmpty())
+}
+
+// Replies about the key grow too large, or copying its buckets fails. Its holder can cause both.
+func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
+	t.Parallel()
+	var huge, failing atomic.Value
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if failing.Load() == endpointOf(request) {
+			return nil, http.ErrHandlerTimeout
+		}
+		response, err := http.DefaultTransport.RoundTrip(request)
+		if err == nil && huge.Load() == request.URL.Query().Get("id") {
+			_ = response.Body.Close()
+			response.Body = io.NopCloser(strings.NewReader(strings.Repeat(" ", 11<<20)))
+		}
+		return response, err
+	}))
+	f.startServer()
+	f.ready(keyKind, "app", "permissions: {createBucket: true}")
+	leaked := f.s3("app", "mine")
+	f.must(leaked.put("", ""))
+	failing.Store("AddBucketAlias")
+	f.apply(keyKind, "app", "rotation: {revision: a, overlapSeconds: 0}")
+	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
+	f.Expect(leaked.list()).To(beForbidden())
+	failing.Store("")
+	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+
+	current := f.s3("app", "mine")
+	f.must(current.list())
+	huge.Store(current.AccessKey)
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(current.list()).To(beForbidden())
+	f.awaitEvent("KeyNotDeleted", current.AccessKey)
 }
 
 // Requests about the tenant's keys hang, both behind its own handle and in the shared cluster.

@@ -109,6 +109,12 @@ func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	server := &realgarage.Server{S3: "http://" + f.kubelet.Addr("garage-storage-0-0") + ":3900"}
 	f.Eventually(func() error { return app.Put(t.Context(), server, "object", []byte("text")) }).Should(gomega.Succeed())
 
+	grant := func(to string) string {
+		return manifest("GarageReferenceGrant", "tenants", "from: [{kind: GarageKey, namespace: eve}], to: [{kind: "+to+"}]")
+	}
+	f.must(f.apply(grant("GarageBucket")))
+	f.expect("export garage/garage", 0, "GarageReferenceGrant tenants would share it")
+	f.must(f.apply(grant("GarageCluster")))
 	f.must(f.apply(f.expect("export garage/garage --all", 0, "name: data", "name: other-2").stdout))
 	for _, name := range []string{"data", "other"} {
 		f.Expect(get(f, name, &garagev1beta1.GarageBucket{}).Generation).To(gomega.BeEquivalentTo(1), name)
