@@ -14,6 +14,8 @@ const (
 	// elementBytes estimates the memory for one account, stream or consumer, excluding strings and peers. It includes
 	// the reports that package settled derives from it.
 	elementBytes = 384
+	// configBytes is the size of a StreamConfig without its strings.
+	configBytes = 128
 	// peerBytes is the size of a Peer without its name.
 	peerBytes = 24
 	// bufferFactor converts buffered JSON text to memory. It allows for buffer growth and for the decoded value.
@@ -97,7 +99,7 @@ func (d *decoder) value(target any) error {
 		err = d.object(Fields{
 			"server_id": &t.ServerID, "disabled": &t.Disabled, "meta_cluster": &t.Meta,
 			"account_details": &t.Accounts, "total": &t.Total, "config": &t.Config,
-			"memory": &t.Memory, "storage": &t.Storage,
+			"memory": &t.Memory, "storage": &t.Storage, "ha_assets": &t.HAAssets, "limits": &t.GroupLimits,
 			"reserved_memory": &t.ReservedMemory, "reserved_storage": &t.ReservedStorage,
 		})
 	case *Account:
@@ -105,7 +107,7 @@ func (d *decoder) value(target any) error {
 	case *Stream:
 		err = d.object(Fields{
 			"name": &t.Name, "config": &t.Config, "state": &t.State, "cluster": &t.Cluster,
-			"consumer_detail": &t.Consumers,
+			"consumer_detail": &t.Consumers, "created": &t.Created,
 		})
 	case *[]Account:
 		err = decodeArray(d, t)
@@ -205,7 +207,12 @@ func (c *StreamConfig) bytes() int {
 	if c == nil {
 		return 0
 	}
-	return len(c.Storage) + len(c.Retention)
+	total := configBytes + len(c.Name) + len(c.Storage) + len(c.Retention) + len(c.Placement.Cluster) +
+		len(c.Metadata.Owner)
+	for _, tag := range c.Placement.Tags {
+		total += peerBytes + len(tag)
+	}
+	return total
 }
 
 func (c *ConsumerConfig) bytes() int {
@@ -219,7 +226,7 @@ func (g *Group) bytes() int {
 	if g == nil {
 		return 0
 	}
-	total := len(g.RaftGroup) + len(g.Leader)
+	total := len(g.Name) + len(g.RaftGroup) + len(g.Leader)
 	for _, peer := range g.Replicas {
 		total += peerBytes + len(peer.Name)
 	}

@@ -63,12 +63,19 @@ type Jsz struct {
 	ReservedStorage uint64 `json:"reserved_storage"`
 	// Config holds the limits in effect.
 	Config Limits `json:"config"`
+	// HAAssets counts the server's replicated groups, and GroupLimits limits them.
+	HAAssets    int64 `json:"ha_assets,omitempty"`
+	GroupLimits struct {
+		MaxHAAssets int64 `json:"max_ha_assets,omitempty"`
+	} `json:"limits,omitzero"`
 }
 
 // Limits are a server's JetStream limits, in bytes.
 type Limits struct {
 	MaxMemory  int64 `json:"max_memory"`
 	MaxStorage int64 `json:"max_storage"`
+	// UniqueTag is the prefix of the tag in which the replicas of a stream must differ, or "".
+	UniqueTag string `json:"unique_tag,omitempty"`
 }
 
 // Healthz is the detailed /healthz reply.
@@ -106,7 +113,8 @@ type Account struct {
 
 // Stream is one replica of a stream.
 type Stream struct {
-	Name string `json:"name"`
+	Name    string    `json:"name"`
+	Created time.Time `json:"created,omitzero"`
 	// Config is nil unless it was requested. Client.Jsz always requests it.
 	Config *StreamConfig `json:"config,omitempty"`
 	// State holds the replica's message counters.
@@ -121,15 +129,26 @@ type Stream struct {
 type StreamState struct {
 	Messages uint64 `json:"messages"`
 	// LastSeq is the sequence number of the last message that the replica stored, or 0.
-	LastSeq uint64 `json:"last_seq"`
+	LastSeq   uint64 `json:"last_seq"`
+	Consumers int    `json:"consumer_count,omitempty"`
 }
 
-// StreamConfig holds a stream's storage and replication settings.
+// StreamConfig holds a stream's storage, replication and placement settings.
 type StreamConfig struct {
+	Name string `json:"name,omitempty"`
 	// Storage is file or memory.
 	Storage   string `json:"storage,omitempty"`
 	Replicas  int    `json:"num_replicas"`
 	Retention string `json:"retention"`
+	MaxBytes  int64  `json:"max_bytes,omitempty"`
+	Placement struct {
+		Cluster string   `json:"cluster,omitempty"`
+		Tags    []string `json:"tags,omitempty"`
+	} `json:"placement,omitzero"`
+	Metadata struct {
+		// Owner is the JetStream controller's ownership marker.
+		Owner string `json:"jetstream.nats.mikluko.io/owner,omitempty"`
+	} `json:"metadata,omitzero"`
 }
 
 // Consumer is one replica of a consumer.
@@ -149,6 +168,8 @@ type ConsumerConfig struct {
 
 // Group is the Raft group of a stream or consumer as one of its members sees it.
 type Group struct {
+	// Name is the NATS cluster of the reporting server.
+	Name string `json:"name,omitempty"`
 	// RaftGroup is the group's name. It is empty if the server runs no Raft node, because there is only one replica or
 	// the server is starting. In both cases the server reports itself as Leader.
 	RaftGroup string `json:"raft_group,omitempty"`
@@ -156,8 +177,10 @@ type Group struct {
 	Leader string `json:"leader,omitempty"`
 	// Replicas are the other members, with this server among them only when it knows no leader.
 	Replicas []Peer `json:"replicas,omitempty"`
-	// Desired is present while the group changes its members.
-	Desired *struct{} `json:"desired,omitempty"`
+	// Desired is present while the group changes its members. Its Name is the target NATS cluster, if that is known.
+	Desired *struct {
+		Name string `json:"name,omitempty"`
+	} `json:"desired,omitempty"`
 }
 
 // Peer is a Raft group member as seen by another member.

@@ -75,9 +75,9 @@ func Judge(o Observation) Verdict {
 		return v
 	}
 	// A single target without a meta group is standalone and has no Raft groups.
-	clustered := len(o.Servers) > 1 || answers[0].clustered()
+	clustered := o.OneAccount || len(o.Servers) > 1 || answers[0].clustered()
 	for _, answer := range answers {
-		if !answer.JetStreamUp || (clustered && !answer.clustered()) {
+		if !answer.JetStreamUp || clustered && !answer.clustered() && !o.OneAccount {
 			v.Down = append(v.Down, answer.name)
 		}
 	}
@@ -292,7 +292,7 @@ func merge(answers []answering) []merged {
 // claimedBy reports whether the reporting server, name, leads the group. A starting server reports itself as leader
 // before it runs a Raft node, which is correct only for a single replica.
 func (r Report) claimedBy(name string) bool {
-	return r.Leader == name && (r.Raft || r.Replicas == 1)
+	return r.Leader == name && name != "" && (r.Raft || r.Replicas == 1)
 }
 
 // judgeGroups fills Groups, MetaLeader and OutsideMeta.

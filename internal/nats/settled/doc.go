@@ -1,5 +1,6 @@
 // Package settled evaluates whether a NATS cluster is Settled: every Raft group (meta, stream and consumer) has a
-// leader, and every member is online and current. This gates each restart or removal of a server.
+// leader, and every member is online and current. This gates each restart or removal of a server, and each move of a
+// balancer.
 //
 // Observe queries the servers, Judge evaluates the result, and Check does both. None of them writes or keeps state.
 // Callers observe again immediately before they act.

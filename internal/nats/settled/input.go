@@ -24,6 +24,8 @@ type Target struct {
 type Observation struct {
 	// JetStream is true if the cluster should run JetStream.
 	JetStream bool
+	// OneAccount is true if Servers has only what the leaders report about one account; see CheckAccount.
+	OneAccount bool
 	// Servers holds every target, in the order they were given.
 	Servers []Server
 	// RemoteMeta is the reply of a meta leader in another cluster of the supercluster, or nil.

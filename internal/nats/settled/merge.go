@@ -13,7 +13,8 @@ func (o Observation) Merge(earlier Observation) Observation {
 	before, now := processes(earlier), processes(o)
 	same := func(server string) bool { return now[server].ID != "" && now[server].ID == before[server].ID }
 	led := leaderReports(earlier)
-	both := Observation{JetStream: o.JetStream, Servers: slices.Clone(o.Servers), RemoteMeta: o.RemoteMeta}
+	both := o
+	both.Servers = slices.Clone(o.Servers)
 	if is, was := o.RemoteMeta, earlier.RemoteMeta; is != nil && was != nil && is.Leader == was.Leader {
 		both.RemoteMeta = new(is.merge(*was, same))
 	}

@@ -245,8 +245,50 @@ const (
 // Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, it
 // polls for about a second and merges the observations; see Observation.Merge.
 func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
+	r := newReader(api, jetstream).withHealth()
+	return poll(ctx, func() (Observation, func()) {
+		defer func() { r.health = nil }()
+		return r.observeLeased(ctx, targets)
+	})
+}
+
+// CheckAccount is like Check for a client that can only list the streams and consumers of its own account. Such a list
+// has the report of each group's leader, which includes the replicas that are still copying messages. It does not show
+// the meta group or write errors.
+func CheckAccount(ctx context.Context, list func() (monitorapi.Account, error)) (Verdict, error) {
+	var err error
+	verdict := poll(ctx, func() (Observation, func()) {
+		var account monitorapi.Account
+		account, err = list()
+		return fromLeaders(account), func() {}
+	})
+	return verdict, err
+}
+
+// fromLeaders returns an observation in which each server reports the groups that it leads.
+func fromLeaders(account monitorapi.Account) Observation {
+	var listed Answer
+	listed.addAccount(account)
+	led := map[string][]Report{"": nil} // "" has the groups without a leader
+	for _, report := range listed.Reports {
+		report.LastSeq = 0 // the followers' sequences are unknown
+		led[report.Leader] = append(led[report.Leader], report)
+		for _, member := range report.Members {
+			led[member.Name] = slices.Clip(led[member.Name])
+		}
+	}
+	o := Observation{JetStream: true, OneAccount: true}
+	for _, name := range slices.Sorted(maps.Keys(led)) {
+		answer := Answer{ServerFacts: ServerFacts{ID: name}, JetStreamUp: true, Reports: led[name]}
+		o.Servers = append(o.Servers, Server{Name: name, Answer: fact.Known(answer)})
+	}
+	return o
+}
+
+// poll judges the observations that observe returns, each with the function that releases its memory.
+func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 	start := time.Now()
-	observed, release := newReader(api, jetstream).withHealth().observeLeased(ctx, targets)
+	observed, release := observe()
 	defer func() { release() }()
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
@@ -262,7 +304,7 @@ func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool
 			return verdict
 		case <-time.After(pollInterval):
 		}
-		next, releaseNext := newReader(api, jetstream).observeLeased(ctx, targets)
+		next, releaseNext := observe()
 		observed = next.Merge(observed)
 		release()
 		release = releaseNext

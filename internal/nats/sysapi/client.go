@@ -1,11 +1,11 @@
-// Package sysapi sends monitoring, reload and membership requests to nats-servers through their system account.
+// Package sysapi is the client for the system account of nats-servers, which all three NATS controllers use.
 //
-// Queries address a server by name and reloads address a process by ID; the connected server routes them. Replies use
-// the monitorapi types. There are no retries and no caching, and errors never include credentials.
+// A Client queries one server at a time. Queries address a server by name and reloads address a process by ID; the
+// connected server routes them. Replies use the monitorapi types. Broadcast collects the replies of all servers. There
+// are no retries and no caching, and errors never include credentials.
 //
-// The user must be allowed to publish to $SYS.REQ.SERVER.PING.{VARZ,JSZ,HEALTHZ,GATEWAYZ,LEAFZ} and
-// $SYS.REQ.SERVER.*.RELOAD, and to subscribe below _INBOX.cluster-controller. Removing a server also needs
-// $JS.API.SERVER.{EVACUATE,REMOVE} and $JS.API.META.LEADER.STEPDOWN. Pool reuses connections across reconciles.
+// Dial and Pool provide the cluster controller's connections, and Over uses one that exists.
+// docs/reference/nats-permissions.md lists the subjects that each controller needs.
 package sysapi
 
 import (
@@ -37,12 +37,56 @@ const (
 
 // Client queries the servers of one NATS cluster over one connection.
 type Client struct {
+	// conn is nil unless the client was dialed.
 	conn *nats.Conn
-	// cluster restricts requests to the named cluster. It is empty for a standalone server.
-	cluster string
+	send func(ctx context.Context, subject string, body []byte) (*nats.Msg, error)
+	// filter restricts queries to one cluster or JetStream domain.
+	filter map[string]any
 	// refused holds the last permissions violation.
 	refused atomic.Pointer[string]
 	suspect atomic.Bool
+}
+
+// Over returns a client for the JetStream domain of the connected server, which has the given ID, and that server's
+// description. send returns the payload of the reply to one request. The client cannot be closed.
+func Over(
+	ctx context.Context, send func(ctx context.Context, subject string, body []byte) ([]byte, error), id string,
+) (*Client, Description, error) {
+	c := &Client{send: func(ctx context.Context, subject string, body []byte) (*nats.Msg, error) {
+		data, err := send(ctx, subject, body)
+		return &nats.Msg{Data: data}, err
+	}}
+	var connected Description
+	err := c.request(ctx, "$SYS.REQ.SERVER."+id+".JSZ", nil, "the connected server", connected.fields())
+	if errors.Is(err, nats.ErrNoResponders) {
+		err = errors.New("the connection's user is not in the system account")
+	}
+	c.filter = map[string]any{"domain": connected.Server.Domain}
+	return c, connected, err
+}
+
+// A Description is a server's identity, and its JetStream state without accounts.
+type Description struct {
+	Server Sender
+	Jsz    monitorapi.Jsz
+}
+
+func (d *Description) fields() monitorapi.Fields {
+	return monitorapi.Fields{"server": &d.Server, "data": &d.Jsz}
+}
+
+// Describe returns the description of the named server.
+func (c *Client) Describe(ctx context.Context, server string) (Description, error) {
+	var reply Description
+	err := c.query(ctx, monitorapi.GroupsTimeout, server, "JSZ", nil, reply.fields())
+	return reply, err
+}
+
+// Stats returns the routes of the named server.
+func (c *Client) Stats(ctx context.Context, server string) (Stats, error) {
+	var reply Stats
+	err := c.query(ctx, monitorapi.GroupsTimeout, server, "STATSZ", nil, monitorapi.Fields{"statsz": &reply})
+	return reply, err
 }
 
 // Varz returns information about the named server's process.
@@ -57,9 +101,16 @@ func (c *Client) Varz(ctx context.Context, server string) (monitorapi.Varz, erro
 
 // Jsz returns the named server's Raft groups for up to limit accounts starting at offset, sorted by account ID.
 func (c *Client) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
+	return c.Streams(ctx, server, offset, limit, true)
+}
+
+// Streams is like Jsz, but can omit the consumers.
+func (c *Client) Streams(
+	ctx context.Context, server string, offset, limit int, consumers bool,
+) (monitorapi.Jsz, error) {
 	var reply monitorapi.Jsz
 	err := c.query(ctx, monitorapi.GroupsTimeout, server, "JSZ", map[string]any{
-		"accounts": true, "streams": true, "consumer": true, "config": true, "offset": offset, "limit": limit,
+		"accounts": true, "streams": true, "consumer": consumers, "config": true, "offset": offset, "limit": limit,
 	}, &reply)
 	if err == nil && reply.ServerID == "" {
 		err = fmt.Errorf("query %s over $SYS: the reply to JSZ names no server", server)
@@ -92,30 +143,22 @@ func (c *Client) query(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body := map[string]any{"server_name": server, "exact_match": true}
-	if c.cluster != "" {
-		body["cluster"] = c.cluster
-	}
+	maps.Copy(body, c.filter)
 	maps.Copy(body, options)
-	return c.request(ctx, "$SYS.REQ.SERVER.PING."+what, body, server, reply)
+	return c.request(ctx, Ping(what), body, server, reply)
 }
 
-// request sends one request and decodes the data of its reply.
+// request sends one request and decodes the data of its reply. If reply is a monitorapi.Fields, it selects the fields
+// of the whole reply instead.
 func (c *Client) request(ctx context.Context, subject string, body map[string]any, to string, reply any) error {
 	failed := func(err error) error { return fmt.Errorf("query %s over $SYS: %s: %w", to, subject, err) }
-	message := nats.NewMsg(subject)
-	if strings.HasPrefix(subject, "$SYS.") { // the JetStream API drops system account requests that have a header
-		message.Header.Set("Accept-Encoding", "gzip")
-	}
+	var payload []byte
 	if body != nil {
-		data, err := json.Marshal(body)
-		if err != nil {
-			return failed(err)
-		}
-		message.Data = data
+		payload, _ = json.Marshal(body) // the values are strings, numbers and booleans
 	}
-	answer, err := c.conn.RequestMsgWithContext(ctx, message)
+	answer, err := c.send(ctx, subject, payload)
 	if err != nil {
-		return failed(c.explain(subject, err))
+		return failed(err)
 	}
 	data, err := unpack(answer)
 	if err != nil {
@@ -124,7 +167,11 @@ func (c *Client) request(ctx context.Context, subject string, body map[string]an
 	var refusal *struct {
 		Description string `json:"description"`
 	}
-	envelope := monitorapi.Fields{"data": reply, "error": &refusal}
+	envelope, whole := reply.(monitorapi.Fields)
+	if !whole {
+		envelope = monitorapi.Fields{"data": reply}
+	}
+	envelope["error"] = &refusal
 	if err := monitorapi.Decode(ctx, data, len(answer.Data), envelope); err != nil {
 		return failed(fmt.Errorf("read the reply: %w", err))
 	}
@@ -140,16 +187,21 @@ var (
 	errSilent  = errors.New("no answer")
 )
 
-// explain returns the cause of an unanswered request. Permissions violations arrive asynchronously, so the request
-// itself only times out.
-func (c *Client) explain(subject string, err error) error {
-	if refused := c.refused.Load(); refused != nil && strings.Contains(*refused, subject) {
-		return errors.New(*refused)
+// sendCompressed requests a compressed reply over the client's own connection, and explains a missing one. Permissions
+// violations arrive asynchronously, so the request itself only times out.
+func (c *Client) sendCompressed(ctx context.Context, subject string, body []byte) (*nats.Msg, error) {
+	message := &nats.Msg{Subject: subject, Header: nats.Header{}, Data: body}
+	if strings.HasPrefix(subject, "$SYS.") { // the JetStream API drops system account requests that have a header
+		message.Header.Set("Accept-Encoding", "gzip")
 	}
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders) {
-		return errSilent
+	answer, err := c.conn.RequestMsgWithContext(ctx, message)
+	switch {
+	case err != nil && strings.Contains(c.Denied(), subject):
+		return nil, errors.New(c.Denied())
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrNoResponders):
+		return nil, errSilent
 	}
-	return err
+	return answer, err
 }
 
 // Denied returns the last permissions violation that a server reported, or "". It explains requests that time out.

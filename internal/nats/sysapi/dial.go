@@ -47,7 +47,8 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	if err := CheckCredentials(options.Credentials); err != nil {
 		return nil, err
 	}
-	client := &Client{cluster: options.Cluster}
+	client := &Client{filter: map[string]any{"cluster": options.Cluster}}
+	client.send = client.sendCompressed
 	settings := []nats.Option{
 		nats.Name("nats-cluster-controller"),
 		nats.UserCredentialBytes(options.Credentials),

@@ -13,11 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
-)
-
-const (
-	subjectUpdate = "$SYS.REQ.CLAIMS.UPDATE"
-	subjectDelete = "$SYS.REQ.CLAIMS.DELETE"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 // Stored is the result of a lookup. Lookup replies do not identify their server.
@@ -43,7 +39,7 @@ func (s Stored) Count(token string) int {
 func (s *Servers) Lookup(ctx context.Context, account string) (Stored, error) {
 	var stored Stored
 	expected := s.fullResolvers()
-	err := s.broadcast(ctx, "$SYS.REQ.ACCOUNT."+account+".CLAIMS.LOOKUP", nil, func(data []byte) bool {
+	err := s.broadcast(ctx, sysapi.ClaimsLookup(account), nil, func(data []byte) bool {
 		stored.JWTs = append(stored.JWTs, string(data))
 		return len(stored.JWTs) >= expected
 	})
@@ -54,7 +50,7 @@ func (s *Servers) Lookup(ctx context.Context, account string) (Stored, error) {
 // Push sends an account JWT to every server. A server overwrites its stored JWT even if the new one is older or has an
 // untrusted signer, so the caller must first check Lookup and Trust.
 func (s *Servers) Push(ctx context.Context, token string) (Failures, error) {
-	replies, err := s.gather(ctx, subjectUpdate, []byte(token))
+	replies, err := s.gather(ctx, sysapi.ClaimsUpdate, []byte(token))
 	return s.failures(replies), err
 }
 
@@ -71,7 +67,7 @@ func (s *Servers) requestDelete(ctx context.Context, signer keys.Key, accounts [
 	if err != nil {
 		return nil, fmt.Errorf("signing the delete request: %w", err)
 	}
-	return s.gather(ctx, subjectDelete, []byte(token))
+	return s.gather(ctx, sysapi.ClaimsDelete, []byte(token))
 }
 
 // A verdict is one server's response to a signing key.
@@ -135,12 +131,12 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 	if account == "" {
 		return nil, errors.New("the public key is unknown") // an empty filter would match every account
 	}
-	const subject = "$SYS.REQ.SERVER.PING.JSZ"
+	subject := sysapi.Ping("JSZ")
 	request := fmt.Appendf(nil, `{"account":%q,"streams":true,"config":true,"consumer":%t}`, account, withConsumers)
 	replies, err := s.gather(ctx, subject, request)
-	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(replies)), reply.lacksAccount) {
+	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(replies)), lacksAccount) {
 		// A server loads an account on first use. Listing its connections counts as a use, and JSZ does not.
-		_, err = s.gather(ctx, "$SYS.REQ.SERVER.PING.CONNZ", fmt.Appendf(nil, `{"acc":%q,"limit":1}`, account))
+		_, err = s.gather(ctx, sysapi.Ping("CONNZ"), fmt.Appendf(nil, `{"acc":%q,"limit":1}`, account))
 		if err == nil {
 			replies, err = s.gather(ctx, subject, request)
 		}
@@ -153,7 +149,7 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 	// The meta group still counts a server that has left the roster.
 	peers, replied := 0, 0
 	for name, reply := range replies {
-		if reply.lacksAccount() {
+		if lacksAccount(reply) {
 			failed[name] = cmp.Or(failed[name], "has not loaded the account")
 		}
 		if size := reply.Data.Meta.Size; size > 0 {
@@ -172,7 +168,7 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 }
 
 // lacksAccount reports whether a JSZ reply has no data for the account, although the server started with JetStream.
-func (r reply) lacksAccount() bool {
+func lacksAccount(r reply) bool {
 	return len(r.Data.Accounts) == 0 && (r.Server.JetStream || !r.Data.Disabled)
 }
 
@@ -182,7 +178,7 @@ func (s *Servers) Kick(ctx context.Context, account, user string) (int, error) {
 	if account == "" || user == "" {
 		return 0, errors.New("the public key is unknown") // an empty filter would match every connection
 	}
-	replies, err := s.gather(ctx, "$SYS.REQ.SERVER.PING.CONNZ", fmt.Appendf(nil, `{"acc":%q,"user":%q}`, account, user))
+	replies, err := s.gather(ctx, sysapi.Ping("CONNZ"), fmt.Appendf(nil, `{"acc":%q,"user":%q}`, account, user))
 	if err != nil {
 		return 0, err
 	}
@@ -191,7 +187,7 @@ func (s *Servers) Kick(ctx context.Context, account, user string) (int, error) {
 		for _, connection := range reply.Data.Connections {
 			found++
 			// The reply is irrelevant, because the next call verifies the result.
-			err := s.broadcast(ctx, "$SYS.REQ.SERVER."+reply.Server.ID+".KICK",
+			err := s.broadcast(ctx, sysapi.Kick(reply.Server.ID),
 				fmt.Appendf(nil, `{"cid":%d}`, connection.CID), func([]byte) bool { return true })
 			if err != nil {
 				return found, err

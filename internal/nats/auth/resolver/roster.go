@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 // ErrNotConfigured means that there is no system connection to use, as opposed to one that fails.
@@ -118,8 +119,8 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 		}
 	}
 	expected := 0
-	err = next.broadcast(ctx, "$SYS.REQ.SERVER.PING.STATSZ", nil, func(data []byte) bool {
-		if stats, ok := parseReply(data); ok {
+	err = next.broadcast(ctx, sysapi.Ping("STATSZ"), nil, func(data []byte) bool {
+		if stats := (reply{}); stats.Parse(data) {
 			next.record(stats, now)
 			expected = max(expected, stats.Stats.ActiveServers)
 		}
@@ -136,12 +137,12 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 
 // record adds the sender of a STATSZ reply and the peers that it has routes to.
 func (s *Servers) record(stats reply, now time.Time) {
-	sender := s.members[stats.sender()]
-	if sender.id != stats.Server.ID {
-		sender = member{id: stats.Server.ID, verdicts: &sync.Map{}}
+	from := s.members[sender(stats)]
+	if from.id != stats.Server.ID {
+		from = member{id: stats.Server.ID, verdicts: &sync.Map{}}
 	}
-	sender.responding, sender.lastSeen = true, now
-	s.members[stats.sender()] = sender
+	from.responding, from.lastSeen = true, now
+	s.members[sender(stats)] = from
 	for _, route := range stats.Stats.Routes {
 		if route.Name == "" {
 			continue
@@ -164,7 +165,7 @@ func (s *Servers) findCacheResolvers(ctx context.Context) error {
 	if err != nil || len(stored.JWTs) >= s.fullResolvers() {
 		return err
 	}
-	replies, err := s.gather(ctx, subjectUpdate, nil)
+	replies, err := s.gather(ctx, sysapi.ClaimsUpdate, nil)
 	for name, reply := range replies {
 		if server, known := s.members[name]; known {
 			server.cacheOnly = strings.Contains(reply.Error.Description, "jwt update cache")

@@ -2,23 +2,19 @@ package resolver
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
-
-// requestTimeout bounds the wait for the replies to one request.
-const requestTimeout = 2 * time.Second
 
 // Servers is an immutable snapshot of the roster. Servers are named cluster/server.
 type Servers struct {
@@ -66,77 +62,38 @@ func (s *Servers) processes() map[string]string {
 }
 
 // A reply contains the fields of the system API responses that this package uses.
-type reply struct {
-	Server struct {
-		Name, ID, Cluster string
-		JetStream         bool
-	}
-	Error struct{ Description string }
-	Data  struct {
-		Disabled    bool
-		Connections []struct{ CID uint64 }
-		Accounts    []struct {
-			Streams []claims.Stream `json:"stream_detail"`
-		} `json:"account_details"`
-		Meta struct {
-			Size int `json:"cluster_size"`
-		} `json:"meta_cluster"`
-	}
-	Stats struct {
-		Routes        []struct{ Name string }
-		ActiveServers int `json:"active_servers"`
-	} `json:"statsz"`
+type reply = sysapi.Reply[payload]
+
+type payload struct {
+	Disabled    bool
+	Connections []struct{ CID uint64 }
+	Accounts    []struct {
+		Streams []claims.Stream `json:"stream_detail"`
+	} `json:"account_details"`
+	Meta struct {
+		Size int `json:"cluster_size"`
+	} `json:"meta_cluster"`
 }
 
-func parseReply(data []byte) (reply, bool) {
-	var parsed reply
-	err := json.Unmarshal(data, &parsed)
-	return parsed, err == nil && parsed.Server.ID != ""
-}
+func sender(r reply) string { return path.Join(r.Server.Cluster, r.Server.Name) }
 
-func (r reply) sender() string { return path.Join(r.Server.Cluster, r.Server.Name) }
-
-// broadcast sends a request and passes each reply to receive, until receive returns true or the request times out. It
-// returns an error only if there is no reply.
 func (s *Servers) broadcast(ctx context.Context, subject string, body []byte, receive func([]byte) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	// SubscribeSync would allocate a 512 KiB channel for every request.
-	replies := make(chan *nats.Msg, 1024)
-	inbox, err := s.conn.ChanSubscribe(s.conn.NewInbox(), replies)
-	if err != nil {
-		return fmt.Errorf("subscribing to replies: %w", err)
+	err := sysapi.Broadcast(ctx, s.conn, subject, body, receive)
+	if errors.Is(err, sysapi.ErrNoReply) {
+		return fmt.Errorf("%w; the connection needs a user with the auth-controller preset and servers with a full "+
+			"resolver", err)
 	}
-	defer func() { _ = inbox.Unsubscribe() }()
-	if err := s.conn.PublishRequest(subject, inbox.Subject, body); err != nil {
-		return fmt.Errorf("sending the request: %w", err)
-	}
-	for err = errNoReply; ; err = nil {
-		select {
-		case message := <-replies:
-			if message.Header.Get("Status") != "" { // no responders
-				return err
-			}
-			if receive(message.Data) {
-				return nil
-			}
-		case <-ctx.Done():
-			return err
-		}
-	}
+	return err
 }
-
-var errNoReply = errors.New(
-	"no server replied; the connection needs a user with the auth-controller preset and servers with a full resolver")
 
 // gather broadcasts a request and returns the replies by server name.
 func (s *Servers) gather(ctx context.Context, subject string, body []byte) (map[string]reply, error) {
 	awaited := sets.New(s.names(func(_ string, server member) bool { return server.responding })...)
 	replies := map[string]reply{}
 	err := s.broadcast(ctx, subject, body, func(data []byte) bool {
-		if parsed, ok := parseReply(data); ok {
-			replies[parsed.sender()] = parsed
-			awaited.Delete(parsed.sender())
+		if parsed := (reply{}); parsed.Parse(data) {
+			replies[sender(parsed)] = parsed
+			awaited.Delete(sender(parsed))
 		}
 		return awaited.Len() == 0
 	})

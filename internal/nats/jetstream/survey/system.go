@@ -3,21 +3,21 @@ package survey
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"sync"
 
-	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
-
-const accountsPerPage = 256
 
 // System observes all accounts through the system account.
 type System struct {
@@ -26,97 +26,43 @@ type System struct {
 	ServerID string
 }
 
-// report is a JSZ, STATSZ or HEALTHZ reply.
-type report struct {
-	Error  *jsapi.Error `json:"error"`
-	Server struct {
-		Name    string   `json:"name"`
-		ID      string   `json:"id"`
-		Cluster string   `json:"cluster"`
-		Domain  string   `json:"domain"`
-		Tags    []string `json:"tags"`
-	} `json:"server"`
-	Stats struct {
-		Routes []jsapi.Peer `json:"routes"`
-	} `json:"statsz"`
-	Data jsz `json:"data"`
-}
-
-type jsz struct {
-	// Status and Error are set only in a HEALTHZ reply.
-	Status string `json:"status"`
-	Error  string `json:"error"`
-
-	// Meta is empty until the server has recovered its streams.
-	Meta     jsapi.Cluster `json:"meta_cluster"`
-	Total    int           `json:"total"`
-	Accounts []struct {
-		ID      string   `json:"id"`
-		Streams []stream `json:"stream_detail"`
-	} `json:"account_details"`
-
-	Memory          int64 `json:"memory"`
-	Storage         int64 `json:"storage"`
-	ReservedMemory  int64 `json:"reserved_memory"`
-	ReservedStorage int64 `json:"reserved_storage"`
-	HAAssets        int64 `json:"ha_assets"`
-	Config          struct {
-		MaxMemory  int64  `json:"max_memory"`
-		MaxStorage int64  `json:"max_storage"`
-		UniqueTag  string `json:"unique_tag"`
-	} `json:"config"`
-	Limits struct {
-		MaxHAAssets int64 `json:"max_ha_assets"`
-	} `json:"limits"`
-}
-
-func (r report) server() placement.Server {
-	d := r.Data
-	return placement.Server{
-		Name: r.Server.Name, ID: r.Server.ID, Cluster: r.Server.Cluster, Tags: r.Server.Tags,
-		Capacity: &placement.Capacity{
-			Memory:    d.Config.MaxMemory - max(d.Memory, d.ReservedMemory),
-			Storage:   d.Config.MaxStorage - max(d.Storage, d.ReservedStorage),
-			Groups:    max(cmp.Or(max(d.Limits.MaxHAAssets, 0), math.MaxInt64)-d.HAAssets, 0),
-			UniqueTag: d.Config.UniqueTag,
-		},
-	}
-}
-
 // Cluster observes the streams and consumers in the connected server's NATS cluster. known names the servers that were
 // in it earlier, because the meta group does not report the cluster of an offline server.
 func (s System) Cluster(ctx context.Context, known []string) (*Snapshot, error) {
-	return sample(ctx, func() (*Snapshot, error) {
-		r, err := s.begin(ctx)
-		if err != nil {
-			return nil, err
-		}
-		stats, err := r.query(ctx, "STATSZ", r.entry.Server.Name, nil)
-		if err != nil {
-			return nil, err
-		}
-		local := sets.New(known...).Insert(stats.Server.Name)
-		for _, route := range stats.Stats.Routes {
-			local.Insert(route.Name)
-		}
-		members := slices.DeleteFunc(r.metaMembers(ctx), func(p jsapi.Peer) bool { return !local.Has(p.Name) })
-		return r.readServers(ctx, members, true), nil
-	})
-}
-
-// Supercluster observes the streams, but not the consumers, on every member of the meta group.
-func (s System) Supercluster(ctx context.Context) (*Snapshot, error) {
-	r, err := s.begin(ctx)
+	client, connected, err := sysapi.Over(ctx, s.Send, s.ServerID)
 	if err != nil {
 		return nil, err
 	}
-	return r.readServers(ctx, r.metaMembers(ctx), false), nil
+	stats, err := client.Stats(ctx, connected.Server.Name)
+	if err != nil {
+		return nil, err
+	}
+	local := sets.New(known...).Insert(connected.Server.Name)
+	for _, route := range stats.Routes {
+		local.Insert(route.Name)
+	}
+	r := &recorder{client: client, consumers: true}
+	return r.snapshot(ctx, connected, local.Has, func(targets []settled.Target) settled.Verdict {
+		return settled.Check(ctx, checker{r}, targets, true)
+	}), nil
+}
+
+// Supercluster observes the streams, but not the consumers or health checks, on every member of the meta group.
+func (s System) Supercluster(ctx context.Context) (*Snapshot, error) {
+	client, connected, err := sysapi.Over(ctx, s.Send, s.ServerID)
+	if err != nil {
+		return nil, err
+	}
+	r := &recorder{client: client}
+	return r.snapshot(ctx, connected, func(string) bool { return true }, func(targets []settled.Target) settled.Verdict {
+		return settled.Judge(settled.Observe(ctx, r, targets, true))
+	}), nil
 }
 
 // CheckLoaded returns an error unless the servers of a NATS cluster have loaded every stream that is assigned to them.
 // JSZ omits the streams of an account that a server cannot resolve or has disabled, and only HEALTHZ reports them.
 func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, cluster string) error {
-	r, err := s.begin(ctx)
+	client, _, err := sysapi.Over(ctx, s.Send, s.ServerID)
 	if err != nil {
 		return err
 	}
@@ -124,105 +70,125 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 		if servers[i].Cluster != cluster {
 			return nil
 		}
-		health, err := r.query(ctx, "HEALTHZ", servers[i].Name, nil)
+		health, err := client.Healthz(ctx, servers[i].Name)
 		if err != nil {
-			return fmt.Errorf("cannot query %s, for which the user must be allowed to publish to "+
-				"$SYS.REQ.SERVER.PING.HEALTHZ: %w", servers[i].Name, err)
+			return fmt.Errorf("the user must be allowed to publish to %s: %w", sysapi.Ping("HEALTHZ"), err)
 		}
-		if health.Data.Status != "ok" {
-			return fmt.Errorf("%s reports %q", servers[i].Name, health.Data.Error)
+		if len(health.Errors) > 0 {
+			first := slices.MinFunc(health.Errors, func(a, b monitorapi.HealthError) int { return cmp.Compare(a.Error, b.Error) })
+			return fmt.Errorf("%s reports %q", servers[i].Name, first.Error)
 		}
 		return nil
 	})
 }
 
-// A reader builds one snapshot.
-type reader struct {
-	send jsapi.Transport
-	// entry is the report of the connected server.
-	entry report
-
-	mu       sync.Mutex
-	snapshot *Snapshot
+// A recorder is a settled.MonitorAPI that keeps each server's latest replies, so that a snapshot describes the state
+// that was judged.
+type recorder struct {
+	client    *sysapi.Client
+	consumers bool
+	replies   sync.Map // server name to *sysapi.Description
 }
 
-func (s System) begin(ctx context.Context) (*reader, error) {
-	r := &reader{send: s.Send, snapshot: newSnapshot()}
-	err := s.Send.Request(ctx, "$SYS.REQ.SERVER."+s.ServerID+".JSZ", nil, &r.entry)
-	if errors.Is(err, nats.ErrNoResponders) {
-		err = errors.New("the connection's user is not in the system account")
+// Varz returns the server's identity. The jetstream-controller preset does not allow VARZ, so it cannot tell whether
+// there is a gateway, and assumes that the meta leader can be behind one.
+func (r *recorder) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
+	reply, err := r.client.Describe(ctx, server)
+	r.replies.Store(server, &reply)
+	return monitorapi.Varz{ID: reply.Server.ID, Name: reply.Server.Name, Gateway: monitorapi.ListenerVarz{Port: -1}}, err
+}
+
+// Jsz follows Varz.
+func (r *recorder) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
+	page, err := r.client.Streams(ctx, server, offset, limit, r.consumers)
+	all := &r.replyOf(server).Jsz
+	all.Accounts = append(all.Accounts, page.Accounts...)
+	return page, err
+}
+
+func (r *recorder) replyOf(server string) *sysapi.Description {
+	reply, _ := r.replies.Load(server)
+	return reply.(*sysapi.Description)
+}
+
+// checker adds the optional queries of package settled to a recorder.
+type checker struct{ *recorder }
+
+// Healthz implements settled.HealthAPI.
+func (c checker) Healthz(ctx context.Context, server string) (monitorapi.Healthz, error) {
+	return c.client.Healthz(ctx, server)
+}
+
+// RemoteMeta implements settled.RemoteAPI.
+func (c checker) RemoteMeta(ctx context.Context, server string) (monitorapi.Meta, error) {
+	return c.client.RemoteMeta(ctx, server)
+}
+
+// snapshot reads the selected members of the meta group with judge, provided that all of them are online.
+func (r *recorder) snapshot(
+	ctx context.Context, connected sysapi.Description, selected func(server string) bool,
+	judge func([]settled.Target) settled.Verdict,
+) *Snapshot {
+	s := newSnapshot()
+	members, problem := r.metaMembers(ctx, leaderOf(connected))
+	if problem != "" {
+		s.Missing = append(s.Missing, problem)
 	}
-	return r, err
-}
-
-func (r *reader) query(ctx context.Context, endpoint, server string, options map[string]any) (out report, err error) {
-	body := map[string]any{"server_name": server, "domain": r.entry.Server.Domain, "exact_match": true}
-	maps.Copy(body, options)
-	if err = r.send.Request(ctx, "$SYS.REQ.SERVER.PING."+endpoint, body, &out); err == nil && out.Error != nil {
-		err = out.Error
-	}
-	return out, err
-}
-
-// metaMembers returns the members of the meta group according to its leader.
-func (r *reader) metaMembers(ctx context.Context) []jsapi.Peer {
-	problem := "the meta group has no leader"
-	if name := r.entry.Data.Meta.Leader; name != "" {
-		leader, err := r.query(ctx, "JSZ", name, nil)
-		if err != nil {
-			problem = fmt.Sprintf("cannot query the meta leader %s: %v", name, err)
-		} else if leader.Data.Meta.Leader == name {
-			return append(leader.Data.Meta.Replicas, jsapi.Peer{Name: name})
-		}
-	}
-	r.snapshot.Missing = append(r.snapshot.Missing, problem)
-	return nil
-}
-
-func (r *reader) readServers(ctx context.Context, members []jsapi.Peer, consumers bool) *Snapshot {
-	s := r.snapshot
-	for _, member := range members {
+	var targets []settled.Target
+	for _, member := range slices.DeleteFunc(members, func(p monitorapi.Peer) bool { return !selected(p.Name) }) {
+		targets = append(targets, settled.Target{Name: member.Name, At: member.Name})
 		if member.Offline {
 			s.Missing = append(s.Missing, member.Name+" is offline")
 		}
 	}
-	if len(s.Missing) == 0 {
-		read := func(i int) error { return r.readServer(ctx, members[i].Name, consumers) }
-		if err := forEach(ctx, len(members), read); err != nil {
-			s.Missing = append(s.Missing, err.Error())
-		}
+	if len(s.Missing) > 0 {
+		return s.finish(settled.Verdict{})
 	}
-	return s.finish()
+	slices.SortFunc(targets, func(a, b settled.Target) int { return cmp.Compare(a.Name, b.Name) })
+	verdict := judge(targets)
+	for _, name := range verdict.Silent {
+		s.Missing = append(s.Missing, name+" does not answer"+verdict.Cause)
+	}
+	for _, name := range slices.Sorted(maps.Keys(verdict.Servers)) {
+		s.addServer(*r.replyOf(name))
+	}
+	return s.finish(verdict)
 }
 
-func (r *reader) readServer(ctx context.Context, name string, consumers bool) error {
-	for offset := 0; offset < maxItems; offset += accountsPerPage {
-		page, err := r.query(ctx, "JSZ", name, map[string]any{
-			"streams": true, "config": true, "consumer": consumers, "offset": offset, "limit": accountsPerPage,
-		})
+func leaderOf(server sysapi.Description) string {
+	return ptr.Deref(server.Jsz.Meta, monitorapi.Meta{}).Leader
+}
+
+// metaMembers returns the members of the meta group according to its leader, or why they are unknown.
+func (r *recorder) metaMembers(ctx context.Context, leader string) (members []monitorapi.Peer, problem string) {
+	if leader != "" {
+		meta, err := r.client.RemoteMeta(ctx, leader)
 		if err != nil {
-			return fmt.Errorf("cannot query %s: %w", name, err)
+			return nil, fmt.Sprintf("cannot query the meta leader: %v", err)
 		}
-		if page.Data.Meta.Leader == "" {
-			return fmt.Errorf("%s has no contact with the meta leader", name)
-		}
-		r.addPage(page, offset == 0)
-		if offset+accountsPerPage >= page.Data.Total {
-			return nil
+		if meta.Leader == leader {
+			return append(meta.Replicas, monitorapi.Peer{Name: leader}), ""
 		}
 	}
-	return fmt.Errorf("%s has too many accounts", name)
+	return nil, "the meta group has no leader"
 }
 
-func (r *reader) addPage(page report, first bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if first {
-		r.snapshot.Servers = append(r.snapshot.Servers, page.server())
+func (s *Snapshot) addServer(reply sysapi.Description) {
+	server, d := reply.Server, reply.Jsz
+	if leaderOf(reply) == "" {
+		s.Missing = append(s.Missing, server.Name+" has no contact with the meta leader")
+		return
 	}
-	for _, account := range page.Data.Accounts {
-		for _, one := range account.Streams {
-			r.snapshot.addStream(page.Server.Name, account.ID, one)
-		}
+	s.Servers = append(s.Servers, placement.Server{
+		Name: server.Name, ID: server.ID, Cluster: server.Cluster, Tags: server.Tags,
+		Capacity: &placement.Capacity{
+			Memory:    d.Config.MaxMemory - int64(max(d.Memory, d.ReservedMemory)),
+			Storage:   d.Config.MaxStorage - int64(max(d.Storage, d.ReservedStorage)),
+			Groups:    max(cmp.Or(max(d.GroupLimits.MaxHAAssets, 0), math.MaxInt64)-d.HAAssets, 0),
+			UniqueTag: d.Config.UniqueTag,
+		},
+	})
+	for _, account := range d.Accounts {
+		s.addAccount(server.Name, account)
 	}
 }

@@ -1,0 +1,84 @@
+package sysapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+)
+
+// Subjects of the account resolver.
+const (
+	ClaimsUpdate = "$SYS.REQ.CLAIMS.UPDATE"
+	ClaimsDelete = "$SYS.REQ.CLAIMS.DELETE"
+)
+
+// ClaimsLookup returns the subject on which full resolvers reply with the JWT of an account, instead of a Reply.
+func ClaimsLookup(account string) string { return "$SYS.REQ.ACCOUNT." + account + ".CLAIMS.LOOKUP" }
+
+// Ping returns the subject on which every server serves a monitoring endpoint, such as JSZ.
+func Ping(endpoint string) string { return "$SYS.REQ.SERVER.PING." + endpoint }
+
+// Kick returns the subject on which the process with the given ID closes a client connection.
+func Kick(id string) string { return "$SYS.REQ.SERVER." + id + ".KICK" }
+
+// Sender identifies the server that sent a reply.
+type Sender struct {
+	Name, ID, Cluster, Domain string
+	Tags                      []string
+	JetStream                 bool
+}
+
+// Stats is the part of a STATSZ reply that shows which other servers exist.
+type Stats struct {
+	Routes        []struct{ Name string }
+	ActiveServers int `json:"active_servers"`
+}
+
+// A Reply is one server's response to a broadcast.
+type Reply[Data any] struct {
+	Server Sender
+	Error  struct{ Description string }
+	Data   Data
+	Stats  Stats `json:"statsz"`
+}
+
+// Parse decodes a reply, and reports whether it names its server.
+func (r *Reply[Data]) Parse(text []byte) bool {
+	return json.Unmarshal(text, r) == nil && r.Server.ID != ""
+}
+
+// ErrNoReply means that no server replied to a broadcast.
+var ErrNoReply = errors.New("no server replied")
+
+// Broadcast sends a request and passes each reply to receive, until receive returns true or the request times out. It
+// returns an error only if there is no reply.
+func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte, receive func([]byte) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	// SubscribeSync would allocate a 512 KiB channel for every request.
+	replies := make(chan *nats.Msg, 1024)
+	inbox, err := conn.ChanSubscribe(conn.NewInbox(), replies)
+	if err != nil {
+		return fmt.Errorf("subscribing to replies: %w", err)
+	}
+	defer func() { _ = inbox.Unsubscribe() }()
+	if err := conn.PublishRequest(subject, inbox.Subject, body); err != nil {
+		return fmt.Errorf("sending the request: %w", err)
+	}
+	for err = ErrNoReply; ; err = nil {
+		select {
+		case message := <-replies:
+			if message.Header.Get("Status") != "" { // no responders
+				return err
+			}
+			if receive(message.Data) {
+				return nil
+			}
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
