@@ -12,7 +12,7 @@ import (
 	"github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mover"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -48,7 +48,7 @@ func TestMoversReportUnusableConnections(t *testing.T) {
 func TestRoleNamesExactlyTheMoveLeases(t *testing.T) {
 	used := sets.New[string]()
 	for i := range 1000 {
-		used.Insert(controller.LeaseName(fmt.Sprint("cluster", i)))
+		used.Insert(mover.LeaseName(fmt.Sprint("cluster", i)))
 	}
 	rules, _ := env.ControllerRules(t, "holdfast-nats", "move-leases")
 	gomega.NewWithT(t).Expect(rules).To(gomega.ConsistOf(

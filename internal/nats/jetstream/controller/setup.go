@@ -1,5 +1,5 @@
-// Package controller reconciles NatsConnections, the four JetStream resource kinds, balancers and evacuations.
-// Packages lifecycle and placement explain why it is safe after a crash.
+// Package controller reconciles NatsConnections and the four JetStream resource kinds, and sets up package mover.
+// Package lifecycle explains why it is safe after a crash.
 package controller
 
 import (
@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mover"
 )
 
 // Owner is the controller's field manager, event source and NATS user preset.
@@ -48,7 +49,7 @@ const (
 // ManagerOptions returns the manager settings that the controller needs, and its default resync period.
 func ManagerOptions() manager.Options {
 	cached := map[client.Object]cache.ByObject{&natsv1beta1.NatsConnection{}: {}, &natsv1beta1.NatsReferenceGrant{}: {}}
-	for _, k := range slices.Concat(managed.Kinds, moverKinds) {
+	for _, k := range slices.Concat(managed.Kinds, mover.Kinds) {
 		cached[k.NewObject()] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
 	}
 	return manager.Options{
@@ -92,7 +93,9 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 			return err
 		}
 	}
-	return c.setupMovers(mgr, options)
+	return mover.Setup(mgr, options, mover.Options{
+		Env: c.env, Access: c.access, Registry: c.Registry, LeaseNamespace: c.LeaseNamespace,
+	})
 }
 
 func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k managed.Kind) error {

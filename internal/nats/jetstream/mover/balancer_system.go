@@ -1,4 +1,4 @@
-package controller
+package mover
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func (s *systemScope) observe(ctx context.Context, others neighbors) (*survey.Sn
 	return s.system().Cluster(ctx, known)
 }
 
-func (s *systemScope) assess(ctx context.Context, snapshot *survey.Snapshot, others neighbors) assessment {
+func (s *systemScope) assess(ctx context.Context, snapshot *survey.Snapshot, others neighbors) string {
 	state := &s.self.Status
 	leaders, replicas := placement.Count(snapshot.Groups)
 	state.Servers = nil
@@ -68,7 +68,7 @@ func (s *systemScope) assess(ctx context.Context, snapshot *survey.Snapshot, oth
 	for _, g := range snapshot.Groups {
 		g.FixedLeader = g.FixedLeader || s.exports[g.Account].IsZero()
 	}
-	return assessment{}
+	return ""
 }
 
 // probeCapabilities updates s.exports. A successful probe counts as an API error of the account, so its result is

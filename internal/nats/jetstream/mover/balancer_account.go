@@ -1,4 +1,4 @@
-package controller
+package mover
 
 import (
 	"context"
@@ -33,7 +33,7 @@ func parsePools(b *v1beta1.NatsBalancer) (pools, error) {
 	for _, pool := range b.Spec.Pools {
 		selector, err := metav1.LabelSelectorAsSelector(pool.Selector)
 		if err != nil {
-			return pools{}, resource.Waiting(v1beta1.ReasonInvalidPool, "Correct the selector of pool %s: %v.", pool.Name, err)
+			return pools{}, resource.Stalled(v1beta1.ReasonInvalidPool, "Correct the selector of pool %s: %v.", pool.Name, err)
 		}
 		p.names, p.selectors = append(p.names, pool.Name), append(p.selectors, selector)
 	}
@@ -65,7 +65,7 @@ func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot 
 		return nil, err
 	}
 	cluster := a.conn.ConnectedClusterName()
-	if snapshot, err = survey.Account(ctx, a.Transport(a.conn), cluster); err != nil {
+	if snapshot, err = survey.Account(ctx, a.send, cluster); err != nil {
 		return nil, err
 	}
 	a.self.Status.Account = snapshot.Account
@@ -76,14 +76,14 @@ func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot 
 	return snapshot, nil
 }
 
-func (a *accountScope) assess(_ context.Context, snapshot *survey.Snapshot, others neighbors) assessment {
-	result := assessment{conditions: []metav1.Condition{a.assignPools(snapshot)}}
+func (a *accountScope) assess(_ context.Context, snapshot *survey.Snapshot, others neighbors) (yieldTo string) {
+	a.SetConditions(a.assignPools(snapshot))
 	system := others.systemBalancer(a.conn.ConnectedServerId())
 	if system == nil || !isActive(system.Status.MoverStatus) || ptr.Deref(system.Spec.DryRun, false) {
-		return result
+		return ""
 	}
 	if len(system.Status.Pending) > 0 {
-		result.yieldTo = client.ObjectKeyFromObject(system).String()
+		yieldTo = client.ObjectKeyFromObject(system).String()
 	}
 	// If the goals of the two balancers conflict, this one stops repeating its moves.
 	leaders, replicas := enabledMoves(system.Spec)
@@ -91,7 +91,7 @@ func (a *accountScope) assess(_ context.Context, snapshot *survey.Snapshot, othe
 		g.FixedLeader = g.FixedLeader || leaders && !a.leaderMoves[g.ID].IsZero()
 		g.FixedReplicas = g.FixedReplicas || replicas && g.Tried
 	}
-	return result
+	return yieldTo
 }
 
 // assignPools sets the pool of each group and status.pools, and returns the Overlapping condition.

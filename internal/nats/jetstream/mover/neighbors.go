@@ -1,4 +1,4 @@
-package controller
+package mover
 
 import (
 	"cmp"
@@ -21,8 +21,8 @@ type neighbors struct {
 	evacuations v1beta1.NatsClusterEvacuationList
 }
 
-func (c *Controller) listNeighbors(ctx context.Context) (n neighbors, err error) {
-	api := c.env.Client
+func (p *pass) listNeighbors(ctx context.Context) (n neighbors, err error) {
+	api := p.Client
 	err = errors.Join(api.List(ctx, &n.systems), api.List(ctx, &n.accounts), api.List(ctx, &n.evacuations))
 	slices.SortFunc(n.systems.Items, func(a, b v1beta1.NatsSystemBalancer) int { return compareAge(&a, &b) })
 	slices.SortFunc(n.accounts.Items, func(a, b v1beta1.NatsBalancer) int { return compareAge(&a, &b) })
@@ -71,6 +71,6 @@ func (n neighbors) isEvacuating(serverID string) bool {
 }
 
 func (p *pass) duplicateOf(older client.Object) error {
-	return resource.Waiting(v1beta1.ReasonDuplicateBalancer,
+	return resource.Stalled(v1beta1.ReasonDuplicateBalancer,
 		"%s %s already balances these streams. Delete one of the two.", p.kind.Name, client.ObjectKeyFromObject(older))
 }

@@ -1,4 +1,4 @@
-package controller
+package mover
 
 import (
 	"context"
@@ -33,9 +33,9 @@ func (b *balancer) identity() string { return b.kind.Name + "/" + b.key.String()
 // readLease returns the move Lease of the NATS cluster, which may not exist yet, and its holder, if any.
 func (b *balancer) readLease(ctx context.Context) (lease *coordinationv1.Lease, holder string, err error) {
 	lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
-		Namespace: b.LeaseNamespace, Name: LeaseName(b.status.Cluster),
+		Namespace: b.options.LeaseNamespace, Name: LeaseName(b.status.Cluster),
 	}}
-	err = client.IgnoreNotFound(b.env.Live.Get(ctx, client.ObjectKeyFromObject(lease), lease))
+	err = client.IgnoreNotFound(b.Live.Get(ctx, client.ObjectKeyFromObject(lease), lease))
 	if renewed := lease.Spec.RenewTime; renewed != nil && time.Since(renewed.Time) < leaseDuration {
 		holder = ptr.Deref(lease.Spec.HolderIdentity, "")
 	}
@@ -56,9 +56,9 @@ func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 		LeaseDurationSeconds: new(int32(leaseDuration / time.Second)),
 	}
 	if lease.ResourceVersion != "" {
-		return "", b.env.Client.Update(ctx, lease)
+		return "", b.Client.Update(ctx, lease)
 	}
-	if err = b.env.Client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
+	if err = b.Client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
 		err = resource.ErrStale
 	}
 	return "", err
@@ -70,5 +70,5 @@ func (b *balancer) releaseLease(ctx context.Context) error {
 		return err
 	}
 	lease.Spec = coordinationv1.LeaseSpec{}
-	return b.env.Client.Update(ctx, lease)
+	return b.Client.Update(ctx, lease)
 }

@@ -1,4 +1,4 @@
-package controller
+package mover
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -36,19 +35,13 @@ type scope interface {
 	// observe reads the groups to balance. It returns a problem if the balancer must not run.
 	observe(ctx context.Context, others neighbors) (*survey.Snapshot, error)
 	// assess assigns the groups of a settled snapshot to pools, restricts their moves, and updates the status.
-	assess(ctx context.Context, snapshot *survey.Snapshot, others neighbors) assessment
-}
-
-type assessment struct {
-	// yieldTo names the NatsSystemBalancer whose move is in progress, if any.
-	yieldTo    string
-	conditions []metav1.Condition
+	// It returns the name of a NatsSystemBalancer whose move is in progress, if any.
+	assess(ctx context.Context, snapshot *survey.Snapshot, others neighbors) (yieldTo string)
 }
 
 // A balancer is one pass of a NatsBalancer or NatsSystemBalancer.
 type balancer struct {
 	*pass
-	assessment
 
 	scope    scope
 	spec     v1beta1.BalancerSpec
@@ -58,11 +51,7 @@ type balancer struct {
 
 func newBalancer(p *pass, spec v1beta1.BalancerSpec, state *v1beta1.BalancerStatus, s scope) *balancer {
 	interval, _ := time.ParseDuration(string(spec.Interval)) // the schema validates it
-	b := &balancer{pass: p, scope: s, spec: spec, status: state, interval: cmp.Or(interval, time.Minute)}
-	if last := meta.FindStatusCondition(state.Conditions, v1beta1.ConditionOverlapping); last != nil {
-		b.conditions = append(b.conditions, *last)
-	}
-	return b
+	return &balancer{pass: p, scope: s, spec: spec, status: state, interval: cmp.Or(interval, time.Minute)}
 }
 
 func enabledMoves(spec v1beta1.BalancerSpec) (leaders, replicas bool) {
@@ -70,40 +59,39 @@ func enabledMoves(spec v1beta1.BalancerSpec) (leaders, replicas bool) {
 	return ptr.Deref(moves.Leader, true), ptr.Deref(moves.Placement, false)
 }
 
-// run makes at most one move, and returns the time until the next pass.
-func (b *balancer) run(ctx context.Context) (time.Duration, error) {
+// run makes at most one move.
+func (b *balancer) run(ctx context.Context) error {
 	b.status.Planned = nil
 	if err := b.connect(ctx); err != nil {
-		return 0, err
+		return err
 	}
 	others, err := b.listNeighbors(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	limited, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	cluster := b.conn.ConnectedClusterName()
 	snapshot, err := b.scope.observe(limited, others)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	b.status.Cluster = cluster
 	unsettled := slices.Concat(snapshot.Missing, snapshot.Unsettled)
 	if err := b.trackPending(ctx, snapshot.Groups, len(unsettled) == 0); err != nil {
-		return 0, err
+		return err
 	}
 	if len(b.status.Pending) > 0 {
-		return b.hold(ctx, v1beta1.ReasonMovePending, pendingMessage(b.status.Pending[0]))
+		return b.hold(v1beta1.ReasonMovePending, pendingMessage(b.status.Pending[0]))
 	}
 	if len(unsettled) > 0 {
-		return b.hold(ctx, v1beta1.ReasonUnsettled, "The NATS cluster is not settled: "+msgfmt.Reasons(unsettled)+".")
+		return b.hold(v1beta1.ReasonUnsettled, "The NATS cluster is not settled: "+msgfmt.Reasons(unsettled)+".")
 	}
 	if err := b.resolveOwners(ctx, snapshot.Groups); err != nil {
-		return 0, err
+		return err
 	}
 	b.restrict(snapshot, others.isEvacuating(b.conn.ConnectedServerId()))
-	b.assessment = b.scope.assess(limited, snapshot, others)
-	return b.advance(ctx, snapshot)
+	return b.advance(ctx, snapshot, b.scope.assess(limited, snapshot, others))
 }
 
 // trackPending renews the Lease while the pending move lasts, and releases it afterwards.
@@ -129,9 +117,9 @@ func (b *balancer) trackPending(ctx context.Context, groups []*placement.Group, 
 	}
 	b.status.Pending = nil
 	if done {
-		b.env.Events.Action(b.object, nil, eventMoveDone, "Move", "Moved "+describeMove(move)+".")
+		b.Events.Action(b.object, nil, eventMoveDone, "Move", "Moved "+describeMove(move)+".")
 	} else {
-		b.env.Events.Action(b.object, nil, eventMoveCancelled, "Move", "The servers did not move "+describeMove(move)+".")
+		b.Events.Action(b.object, nil, eventMoveCancelled, "Move", "The servers did not move "+describeMove(move)+".")
 	}
 	return nil
 }
@@ -152,60 +140,64 @@ func (b *balancer) restrict(snapshot *survey.Snapshot, evacuating bool) {
 }
 
 // advance plans the next move of a settled cluster, and starts it if it is due.
-func (b *balancer) advance(ctx context.Context, snapshot *survey.Snapshot) (time.Duration, error) {
+func (b *balancer) advance(ctx context.Context, snapshot *survey.Snapshot, yieldTo string) error {
 	in := placement.Balance{
 		Cluster: b.status.Cluster, Servers: snapshot.Servers, Groups: snapshot.Groups, PerPool: snapshot.Account != "",
 	}
 	in.Leaders, in.Replicas = enabledMoves(b.spec)
 	if ptr.Deref(b.spec.DryRun, false) {
 		b.status.Planned = placement.Plan(in, maxPlanned)
-		return b.hold(ctx, v1beta1.ReasonDryRun, "See status.planned. To make these moves, remove spec.dryRun.")
+		return b.hold(v1beta1.ReasonDryRun, "See status.planned. To make these moves, remove spec.dryRun.")
 	}
-	if b.yieldTo != "" {
-		return b.hold(ctx, v1beta1.ReasonYieldingToSystemBalancer, "NatsSystemBalancer "+b.yieldTo+" has a pending move.")
+	if yieldTo != "" {
+		return b.hold(v1beta1.ReasonYieldingToSystemBalancer, "NatsSystemBalancer "+yieldTo+" has a pending move.")
 	}
 	moves := placement.Plan(in, 1)
 	if len(moves) == 0 {
-		return b.interval, b.report(ctx, v1beta1.ReasonSettled, "No permitted move improves the balance.")
+		b.report(b.interval, v1beta1.ReasonSettled, "No permitted move improves the balance.")
+		return nil
 	}
 	wait := b.interval - age(b.status.LastMove)
 	if !isActive(b.status.MoverStatus) {
 		wait = pollInterval // balancers that start together must first see each other's status
 	}
 	if wait > 0 {
-		return wait, b.report(ctx, v1beta1.ReasonSettled, "The next move waits for spec.interval.")
+		b.report(wait, v1beta1.ReasonSettled, "The next move waits for spec.interval.")
+		return nil
 	}
 	holder, err := b.acquireLease(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if holder != "" {
-		return b.hold(ctx, v1beta1.ReasonMoveLeaseHeld, holder+" is making a move and holds Lease "+
+		return b.hold(v1beta1.ReasonMoveLeaseHeld, holder+" is making a move and holds Lease "+
 			LeaseName(b.status.Cluster)+".")
 	}
 	return b.start(ctx, moves[0])
 }
 
 // start records a move in the status, then requests it.
-func (b *balancer) start(ctx context.Context, move v1beta1.Move) (time.Duration, error) {
+func (b *balancer) start(ctx context.Context, move v1beta1.Move) error {
 	move.Time = new(metav1.Now())
 	previous := b.status.LastMove
 	b.status.Pending, b.status.LastMove = []v1beta1.Move{move}, move
-	if err := b.report(ctx, v1beta1.ReasonMovePending, pendingMessage(move)); err != nil {
-		return 0, err
+	b.setConditions(v1beta1.ReasonMovePending, pendingMessage(move))
+	if err := b.SaveStatus(ctx); err != nil {
+		return err
 	}
 	err := b.request(ctx, move)
 	if jsapi.IsRefused(err) || errors.Is(err, errLeftCluster) {
 		b.skip(move, err)
 		delete(b.exports, move.Account)
 		b.status.Pending, b.status.LastMove = nil, previous
-		err = b.report(ctx, v1beta1.ReasonSettled, "The last move was refused.")
-		return min(b.interval, recheckInterval), errors.Join(err, b.releaseLease(ctx))
+		b.report(min(b.interval, recheckInterval), v1beta1.ReasonSettled, "The last move was refused.")
+		return errors.Join(b.SaveStatus(ctx), b.releaseLease(ctx))
 	}
 	if err == nil {
-		b.env.Events.Action(b.object, nil, eventMoveStarted, "Move", pendingMessage(move))
+		b.Events.Action(b.object, nil, eventMoveStarted, "Move", pendingMessage(move))
 	}
-	return min(b.interval, movePollInterval), err
+	b.RequeueAfter(min(b.interval, movePollInterval))
+	return err
 }
 
 func (b *balancer) skip(move v1beta1.Move, cause error) {
@@ -237,23 +229,29 @@ func (b *balancer) keepInCluster(ctx context.Context, move v1beta1.Move, target 
 		return fmt.Errorf("%w, and the move to %s was not cancelled: %w",
 			errLeftCluster, target, cmp.Or(err, errors.New("it had already finished")))
 	}
-	b.env.Events.Action(b.object, nil, eventMoveCancelled, "Move",
+	b.Events.Action(b.object, nil, eventMoveCancelled, "Move",
 		fmt.Sprintf("Cancelled the move of %s, because the servers chose NATS cluster %s.", placement.IDOf(move), target))
 	return errLeftCluster
 }
 
 // hold reports why this pass makes no move.
-func (b *balancer) hold(ctx context.Context, reason, message string) (time.Duration, error) {
+func (b *balancer) hold(reason, message string) error {
 	b.series.held.WithLabelValues(b.labelValues(reason)...).Inc()
 	after := min(b.interval, recheckInterval)
 	if reason == v1beta1.ReasonMovePending { // poll a long move less often
 		after = min(after, movePollInterval+age(b.status.Pending[0])/4)
 	}
-	return after, b.report(ctx, reason, message)
+	b.report(after, reason, message)
+	return nil
 }
 
-// report publishes the status with the given reason and message for the Holding condition.
-func (b *balancer) report(ctx context.Context, reason, message string) error {
+// report ends a pass with the given reason and message for the Holding condition, and schedules the next.
+func (b *balancer) report(after time.Duration, reason, message string) {
+	b.setConditions(reason, message)
+	b.RequeueAfter(after)
+}
+
+func (b *balancer) setConditions(reason, message string) {
 	pending := map[v1beta1.MoveKind]int32{v1beta1.MoveLeader: 0, v1beta1.MovePlacement: 0}
 	for _, move := range b.status.Pending {
 		pending[move.Kind]++
@@ -266,8 +264,7 @@ func (b *balancer) report(ctx context.Context, reason, message string) error {
 	if len(b.refused) > 0 {
 		ready = b.refusedCondition()
 	}
-	holding := condition(v1beta1.ConditionHolding, reason != v1beta1.ReasonSettled, reason, message)
-	return b.publish(ctx, append([]metav1.Condition{ready, holding}, b.conditions...)...)
+	b.SetConditions(ready, condition(v1beta1.ConditionHolding, reason != v1beta1.ReasonSettled, reason, message))
 }
 
 func age(move v1beta1.Move) time.Duration {

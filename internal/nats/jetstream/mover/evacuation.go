@@ -1,4 +1,4 @@
-package controller
+package mover
 
 import (
 	"cmp"
@@ -11,11 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -40,40 +37,39 @@ type evacuation struct {
 	unverified error
 }
 
-// run starts the next moves, and returns the time until the next pass.
-func (e *evacuation) run(ctx context.Context) (time.Duration, error) {
-	idle, state := min(recheckInterval, e.ResyncPeriod), &e.self.Status
-	if e.self.DeletionTimestamp != nil {
-		return idle, e.finalize(ctx)
+// run starts the next moves.
+func (e *evacuation) run(ctx context.Context) error {
+	if err := e.AddFinalizer(ctx); err != nil {
+		return err
 	}
-	if !controllerutil.ContainsFinalizer(e.self, v1beta1.Finalizer) {
-		return pollInterval, e.editFinalizer(ctx, controllerutil.AddFinalizer)
-	}
+	e.RequeueAfter(recheckInterval)
+	state := &e.self.Status
 	previous := readyReason(state.MoverStatus)
 	if err := e.observe(ctx); err != nil {
-		if previous == v1beta1.ReasonEvacuated { // the user is expected to delete the source
-			return idle, e.publish(ctx, state.Conditions...)
+		if previous != v1beta1.ReasonEvacuated {
+			return err
 		}
-		return 0, err
+		e.SetConditions(state.Conditions...) // the user is expected to delete the source
+		return nil
 	}
 	next := e.selectMoves()
-	if err := e.report(ctx); err != nil { // records the moves before they are requested
-		return 0, err
+	ready := e.report()
+	if err := e.SaveStatus(ctx); err != nil { // records the moves before they are requested
+		return err
 	}
 	e.announce(eventMoveDone, "Moved", e.progress.Done)
-	if ready := e.ready(); ready.Reason == v1beta1.ReasonTargetTagsInSource && ready.Reason != previous {
-		e.env.Events.Warning(e.self, nil, eventEvacuationRefused, "Move", ready.Message)
+	if len(state.Requested) > 0 || e.unverified != nil { // the latter is usually a replica that is being removed
+		e.RequeueAfter(movePollInterval)
 	}
-	if e.unverified != nil { // usually a replica that is still being removed
-		idle = min(idle, redialInterval)
+	if ready.Reason == v1beta1.ReasonTargetTagsInSource {
+		if ready.Reason != previous {
+			e.Events.Warning(e.self, nil, eventEvacuationRefused, "Move", ready.Message)
+		}
+		return resource.Stalled(ready.Reason, "%s", ready.Message)
 	}
-	if len(state.Requested) == 0 {
-		return idle, nil
-	}
-	if err := e.request(ctx, next); err != nil {
-		return 0, err
-	}
-	return min(idle, movePollInterval), e.report(ctx)
+	err := e.request(ctx, next)
+	e.report()
+	return err
 }
 
 // observe sets e.progress and copies it to the status, provided that every server replies.
@@ -88,12 +84,13 @@ func (e *evacuation) observe(ctx context.Context) error {
 		return err
 	}
 	if len(snapshot.Missing) > 0 {
-		return resource.Waiting(v1beta1.ReasonServersDown, "The evacuation is paused: %s. Restore the servers, or remove them "+
-			"from the meta group.", msgfmt.Reasons(snapshot.Missing))
+		return resource.Waiting(v1beta1.ReasonServersDown,
+			"The evacuation is paused: %s. Restore the servers, or remove them from the meta group.", msgfmt.Reasons(snapshot.Missing))
 	}
 	from, state := e.self.Spec.From.Cluster, &e.self.Status
 	if !slices.ContainsFunc(snapshot.Servers, func(s placement.Server) bool { return s.Cluster == from }) {
-		return resource.Waiting(v1beta1.ReasonServersDown, "No server belongs to NATS cluster %s. Check spec.from.cluster.", from)
+		return resource.Waiting(v1beta1.ReasonServersDown,
+			"No server belongs to NATS cluster %s. Check spec.from.cluster.", from)
 	}
 	if err := e.resolveOwners(ctx, snapshot.Groups); err != nil {
 		return err
@@ -154,7 +151,8 @@ func (e *evacuation) request(ctx context.Context, streams []placement.ID) error 
 	return nil
 }
 
-func (e *evacuation) report(ctx context.Context) error {
+// report sets the conditions, and returns Ready.
+func (e *evacuation) report() metav1.Condition {
 	inFlight, ready := len(e.self.Status.Requested), e.ready()
 	e.self.Status.InFlight = new(int32(inFlight))
 	reason := v1beta1.ReasonNothingMovable
@@ -166,7 +164,8 @@ func (e *evacuation) report(ctx context.Context) error {
 		reason = v1beta1.ReasonMoving
 	}
 	progressing := condition(v1beta1.ConditionProgressing, inFlight > 0, reason, ready.Message)
-	return e.publish(ctx, ready, progressing, e.quorumAtRisk())
+	e.SetConditions(ready, progressing, e.quorumAtRisk())
+	return ready
 }
 
 // quorumAtRisk warns about the user's next step. Deleted servers remain members of the meta group.
@@ -208,18 +207,14 @@ func (e *evacuation) ready() metav1.Condition {
 	}
 }
 
-// finalize cancels the moves in progress and removes the finalizer.
+// finalize cancels the moves in progress.
 func (e *evacuation) finalize(ctx context.Context) error {
-	if !controllerutil.ContainsFinalizer(e.self, v1beta1.Finalizer) {
+	err := e.cancelMoves(ctx)
+	if err != nil && e.options.Access.MayAbandon(ctx, e.key.Namespace, err) {
+		e.Events.Warning(e.self, nil, "MoveNotCancelled", "Move", fmt.Sprintf("The requested moves continue: %v", err))
 		return nil
 	}
-	if err := e.cancelMoves(ctx); err != nil {
-		if !e.access.MayAbandon(ctx, e.key.Namespace, err) {
-			return err
-		}
-		e.env.Events.Warning(e.self, nil, "MoveNotCancelled", "Move", fmt.Sprintf("The requested moves continue: %v", err))
-	}
-	return e.editFinalizer(ctx, controllerutil.RemoveFinalizer)
+	return err
 }
 
 func (e *evacuation) cancelMoves(ctx context.Context) error {
@@ -241,14 +236,9 @@ func (e *evacuation) cancelMoves(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-func (e *evacuation) editFinalizer(ctx context.Context, edit func(client.Object, string) bool) error {
-	_, err := apply.Patch(ctx, e.env.Client, e.object, func(o client.Object) { edit(o, v1beta1.Finalizer) })
-	return client.IgnoreNotFound(err)
-}
-
 func (e *evacuation) announce(reason, verb string, streams []placement.ID) {
 	if len(streams) > 0 {
-		e.env.Events.Action(e.self, nil, reason, "Move", verb+" "+streamNames(streams)+".")
+		e.Events.Action(e.self, nil, reason, "Move", verb+" "+streamNames(streams)+".")
 	}
 }
 

@@ -1,4 +1,6 @@
-package controller
+// Package mover reconciles the kinds that move streams and leaders: NatsBalancer, NatsSystemBalancer and
+// NatsClusterEvacuation. Package placement decides the moves, and explains why they are safe after a crash.
+package mover
 
 import (
 	"cmp"
@@ -11,7 +13,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"k8s.io/apimachinery/pkg/api/equality"
+	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -30,9 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
@@ -41,6 +41,9 @@ import (
 )
 
 const (
+	// pollInterval applies to states that pass by themselves, and recheckInterval while no move is possible.
+	pollInterval    = time.Second
+	recheckInterval = 30 * time.Second
 	// movePollInterval applies while a move is in progress.
 	movePollInterval = 2 * time.Second
 	// surveyTimeout leaves a reconcile enough time to report unresponsive servers.
@@ -55,8 +58,8 @@ const (
 	eventEvacuationRefused = "EvacuationRefused"
 )
 
-// moverKinds are the kinds that move streams.
-var moverKinds = []managed.Kind{
+// Kinds are the kinds that move streams.
+var Kinds = []managed.Kind{
 	{Name: v1beta1.KindNatsBalancer, Object: &v1beta1.NatsBalancer{}, List: &v1beta1.NatsBalancerList{}},
 	{Name: v1beta1.KindNatsSystemBalancer, Object: &v1beta1.NatsSystemBalancer{}, List: &v1beta1.NatsSystemBalancerList{}},
 	{
@@ -65,26 +68,29 @@ var moverKinds = []managed.Kind{
 	},
 }
 
-var (
-	// stalledReasons need a change by the user.
-	stalledReasons = []string{
-		v1beta1.ReasonInvalidPool, v1beta1.ReasonNotClustered, v1beta1.ReasonDuplicateBalancer,
-		v1beta1.ReasonTargetTagsInSource,
-	}
-	moverEvents = events.Rules{
-		Types: []string{v1beta1.ConditionReady, v1beta1.ConditionOverlapping, v1beta1.ConditionQuorumAtRisk},
-		Warnings: append([]string{
-			v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonConnectionNotFound, v1beta1.ReasonConnectionFailed,
-			v1beta1.ReasonPassFailed, v1beta1.ReasonMoveRefused, v1beta1.ReasonServersDown,
-			v1beta1.ReasonStreamsInSeveralPools, v1beta1.ReasonSourceNeededForQuorum,
-		}, stalledReasons...),
-	}
-)
+var eventRules = events.Rules{
+	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionOverlapping, v1beta1.ConditionQuorumAtRisk},
+	Warnings: []string{
+		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonConnectionNotFound, v1beta1.ReasonConnectionFailed,
+		v1beta1.ReasonPassFailed, v1beta1.ReasonMoveRefused, v1beta1.ReasonServersDown,
+		v1beta1.ReasonStreamsInSeveralPools, v1beta1.ReasonSourceNeededForQuorum, v1beta1.ReasonInvalidPool,
+		v1beta1.ReasonNotClustered, v1beta1.ReasonDuplicateBalancer, v1beta1.ReasonTargetTagsInSource,
+	},
+}
 
-// moverReconciler reconciles one of moverKinds.
-type moverReconciler struct {
-	*Controller
+// Options has the dependencies of the reconcilers. All fields are required.
+type Options struct {
+	Env    resource.Env
+	Access access.Connector
+	// Registry receives the metrics.
+	Registry prometheus.Registerer
+	// LeaseNamespace contains the Leases that allow one balancer at a time to move in each NATS cluster.
+	LeaseNamespace string
+}
 
+// reconciler holds what one of Kinds keeps between passes.
+type reconciler struct {
+	options   Options
 	kind      managed.Kind
 	series    *moveMetrics
 	histories sync.Map // client.ObjectKey to *history
@@ -109,16 +115,23 @@ type refusal struct {
 	retry time.Time
 }
 
-func (c *Controller) setupMovers(mgr ctrlmanager.Manager, options controller.Options) error {
-	series := newMoveMetrics(c.Registry)
-	for _, k := range moverKinds {
-		r := &moverReconciler{Controller: c, kind: k, series: series}
+// Setup adds the reconcilers of Kinds to mgr.
+func Setup(mgr ctrlmanager.Manager, options controller.Options, o Options) error {
+	series := newMoveMetrics(o.Registry)
+	for _, k := range Kinds {
+		r := &reconciler{options: o, kind: k, series: series}
+		kind := resource.Kind[client.Object]{
+			Name: k.Name, Object: k.Object, EventRules: resource.Always(eventRules), Start: r.start, Forget: r.forget,
+		}
+		if k.Name == v1beta1.KindNatsClusterEvacuation {
+			kind.Finalizer = v1beta1.Finalizer
+		}
 		dependents := handler.EnqueueRequestsFromMapFunc(r.dependents)
 		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(options).
 			For(k.NewObject(), builder.WithPredicates(manager.IgnoreStatusUpdates)).
 			Watches(&natsv1beta1.NatsConnection{}, dependents).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
-			Complete(r); err != nil {
+			Complete(resource.NewReconciler(o.Env, kind)); err != nil {
 			return err
 		}
 	}
@@ -126,9 +139,9 @@ func (c *Controller) setupMovers(mgr ctrlmanager.Manager, options controller.Opt
 }
 
 // dependents returns the objects whose connection is in the namespace of a changed NatsConnection or grant.
-func (r *moverReconciler) dependents(ctx context.Context, changed client.Object) (found []reconcile.Request) {
+func (r *reconciler) dependents(ctx context.Context, changed client.Object) (found []reconcile.Request) {
 	if err := r.visit(ctx, r.kind, func(o client.Object) {
-		if ref, _ := moverFields(o); ref.NamespaceFrom(o.GetNamespace()) == changed.GetNamespace() {
+		if connectionRef(o).NamespaceFrom(o.GetNamespace()) == changed.GetNamespace() {
 			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
 		}
 	}); err != nil {
@@ -138,9 +151,9 @@ func (r *moverReconciler) dependents(ctx context.Context, changed client.Object)
 }
 
 // visit calls do with each cached object of a kind. do must not modify it.
-func (c *Controller) visit(ctx context.Context, k managed.Kind, do func(client.Object)) error {
+func (r *reconciler) visit(ctx context.Context, k managed.Kind, do func(client.Object)) error {
 	list := k.NewList()
-	if err := c.env.Client.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+	if err := r.options.Env.Client.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	return meta.EachListItem(list, func(item runtime.Object) error {
@@ -149,61 +162,54 @@ func (c *Controller) visit(ctx context.Context, k managed.Kind, do func(client.O
 	})
 }
 
-func moverFields(object client.Object) (natsv1beta1.ObjectReference, *v1beta1.MoverStatus) {
+func connectionRef(object client.Object) natsv1beta1.ObjectReference {
 	switch o := object.(type) {
 	case *v1beta1.NatsBalancer:
-		return o.Spec.ConnectionRef, &o.Status.MoverStatus
+		return o.Spec.ConnectionRef
 	case *v1beta1.NatsSystemBalancer:
-		return o.Spec.ConnectionRef, &o.Status.MoverStatus
+		return o.Spec.ConnectionRef
 	case *v1beta1.NatsClusterEvacuation:
-		return o.Spec.ConnectionRef, &o.Status.MoverStatus
+		return o.Spec.ConnectionRef
 	}
 	panic(fmt.Sprintf("%T is neither a balancer nor an evacuation", object))
 }
 
 // A pass is one reconcile of a balancer or evacuation.
 type pass struct {
-	*moverReconciler
+	*resource.Session
+	*reconciler
 	*history
 
-	key client.ObjectKey
-	// object has the status that the pass is building, and stored the last one that was written.
-	object, stored client.Object
+	key    client.ObjectKey
+	object client.Object
 	// conn and send are set by connect.
 	conn *nats.Conn
 	send jsapi.Transport
 }
 
-// Reconcile implements reconcile.Reconciler.
-func (r *moverReconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	key, object := request.NamespacedName, r.kind.NewObject()
-	if err := r.env.Client.Get(ctx, key, object); err != nil {
-		r.histories.Delete(key)
-		r.Metrics.Forget(r.kind.Name, key)
-		r.series.forget(r.kind.Name, key)
-		return reconcile.Result{}, client.IgnoreNotFound(err)
-	}
+func (r *reconciler) start(s *resource.Session, object client.Object) resource.Handler {
 	p := &pass{
-		moverReconciler: r, history: r.historyOf(object), key: key,
-		object: object, stored: object.DeepCopyObject().(client.Object),
+		Session: s, reconciler: r, history: r.historyOf(object), key: client.ObjectKeyFromObject(object), object: object,
 	}
-	var run func(context.Context) (time.Duration, error)
+	h := resource.Handler{Explain: explain, Report: p.reportProblem}
 	switch o := object.(type) {
 	case *v1beta1.NatsBalancer:
-		run = newBalancer(p, o.Spec.BalancerSpec, &o.Status.BalancerStatus, &accountScope{pass: p, self: o}).run
+		h.Sync = newBalancer(p, o.Spec.BalancerSpec, &o.Status.BalancerStatus, &accountScope{pass: p, self: o}).run
 	case *v1beta1.NatsSystemBalancer:
-		run = newBalancer(p, o.Spec, &o.Status.BalancerStatus, &systemScope{pass: p, self: o}).run
+		h.Sync = newBalancer(p, o.Spec, &o.Status.BalancerStatus, &systemScope{pass: p, self: o}).run
 	case *v1beta1.NatsClusterEvacuation:
-		run = (&evacuation{pass: p, self: o}).run
+		e := &evacuation{pass: p, self: o}
+		h.Sync, h.Finalize = e.run, e.finalize
 	}
-	after, err := run(ctx)
-	if err != nil {
-		return outcome.Result(p.fail(ctx, err))
-	}
-	return outcome.Result(outcome.Retry(after, "next pass"))
+	return h
 }
 
-func (r *moverReconciler) historyOf(object client.Object) *history {
+func (r *reconciler) forget(key client.ObjectKey) {
+	r.histories.Delete(key)
+	r.series.forget(r.kind.Name, key)
+}
+
+func (r *reconciler) historyOf(object client.Object) *history {
 	key, version := client.ObjectKeyFromObject(object), fmt.Sprintf("%s/%d", object.GetUID(), object.GetGeneration())
 	if known, ok := r.histories.Load(key); ok && known.(*history).version == version {
 		return known.(*history)
@@ -218,13 +224,13 @@ func (r *moverReconciler) historyOf(object client.Object) *history {
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
-	ref, _ := moverFields(p.object)
-	from := access.From(p.kind.Name, p.key.Namespace)
-	if p.conn, p.send, err = p.access.Connect(ctx, from, ref, natsv1beta1.ObjectReference{}); err != nil {
+	from, ref := access.From(p.kind.Name, p.key.Namespace), connectionRef(p.object)
+	if p.conn, p.send, err = p.options.Access.Connect(ctx, from, ref, natsv1beta1.ObjectReference{}); err != nil {
 		return err
 	}
 	if p.conn.ConnectedClusterName() == "" && !p.conn.IsClosed() {
-		return resource.Waiting(v1beta1.ReasonNotClustered, "The server is not part of a NATS cluster, so no stream can move.")
+		return resource.Stalled(v1beta1.ReasonNotClustered,
+			"The server is not part of a NATS cluster, so no stream can move.")
 	}
 	return nil
 }
@@ -278,47 +284,28 @@ func (p *pass) refusedCondition() metav1.Condition {
 		"Cannot move "+msgfmt.Reasons(causes)+". The controller will retry.")
 }
 
-// publish writes the status with the given conditions, which must include Ready, if it changed.
-func (p *pass) publish(ctx context.Context, conditions ...metav1.Condition) error {
-	ready := meta.FindStatusCondition(conditions, v1beta1.ConditionReady)
-	if slices.Contains(stalledReasons, ready.Reason) {
-		conditions = append(conditions, condition(v1beta1.ConditionStalled, true, ready.Reason, ready.Message))
+func explain(err error) error {
+	if access.IsMomentary(err) {
+		return resource.Skip(pollInterval, err.Error())
 	}
-	_, last := moverFields(p.stored)
-	_, next := moverFields(p.object)
-	next.ObservedGeneration = new(p.object.GetGeneration())
-	next.Conditions = status.Set(last.Conditions, p.object.GetGeneration(), time.Now(), conditions...)
-	if !equality.Semantic.DeepEqual(p.stored, p.object) {
-		if err := p.env.Client.Status().Update(ctx, p.object); err != nil {
-			return err
-		}
-		p.env.Events.Report(p.object, events.Transitions(last.Conditions, next.Conditions, moverEvents))
-		p.stored = p.object.DeepCopyObject().(client.Object)
+	if problem, known := errors.AsType[*resource.Problem](err); known {
+		return problem.After(recheckInterval)
 	}
-	p.Metrics.Conditions(p.kind.Name, p.key, next.Conditions)
-	return nil
+	return resource.Waiting(v1beta1.ReasonPassFailed, "The reconcile failed: %v. The controller will retry.", err).
+		Because(err)
 }
 
-// fail reports err in the status and schedules the next attempt.
-func (p *pass) fail(ctx context.Context, err error) outcome.Outcome {
-	if access.IsMomentary(err) {
-		return outcome.Retry(pollInterval, err.Error())
+// reportProblem replaces the conditions of a pass that ended before it had observed the servers.
+func (p *pass) reportProblem(problem *resource.Problem) {
+	switch {
+	case problem == nil || problem.Reason == v1beta1.ReasonTargetTagsInSource:
+		return
+	case p.kind.Name == v1beta1.KindNatsClusterEvacuation:
+		p.SetCondition(v1beta1.ConditionProgressing, false, problem.Reason, problem.Message)
+	default:
+		p.SetCondition(v1beta1.ConditionHolding, true, problem.Reason, problem.Message)
 	}
-	cause, known := errors.AsType[*resource.Problem](err)
-	if !known {
-		cause = resource.Waiting(v1beta1.ReasonPassFailed, "The reconcile failed: %v. The controller will retry.", err)
-	}
-	activity := condition(v1beta1.ConditionHolding, true, cause.Reason, cause.Message)
-	if p.kind.Name == v1beta1.KindNatsClusterEvacuation {
-		activity = condition(v1beta1.ConditionProgressing, false, cause.Reason, cause.Message)
-	}
-	if err := p.publish(ctx, condition(v1beta1.ConditionReady, false, cause.Reason, cause.Message), activity); err != nil {
-		return outcome.Failed(err)
-	}
-	if !known {
-		return outcome.Failed(err)
-	}
-	return outcome.Retry(min(recheckInterval, p.ResyncPeriod), cause.Reason)
+	p.RemoveConditions(v1beta1.ConditionOverlapping, v1beta1.ConditionQuorumAtRisk)
 }
 
 func readyReason(s v1beta1.MoverStatus) string {
