@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
 // Subjects of the account resolver.
@@ -81,4 +83,17 @@ func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte
 			return err
 		}
 	}
+}
+
+// DescribeAll returns the description of every server, in any cluster, that replies within two seconds. It stops at
+// the first that has a meta leader. It needs a dialed client.
+func (c *Client) DescribeAll(ctx context.Context) (all []Description) {
+	_ = Broadcast(ctx, c.conn, Ping("JSZ"), nil, func(text []byte) bool { // an error means that there is no reply
+		var reply Reply[monitorapi.Jsz]
+		if reply.Parse(text) {
+			all = append(all, Description{reply.Server, reply.Data})
+		}
+		return reply.Data.Meta != nil && reply.Data.Meta.Leader != ""
+	})
+	return all
 }

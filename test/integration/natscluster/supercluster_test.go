@@ -4,6 +4,7 @@ package natscluster
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,4 +127,25 @@ func TestFoundSupercluster(t *testing.T) {
 	l.create(again)
 	l.untilJoined(names...)
 	checkMessages(t, l.clientURL("alpha-1"))
+}
+
+// A server that sees enough servers without JetStream lowers the number of votes that it needs. The first servers of
+// two new members must still not elect each other while another member is unreachable.
+func TestMemberWithoutJetStreamEnablesNoElection(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := start(t)
+	clusters := l.members(t, 2, "alpha", "edge", "hub", "west")
+	clusters["edge"].Spec.JetStream, clusters["edge"].Spec.Replicas = nil, 4
+	l.create(clusters["edge"], clusters["alpha"], clusters["west"])
+	l.untilSteady("edge")
+	for _, name := range []string{"alpha", "west"} {
+		l.until(name, "waiting for hub alone", func(c *v1beta1.NatsCluster) bool {
+			return strings.HasPrefix(condition(c, v1beta1.ConditionGatewaysConnected).Message, "2 of 3")
+		})
+	}
+	l.Consistently(func() string { return l.metaGroup("alpha-0").Leader }, 30*time.Second, time.Second).
+		Should(gomega.BeEmpty())
+	l.create(clusters["hub"])
+	l.untilJoined("alpha", "hub", "west")
 }

@@ -54,6 +54,8 @@ const (
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.
 	AnnotationEncryptionKey = "cluster.nats.mikluko.io/encryption-key"
+	// AnnotationLeafRemotes lists on a ConfigMap the NatsConnection of each leaf remote, in order, as namespace/name.
+	AnnotationLeafRemotes = "cluster.nats.mikluko.io/leaf-remotes"
 	// AnnotationWithdrawn records on a ConfigMap when and which leaf remotes were removed for lack of a grant. It stays
 	// until the server has closed their connections.
 	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"

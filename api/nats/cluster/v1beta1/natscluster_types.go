@@ -271,7 +271,7 @@ type JetStream struct {
 // JetStreamEncryption configures encryption at rest.
 type JetStreamEncryption struct {
 	// keySecretRef selects the key, which should be at least 32 random bytes. Every byte counts, including a final
-	// newline. With PVCs, the key can change only on a single server that has no consumers.
+	// newline. With PVCs, the key can change only on a single server without auth and without consumers.
 	// +required
 	KeySecretRef SecretKeyReference `json:"keySecretRef,omitzero"`
 	// previousKeySecretRef selects the key that keySecretRef replaces. Remove it once the rollout is complete.

@@ -1,8 +1,9 @@
 // Package encryption reads the JetStream encryption keys, and blocks a change of key that would lose stored data.
 //
 // nats-server encrypts plain data and converts between ciphers when it starts. It cannot decrypt, and its conversion
-// to a new key is incomplete: it loses every consumer, and a clustered server then fails to start. A key can therefore
-// change only on a standalone server without consumers.
+// to a new key is incomplete: it loses every consumer, and a clustered server then fails to start. It also skips
+// the accounts that it cannot load. A key can therefore change only on a standalone server without spec.auth and
+// without consumers.
 //
 // # Safety
 //
@@ -87,12 +88,15 @@ func problem(out render.Output, server observe.Server, used []string, verdict se
 		return "The data of " + name + " is encrypted, and nats-server cannot decrypt it. " + migrate
 	case len(out.Servers) > 1:
 		return "The data of " + name + " has another encryption key, which a clustered server cannot change. " + migrate
+	case out.Authenticated:
+		return "The data of " + name + " has another encryption key. With spec.auth, the server would not convert the " +
+			"streams of expired or deleted accounts. " + migrate
 	case unreadable:
 		return "The data of " + name + " has another encryption key. Restore that key, or select it with " +
 			"spec.jetstream.encryption.previousKeySecretRef until the server has restarted and is Settled."
-	case !verdict.Settled:
+	case !verdict.Settled || verdict.Servers[name].Health.Unlisted != "":
 		return "A new encryption key would discard every consumer, and " + name + " has not reported its consumers. " +
-			"Run it with the previous key until it is Settled."
+			"Run it with the previous key until it is Settled and has loaded every stream."
 	case len(consumers) > 0:
 		return fmt.Sprintf("A new encryption key would discard %s, which nats-server cannot convert. "+
 			"Restore the key, or delete the consumers first.", consumers.Objects())

@@ -42,6 +42,10 @@ func running(record, key string) observe.Server {
 	return s
 }
 
+var unloaded = settled.Verdict{Settled: true, Servers: map[string]settled.ServerFacts{
+	"demo-0": {Health: settled.Health{Unlisted: "an account is not loaded"}},
+}}
+
 func TestCheck(t *testing.T) {
 	healthy, silent := settled.Verdict{Settled: true}, settled.Verdict{}
 	consuming := settled.Verdict{Settled: true, Servers: map[string]settled.ServerFacts{
@@ -69,6 +73,8 @@ func TestCheck(t *testing.T) {
 		"rotated":                 {running("a", "a"), 1, "b", "a", healthy, false, ""},
 		"rotated with a consumer": {running("a", "a"), 1, "b", "a", consuming, false, "discard consumer A/S/C"},
 		"rotated while silent":    {running("a", "a"), 1, "b", "a", silent, false, "has not reported"},
+		"rotated, not loaded":     {running("a", "a"), 1, "b", "a", unloaded, false, "has not reported"},
+		"rotated with auth":       {running("a", "a"), 1, "b", "a", healthy, false, "expired or deleted accounts"},
 		"rotated in a cluster":    {running("a", "a"), 3, "b", "a", healthy, false, "clustered server"},
 		"rotation has begun":      {pending("a", "b"), 1, "b", "a", silent, false, ""},
 		"previous dropped early":  {running("a b", "b"), 1, "b", "", silent, false, "previousKeySecretRef"},
@@ -79,6 +85,7 @@ func TestCheck(t *testing.T) {
 		"inline key changed":      {inline, 3, "b", "", healthy, false, "another encryption key"},
 	} {
 		out := render.Output{KeyFingerprints: render.Keys{Current: tc.key, Previous: tc.previous}}
+		out.Authenticated = strings.HasSuffix(name, "with auth")
 		for i := range tc.replicas {
 			out.Servers = append(out.Servers, render.Server{Name: render.ServerName("demo", i)})
 		}
@@ -90,9 +97,6 @@ func TestCheck(t *testing.T) {
 }
 
 func TestEarlierKeyIsRecordedUntilTheServerHasConverted(t *testing.T) {
-	unloaded := settled.Verdict{Settled: true, Servers: map[string]settled.ServerFacts{
-		"demo-0": {Health: settled.Health{Unlisted: "an account is not loaded"}},
-	}}
 	for name, tc := range map[string]struct {
 		server  observe.Server
 		verdict settled.Verdict

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -28,6 +29,8 @@ type API interface {
 type Observation struct {
 	Gateways []monitorapi.Gatewayz
 	Leafs    []monitorapi.Leafz
+	// Members is workload.Supercluster.Replies.
+	Members map[string]workload.Member
 }
 
 // Observe queries the targets for the kinds of connection that the spec has.
@@ -35,6 +38,7 @@ func Observe(ctx context.Context, api API, spec v1beta1.NatsClusterSpec, targets
 	var o Observation
 	if spec.Gateway != nil {
 		o.Gateways = queryAll(ctx, targets, api.Gatewayz)
+		o.Members = observeMembers(ctx, api, spec, len(targets))
 	}
 	if len(spec.LeafRemotes) > 0 {
 		o.Leafs = queryAll(ctx, targets, api.Leafz)

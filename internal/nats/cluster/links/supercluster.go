@@ -9,18 +9,45 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 // Supercluster returns what is known about the other members of the cluster's supercluster.
 func Supercluster(cluster *v1beta1.NatsCluster, resolved Resolved, observed Observation) workload.Supercluster {
 	s := workload.Supercluster{
-		Name: cluster.Name, UID: string(cluster.UID), Neighbors: resolved.Neighbors,
+		Name: cluster.Name, UID: string(cluster.UID), Neighbors: resolved.Neighbors, Replies: observed.Members,
 		Consent: cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange],
 	}
 	for _, reply := range observed.Gateways {
 		s.Connected = slices.AppendSeq(s.Connected, maps.Keys(reply.Outbound))
 	}
 	return s
+}
+
+// observeMembers asks the servers of the supercluster whether they have a meta group, if a server of this cluster is
+// missing and api is the system account.
+func observeMembers(
+	ctx context.Context, api API, spec v1beta1.NatsClusterSpec, responding int,
+) map[string]workload.Member {
+	system, is := api.(interface {
+		DescribeAll(context.Context) []sysapi.Description
+	})
+	if !is || spec.JetStream == nil || responding >= int(spec.Replicas) {
+		return nil
+	}
+	members := map[string]workload.Member{}
+	for _, reply := range system.DescribeAll(ctx) {
+		server, meta := reply.Server, reply.Jsz.Meta
+		other := func(peer monitorapi.Peer) bool { return peer.Name != server.Name }
+		// A server with an empty log lists only itself. One that is recovering its data lists nothing.
+		joined := server.JetStream && (meta == nil || meta.Leader != "" || slices.ContainsFunc(meta.Replicas, other))
+		known := members[server.Cluster]
+		members[server.Cluster] = workload.Member{
+			JetStream: known.JetStream || server.JetStream, MetaGroup: known.MetaGroup || joined,
+		}
+	}
+	return members
 }
 
 func (r Resolver) neighbors(ctx context.Context) (map[string]*v1beta1.NatsCluster, *workload.Blocker) {

@@ -26,6 +26,24 @@ func Cordon(from *corev1.ConfigMap) (*corev1.ConfigMap, error) {
 	return withSettings(from, settings), nil
 }
 
+// unelectablePeers exceeds the number of servers that a supercluster is expected to have.
+const unelectablePeers = 128
+
+// Unelectable returns a rendered ConfigMap with which a new server cannot become meta leader before it has followed
+// one. nats-server expects a vote for each route, so it adds spellings of the server's own route. A few would not do: a
+// server that sees as many servers as it expects stops counting those without JetStream. The revision stays the same.
+func Unelectable(from *corev1.ConfigMap, ordinal int) *corev1.ConfigMap {
+	var settings object
+	_ = kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings) // the rendered configuration is valid
+	cluster := settings["cluster"].(object)
+	routes := cluster["routes"].([]any)
+	for i := len(routes); i < unelectablePeers; i++ {
+		routes = append(routes, fmt.Sprintf("%s/wait-for-leader-%d", routes[ordinal], i))
+	}
+	cluster["routes"] = routes
+	return withSettings(from, settings)
+}
+
 // withSettings returns a ConfigMap to apply in place of from.
 func withSettings(from *corev1.ConfigMap, settings object) *corev1.ConfigMap {
 	annotations := maps.Clone(from.Annotations)

@@ -52,7 +52,8 @@ func (p *plan) planSections(in Input) error {
 		p.sections[l.Name] = l.section(p.cluster)
 	}
 	if len(spec.LeafRemotes) > 0 {
-		remotes, files := leafRemotes(in.LeafRemotes)
+		remotes, names, files := leafRemotes(in.LeafRemotes)
+		p.remotes = strings.Join(names, " ")
 		mergeInto(p.sections, object{Leafnodes: object{"remotes": remotes}})
 		p.secrets = append(p.secrets, Secret(p.cluster, LeafSecretName(p.cluster), files))
 	}

@@ -92,6 +92,8 @@ type Output struct {
 	Optional []client.Object
 	// KeyFingerprints identifies the servers' encryption keys.
 	KeyFingerprints Keys
+	// Authenticated is true if accounts come from JWTs.
+	Authenticated bool
 }
 
 // Server returns the named server and whether it is planned.

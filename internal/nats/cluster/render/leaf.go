@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -49,9 +48,9 @@ func (r LeafRemote) CredentialsKey() string { return r.key() + CredentialsSuffix
 // LeafSecretName returns the name of the Secret with the credentials and CAs of the leaf remotes.
 func LeafSecretName(cluster *v1beta1.NatsCluster) string { return cluster.Name + "-leaf-remotes" }
 
-// leafRemotes returns the value of leafnodes.remotes and the files that it names.
-func leafRemotes(remotes []LeafRemote) ([]object, map[string][]byte) {
-	entries, files := []object{}, map[string][]byte{}
+// leafRemotes returns the value of leafnodes.remotes, the NatsConnection of each entry, and the files that they name.
+func leafRemotes(remotes []LeafRemote) (entries []object, names []string, files map[string][]byte) {
+	entries, files = []object{}, map[string][]byte{}
 	for _, remote := range remotes {
 		if remote.Denied != "" {
 			continue
@@ -66,9 +65,9 @@ func leafRemotes(remotes []LeafRemote) ([]object, map[string][]byte) {
 		if key := remote.caKey(); remote.CA != nil {
 			entry["tls"], files[key] = object{"ca_file": dirConfig + "/" + key}, remote.CA
 		}
-		entries = append(entries, entry)
+		entries, names = append(entries, entry), append(names, remote.Connection.String())
 	}
-	return entries, files
+	return entries, names, files
 }
 
 // leafFile matches the keys of the leaf remotes Secret, and captures the NatsConnection's namespace and name.
@@ -82,48 +81,47 @@ func ConnectionOfFile(key string) client.ObjectKey {
 	return client.ObjectKey{}
 }
 
-// A ConfiguredRemote is a leaf remote in a server's ConfigMap.
-type ConfiguredRemote struct {
-	// Connection is empty if the remote has neither credentials nor a CA.
-	Connection client.ObjectKey
-	URLs       []string
-}
-
-// WithoutRemotes returns a live ConfigMap without the leaf remotes that drop selects, and their names. The result has
-// its own revision, which the server reports once it has loaded it. It is nil if no remote is selected.
-func WithoutRemotes(from *corev1.ConfigMap, drop func(ConfiguredRemote) bool) (*corev1.ConfigMap, []string) {
+// WithoutRemotes returns a live ConfigMap without the leaf remotes whose NatsConnection drop selects, and their names.
+// The result has its own revision, which the server reports once it has loaded it. It is nil if no remote is selected.
+func WithoutRemotes(from *corev1.ConfigMap, drop func(client.ObjectKey) bool) (*corev1.ConfigMap, []string) {
 	var settings object
 	_ = kjson.Unmarshal([]byte(from.Data[ConfigKey]), &settings) // invalid JSON has no remotes
 	section, _ := settings[Leafnodes].(object)
 	entries, _ := section["remotes"].([]any)
-	var dropped []string
-	entries = slices.DeleteFunc(entries, func(entry any) bool {
-		var parsed struct {
-			URLs        []string  `json:"urls"`
-			Credentials string    `json:"credentials"`
-			TLS         tlsConfig `json:"tls"`
+	recorded := strings.Fields(from.Annotations[v1beta1.AnnotationLeafRemotes])
+	remaining := []any{}
+	var kept, dropped []string
+	for i, entry := range entries {
+		connection := connectionOfEntry(entry)
+		if connection.Name == "" && len(recorded) == len(entries) {
+			connection.Namespace, connection.Name, _ = strings.Cut(recorded[i], "/")
 		}
-		_ = kjson.Unmarshal(encodeJSON(entry), &parsed) // a manually edited field stays empty
-		connection := ConnectionOfFile(path.Base(cmp.Or(parsed.Credentials, parsed.TLS.CAFile)))
-		switch {
-		case !drop(ConfiguredRemote{connection, parsed.URLs}):
-			return false
-		case connection.Name == "":
-			dropped = append(dropped, strings.Join(parsed.URLs, ","))
-		default:
+		if connection.Name != "" && drop(connection) {
 			dropped = append(dropped, connection.String())
+		} else {
+			remaining, kept = append(remaining, entry), append(kept, connection.String())
 		}
-		return true
-	})
+	}
 	if len(dropped) == 0 {
 		return nil, nil
 	}
-	section["remotes"] = entries
+	section["remotes"] = remaining
 	revision := digest.Of(settings)[:digestLength]
 	settings["server_metadata"] = object{metadataRevision: revision}
 	next := withSettings(from, settings)
 	metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1beta1.AnnotationConfigRevision, revision)
+	next.Annotations[v1beta1.AnnotationLeafRemotes] = strings.Join(kept, " ")
 	return next, dropped
+}
+
+// connectionOfEntry returns the NatsConnection whose files an entry of leafnodes.remotes uses, if any.
+func connectionOfEntry(entry any) client.ObjectKey {
+	var files struct {
+		Credentials string    `json:"credentials"`
+		TLS         tlsConfig `json:"tls"`
+	}
+	_ = kjson.Unmarshal(encodeJSON(entry), &files) // a manually edited field stays empty
+	return ConnectionOfFile(path.Base(cmp.Or(files.Credentials, files.TLS.CAFile)))
 }
 
 // configVolume returns the volume with nats.conf. A leaf node's credentials share it, so that the kubelet updates both

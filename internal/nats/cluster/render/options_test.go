@@ -111,9 +111,9 @@ func TestWithoutRemotesKeepsTheOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []string{"hub/a.creds", "hub/b.1", "tls://c"} {
-		next, dropped := render.WithoutRemotes(out.Servers[0].ConfigMap, func(r render.ConfiguredRemote) bool {
-			return r.URLs[0] == remotes[i].URLs[0]
+	for i, want := range []string{"hub/a.creds", "hub/b.1", "hub/c"} {
+		next, dropped := render.WithoutRemotes(out.Servers[0].ConfigMap, func(key client.ObjectKey) bool {
+			return key == remotes[i].Connection
 		})
 		text := next.Data[render.ConfigKey]
 		if !cmp.Equal(dropped, []string{want}) || strings.Count(text, "tls://") != 2 ||

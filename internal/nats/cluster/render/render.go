@@ -38,6 +38,8 @@ type plan struct {
 	// secrets have the files of leaf remotes and of the extra configuration. extraKey names the latter, or is "".
 	secrets  []client.Object
 	extraKey string
+	// remotes is the value of AnnotationLeafRemotes.
+	remotes string
 	// keys are the encryption keys, from Input.Keys or the inline configuration.
 	keys Keys
 }
@@ -105,6 +107,7 @@ func Render(in Input) (Output, error) {
 		Optional:    append(listenerServices(p), p.secrets...),
 
 		KeyFingerprints: p.keys.Fingerprints(),
+		Authenticated:   p.trust != nil,
 	}, nil
 }
 

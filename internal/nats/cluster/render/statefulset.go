@@ -26,6 +26,9 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 	for name, certificate := range p.listenerTLS {
 		certificates[ExpiryAnnotation(name)] = certificate.NotAfter.UTC().Format(time.RFC3339)
 	}
+	if p.remotes != "" {
+		certificates[v1beta1.AnnotationLeafRemotes] = p.remotes
+	}
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"strings"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -19,13 +17,15 @@ func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Conditio
 		next.Gateways, connected = r.Links.GatewayStatus(r.Cluster)
 		conditions = append(conditions, connected)
 	}
-	if len(r.Cluster.Spec.LeafRemotes) > 0 {
+	if len(r.Cluster.Spec.LeafRemotes) > 0 || r.Withdrawal.Open != "" {
 		remotes := r.Resolved.Remotes
 		if remotes == nil { // the reconcile stopped before it resolved them
 			remotes = r.Withdrawal.Denied
 		}
 		next.LeafRemotes, connected = r.Links.LeafStatus(remotes, render.Size(r.Cluster))
-		connected.Message = strings.TrimPrefix(r.Withdrawal.Open+" "+connected.Message, " ")
+		if open := r.Withdrawal.Open; open != "" {
+			connected = condition(connected.Type, metav1.ConditionFalse, v1beta1.ReasonNoGrant, open)
+		}
 		conditions = append(conditions, connected)
 	}
 	if r.PodMonitor != nil {

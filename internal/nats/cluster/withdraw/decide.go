@@ -12,8 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// patience limits how long a restart waits for the cluster to recover from the previous one. The owner of the
-// NatsCluster could otherwise keep a connection by keeping the cluster unhealthy.
+// patience limits how long a restart waits for the cluster to recover from the previous one. All restarts
+// together wait that long per server, so that the owner of the NatsCluster cannot keep a connection by keeping the
+// cluster unhealthy.
 const patience = 5 * time.Minute
 
 // plan sorts the servers whose ConfigMap is marked.
@@ -22,6 +23,8 @@ type plan struct {
 	closed, open observe.Servers
 	// restart is the server whose Pod to delete now, or nil.
 	restart *observe.Server
+	// overdue is a running server that should have been closed by now, or nil.
+	overdue *observe.Server
 	// blocked is a server that needs a restart, which would discard lost. It can be nil.
 	blocked *observe.Server
 	lost    loss.Loss
@@ -39,7 +42,14 @@ func decide(
 		}
 		p.open = append(p.open, server)
 		mayReload := hasSystemUser(cluster) && now.Sub(since) <= reload.Window
-		if mayReload || server.Stopped() || recovering(servers, verdict, now) {
+		if mayReload || server.Stopped() {
+			continue
+		}
+		overdue := now.Sub(since) > reload.Window+time.Duration(len(servers))*patience
+		if overdue {
+			p.overdue = &server
+		}
+		if recovering(servers, verdict, now, overdue) {
 			continue
 		}
 		if lost := restartLoss(cluster, server, verdict); len(lost) > 0 {
@@ -58,16 +68,18 @@ func isClosed(server observe.Server, verdict settled.Verdict, since time.Time) b
 		answers && process.ConfigRevision == server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision]
 }
 
-// recovering reports whether a Pod is being replaced, or was replaced recently and the cluster is not healthy yet.
-func recovering(servers observe.Servers, verdict settled.Verdict, now time.Time) bool {
+// recovering reports whether a Pod is being replaced, or was replaced recently and the cluster is not healthy yet. If
+// overdue is true, only a Pod that is shutting down counts.
+func recovering(servers observe.Servers, verdict settled.Verdict, now time.Time, overdue bool) bool {
 	return slices.ContainsFunc(servers.Existing(), func(server observe.Server) bool {
 		switch pod := server.Pod; {
 		case pod == nil:
-			return !server.Stuck()
+			return !overdue && !server.Stuck()
 		case pod.DeletionTimestamp != nil:
 			return now.Sub(pod.DeletionTimestamp.Time) < patience
 		default:
-			return now.Sub(pod.CreationTimestamp.Time) < patience && (!verdict.Settled || server.NotServing() != "")
+			recent := !overdue && now.Sub(pod.CreationTimestamp.Time) < patience
+			return recent && (!verdict.Settled || server.NotServing() != "")
 		}
 	})
 }

@@ -63,24 +63,26 @@ func TestDecide(t *testing.T) {
 		changes changes
 		want    string
 	}{
-		"no system user":        {nil, "open restart"},
-		"rollout paused":        {changes{func(s *state) { s.cluster.Spec.Rollout.Paused = new(true) }}, "open restart"},
-		"reload pending":        {changes{systemUser}, "open"},
-		"reload failed":         {changes{systemUser, later}, "open restart"},
-		"reloaded":              {changes{func(s *state) { s.process.ConfigRevision = "new" }}, "closed"},
-		"new Pod":               {changes{func(s *state) { s.first.Pod.CreationTimestamp.Time = s.now }}, "closed"},
-		"other is stopping":     {changes{otherStopping}, "open"},
-		"other has no Pod":      {changes{func(s *state) { s.other.Pod = nil }}, "open"},
-		"other is catching up":  {changes{otherRestarted, unsettled}, "open"},
-		"other has recovered":   {changes{otherRestarted}, "open restart"},
-		"other never recovers":  {changes{otherRestarted, unsettled, later}, "open restart"},
-		"sole replica on a PVC": {changes{soleReplica}, "open restart"},
-		"sole replica in a Pod": {changes{soleReplica, ephemeral, later}, "open stream A/S"},
-		"memory stream":         {changes{func(s *state) { s.process.InMemory = stream }}, "open stream A/S"},
-		"current replicas":      {changes{replicaInMemory}, "open restart"},
-		"lagging replicas":      {changes{replicaInMemory, unsettled}, "open server a"},
-		"silent":                {changes{silent}, "open server a"},
-		"silent, no JetStream":  {changes{silent, func(s *state) { s.cluster.Spec.JetStream = nil }}, "open restart"},
+		"no system user":         {nil, "open restart"},
+		"rollout paused":         {changes{func(s *state) { s.cluster.Spec.Rollout.Paused = new(true) }}, "open restart"},
+		"reload pending":         {changes{systemUser}, "open"},
+		"reload failed":          {changes{systemUser, later}, "open restart"},
+		"reloaded":               {changes{func(s *state) { s.process.ConfigRevision = "new" }}, "closed"},
+		"new Pod":                {changes{func(s *state) { s.first.Pod.CreationTimestamp.Time = s.now }}, "closed"},
+		"other is stopping":      {changes{otherStopping}, "open"},
+		"other has no Pod":       {changes{func(s *state) { s.other.Pod = nil }}, "open"},
+		"other is catching up":   {changes{otherRestarted, unsettled}, "open"},
+		"other has recovered":    {changes{otherRestarted}, "open restart"},
+		"other never recovers":   {changes{otherRestarted, unsettled, later}, "open restart"},
+		"other keeps restarting": {changes{later, later, otherRestarted, unsettled}, "open restart overdue"},
+		"other keeps stopping":   {changes{later, later, otherStopping}, "open  overdue"},
+		"sole replica on a PVC":  {changes{soleReplica}, "open restart"},
+		"sole replica in a Pod":  {changes{soleReplica, ephemeral, later}, "open stream A/S"},
+		"memory stream":          {changes{func(s *state) { s.process.InMemory = stream }}, "open stream A/S"},
+		"current replicas":       {changes{replicaInMemory}, "open restart"},
+		"lagging replicas":       {changes{replicaInMemory, unsettled}, "open server a"},
+		"silent":                 {changes{silent}, "open server a"},
+		"silent, no JetStream":   {changes{silent, func(s *state) { s.cluster.Spec.JetStream = nil }}, "open restart"},
 	} {
 		s := newState()
 		for _, change := range tc.changes {
@@ -93,6 +95,9 @@ func TestDecide(t *testing.T) {
 		got := fmt.Sprint(strings.Repeat("closed", len(p.closed)), strings.Repeat("open ", len(p.open)), p.lost.Objects())
 		if p.restart != nil {
 			got += "restart"
+		}
+		if p.overdue != nil {
+			got += " overdue"
 		}
 		if got = strings.TrimSpace(got); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)

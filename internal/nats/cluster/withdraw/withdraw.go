@@ -64,16 +64,7 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 	if !known {
 		return Result{}, errors.New("cannot list the servers' objects")
 	}
-	denied, admittedURLs := s.checkSpec(ctx)
-	withdrawn := func(remote render.ConfiguredRemote) bool {
-		if remote.Connection.Name != "" {
-			return s.refusal(ctx, remote.Connection) != ""
-		}
-		// Without credentials or a CA, only the URLs identify a remote.
-		return len(denied) > 0 && !slices.ContainsFunc(admittedURLs, func(urls []string) bool {
-			return slices.Equal(urls, remote.URLs)
-		})
-	}
+	withdrawn := func(connection client.ObjectKey) bool { return s.refusal(ctx, connection) != "" }
 	var errs []error
 	usesSecret := len(s.Cluster.Spec.LeafRemotes) > 0 ||
 		slices.Contains(s.Cluster.Status.Inventory, "Secret/"+render.LeafSecretName(s.Cluster))
@@ -91,7 +82,7 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 			marked = append(marked, server)
 		}
 	}
-	result := Result{Denied: denied}
+	result := Result{Denied: s.deniedInSpec(ctx)}
 	if len(marked) > 0 {
 		var err error
 		result.Open, err = s.closeConnections(ctx, servers, marked, now)
@@ -115,19 +106,16 @@ func (s Step) refusal(ctx context.Context, connection client.ObjectKey) string {
 	return grants.Refusal(from, to)
 }
 
-// checkSpec returns the entries of spec.leafRemotes that have no grant, and the URLs of the others.
-func (s Step) checkSpec(ctx context.Context) (denied []render.LeafRemote, admittedURLs [][]string) {
+// deniedInSpec returns Result.Denied.
+func (s Step) deniedInSpec(ctx context.Context) (denied []render.LeafRemote) {
 	for _, remote := range s.Cluster.Spec.LeafRemotes {
 		ref := remote.ConnectionRef
 		key := client.ObjectKey{Namespace: ref.NamespaceFrom(s.Cluster.Namespace), Name: ref.Name}
-		var connection natsv1beta1.NatsConnection
 		if why := s.refusal(ctx, key); why != "" {
 			denied = append(denied, render.LeafRemote{Connection: key, Denied: why})
-		} else if s.Applier.Client.Get(ctx, key, &connection) == nil {
-			admittedURLs = append(admittedURLs, connection.Spec.Servers)
 		}
 	}
-	return denied, admittedURLs
+	return denied
 }
 
 // deleteCredentials deletes the copied credentials that have no grant, so that no server can connect again.
@@ -157,7 +145,7 @@ func (s Step) fieldOwner() client.FieldOwner { return client.FieldOwner(s.Applie
 
 // removeRemotes marks the ConfigMap and removes the withdrawn remotes from it. It updates config in place.
 func (s Step) removeRemotes(
-	ctx context.Context, config *corev1.ConfigMap, withdrawn func(render.ConfiguredRemote) bool, now time.Time,
+	ctx context.Context, config *corev1.ConfigMap, withdrawn func(client.ObjectKey) bool, now time.Time,
 ) error {
 	next, removed := render.WithoutRemotes(config, withdrawn)
 	if len(removed) == 0 {
@@ -211,6 +199,10 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 		if process, answers := verdict.Servers[server.Name]; answers && reloader != nil {
 			_ = reloader.Reload(ctx, process.ID) // repeated until the server reports the configuration
 		}
+	}
+	if plan.overdue != nil && plan.blocked == nil {
+		_, remotes := parseMark(plan.overdue.ConfigMap)
+		errs = append(errs, s.report(ctx, msgfmt.Names(remotes), plan.overdue.Name+" has not closed it in time"))
 	}
 	if plan.restart != nil {
 		errs = append(errs, s.restart(ctx, *plan.restart))

@@ -38,8 +38,11 @@ func Act(
 		recorder.Action(cluster, object, "ObjectDeleted", "Delete",
 			"Deleted "+object.GetName()+", which has no data, to apply the corrected spec")
 	}
-	for _, server := range out.Servers {
+	for ordinal, server := range out.Servers {
 		if slices.Contains(plan.Create, server.Name) {
+			if plan.Held != "" {
+				server.ConfigMap = render.Unelectable(server.ConfigMap, ordinal)
+			}
 			errs = append(errs, create(ctx, applier, recorder, cluster, server, servers.Get(server.Name)))
 		}
 	}

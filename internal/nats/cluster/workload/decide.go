@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -78,7 +79,7 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 		return blocker
 	}
 	if !in.JetStream {
-		return checkRouteTLS(in, servers)
+		return cmp.Or(checkRouteTLS(in, servers), checkMetaGroup(in, servers))
 	}
 	for _, check := range []func(Input, observe.Servers) *Blocker{
 		checkClusterMode, checkSystemAccount, checkSurplusPVCs, checkScaleDown, checkPVCTemplate, checkRetainedPVCs,

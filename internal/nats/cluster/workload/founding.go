@@ -2,7 +2,6 @@ package workload
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -12,8 +11,8 @@ import (
 // holdBack removes from the plan the servers that could help to elect a second meta group (ADR 0035).
 //
 // A server with an empty Raft log wins an election with one vote for each of its routes and gateway remotes, from any
-// servers. A member therefore starts with one server, which cannot win. The others follow once that server is ready,
-// which proves that it has a meta leader, or when startBlocker finds that they may found the meta group.
+// servers. A member therefore starts with one server, which Act keeps from winning. The others follow once that server
+// is ready, which proves that it has a meta leader, or when startBlocker finds that they may found the meta group.
 func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 	if !in.awaitsMetaGroup(servers) {
 		return plan
@@ -51,30 +50,46 @@ func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
 }
 
 // startBlocker returns why the server must not start before there is a meta leader, or "".
-//
-// Every member must be connected, so that an existing meta group is not overlooked. Among three or more members, only
-// the first by name then starts all its servers. Its election needs a vote from every other member, and a server that
-// has a log refuses that vote.
 func (in Input) startBlocker(server observe.Server) string {
-	const (
-		waiting = "Only one server runs until "
-		danger  = ", because more servers could elect a second JetStream meta group. "
-	)
-	s := in.Supercluster
-	members := s.reachable(in.wantedMode().Gateway.names())
+	const danger = ", because more servers could elect a second JetStream meta group. "
+	s, gateway := in.Supercluster, in.wantedMode().Gateway
+	members := s.reachable(slices.Concat(gateway.names(), s.Connected))
 	missing := slices.DeleteFunc(slices.Clone(members), func(name string) bool {
 		return slices.Contains(s.Connected, name)
 	})
-	founder := slices.Min(append(slices.DeleteFunc(slices.Clone(members), s.lacksJetStream), s.Name))
 	switch {
 	case len(missing) > 0:
-		return waiting + "it is connected to " + msgfmt.Names(missing) + danger +
+		return "Only one server runs until it is connected to " + msgfmt.Names(missing) + danger +
 			"Create those members and check their gateways, or remove them from spec.gateway.remotes."
-	case len(s.Connected) == 0:
-		return waiting + "another member connects to it" + danger + "Create another member."
-	case len(members) > 1 && founder != s.Name && !in.retained(server):
-		return fmt.Sprintf("%sit has a meta leader%sCheck the status of %s, which founds a new meta group.",
-			waiting, danger, founder)
+	case len(members) == 0:
+		return "Only one server runs until another member connects to it" + danger + "Create another member."
+	case in.retained(server): // its log may be needed for the quorum
+		return ""
+	}
+	if why := s.foundingBlocker(members, !gateway.RejectUnknown); why != "" {
+		return "Only one server runs until it has a meta leader" + danger + why
+	}
+	return ""
+}
+
+// foundingBlocker returns why this cluster must not found the meta group of the connected members, or "". A server
+// that has a log cannot veto an election, so every member must be known to have none. The first by name then founds.
+func (s Supercluster) foundingBlocker(members []string, gossip bool) string {
+	byState := map[memberState][]string{}
+	for _, name := range members {
+		byState[s.stateOf(name)] = append(byState[s.stateOf(name)], name)
+	}
+	switch founder := slices.Min(append(byState[memberNew], s.Name)); {
+	case len(byState[memberEstablished]) > 0:
+		return "There is a meta group on " + msgfmt.Names(byState[memberEstablished]) +
+			". If it has no leader, recover its quorum."
+	case len(byState[memberUnknown]) > 0:
+		return "The controller cannot tell whether " + msgfmt.Names(byState[memberUnknown]) +
+			" has one, which needs auth.systemCredentials or a NatsCluster in this namespace."
+	case gossip && len(byState[memberCore]) > 0:
+		return msgfmt.Names(byState[memberCore]) + " has no JetStream, and can lead to members that are not connected yet."
+	case founder != s.Name:
+		return "Check the status of " + founder + ", which founds a new meta group."
 	}
 	return ""
 }

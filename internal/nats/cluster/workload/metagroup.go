@@ -10,7 +10,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -27,6 +26,15 @@ type Supercluster struct {
 	Neighbors map[string]*v1beta1.NatsCluster
 	// Connected lists the members to which a server has an outbound gateway connection.
 	Connected []string
+	// Replies has what the servers of each member reported through the system account. It is set only while a
+	// server of this cluster is missing.
+	Replies map[string]Member
+}
+
+// Member summarizes the replies of another member's servers.
+type Member struct {
+	// JetStream is true if any of them has JetStream, and MetaGroup if any has been in a meta group or is still starting.
+	JetStream, MetaGroup bool
 }
 
 // gatewayConfig is the part of the gateway configuration that determines which clusters the servers connect to.
@@ -67,16 +75,45 @@ func (s Supercluster) reachable(listed []string) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// lacksJetStream reports whether the member is a neighbor without JetStream.
-func (s Supercluster) lacksJetStream(member string) bool {
-	return s.Neighbors[member] != nil && s.Neighbors[member].Spec.JetStream == nil
+// memberState is what is known about the meta group of another member.
+type memberState int
+
+const (
+	memberUnknown memberState = iota
+	// memberCore has no JetStream, memberNew has never had a meta group, and memberEstablished has one.
+	memberCore
+	memberNew
+	memberEstablished
+)
+
+func (s Supercluster) stateOf(member string) memberState {
+	reply, replied := s.Replies[member]
+	switch state := neighborState(s.Neighbors[member]); {
+	case reply.MetaGroup:
+		return memberEstablished
+	case state != memberUnknown || !replied:
+		return state
+	case reply.JetStream:
+		return memberNew
+	}
+	return memberCore
 }
 
-// isNew reports whether the member is a neighbor that has never been ready. If it has retained PVCs, its own
-// reconcile blocks it.
-func (s Supercluster) isNew(member string) bool {
-	neighbor := s.Neighbors[member]
-	return neighbor != nil && ptr.Deref(neighbor.Status.NeverReady, false)
+// neighborState returns the state that a NatsCluster shows. cluster may be nil.
+func neighborState(cluster *v1beta1.NatsCluster) memberState {
+	switch {
+	case cluster == nil:
+		return memberUnknown
+	case cluster.Spec.JetStream == nil:
+		return memberCore
+	case cluster.Status.ObservedGeneration == 0:
+		return memberUnknown
+	case !ptr.Deref(cluster.Status.NeverReady, false):
+		return memberEstablished
+	case strings.Contains(cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange], "join:"):
+		return memberUnknown // it may be starting on retained PVCs
+	}
+	return memberNew
 }
 
 // missingConsent returns "" if the annotation permits the action for every target. Otherwise it returns the annotation
@@ -108,7 +145,7 @@ func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
 	switch {
 	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }):
 		return nil // unchanged, or the rollout has begun
-	case !in.mayHaveMetaGroup(servers):
+	case !in.JetStream || !in.mayHaveMetaGroup(servers):
 		return in.Supercluster.checkBridge(wanted.names())
 	case wanted.open():
 		return in.checkJoin(servers, running, wanted)
@@ -158,7 +195,8 @@ func (in Input) strangers(running []*gatewayConfig, wanted *gatewayConfig) []str
 		}
 	}
 	return slices.DeleteFunc(in.Supercluster.reachable(added), func(name string) bool {
-		return in.isMember(name) || in.Supercluster.isNew(name) || in.Supercluster.lacksJetStream(name)
+		state := neighborState(in.Supercluster.Neighbors[name])
+		return in.isMember(name) || state == memberNew || state == memberCore
 	})
 }
 
@@ -168,19 +206,23 @@ func (in Input) isMember(cluster string) bool {
 		func(peer string) bool { return monitorapi.IsPeer(peer, render.ServerName(cluster, 0)) })
 }
 
-// checkBridge blocks a cluster without a meta group from listing neighbors that have different ones. Its gossip would
-// introduce them to each other.
+// checkBridge blocks a cluster without a meta group from listing neighbors that may have different ones. Its gossip
+// would introduce them to each other, even if it has no JetStream.
 func (s Supercluster) checkBridge(listed []string) *Blocker {
 	var first *v1beta1.NatsCluster
 	for _, name := range s.reachable(listed) {
 		switch next := s.Neighbors[name]; {
-		case next == nil || metaLeader(next) == "":
+		case neighborState(next) != memberEstablished:
 		case first == nil:
 			first = next
-		case metaLeader(first) != metaLeader(next) && !connected(first, next) && !connected(next, first):
-			return &Blocker{v1beta1.ReasonOwnMetaGroup, fmt.Sprintf("%s have different JetStream meta groups, and "+
-				"connecting them deletes the streams of one side. List only the members of one supercluster in "+
-				"spec.gateway.remotes.", msgfmt.Names([]string{first.Name, next.Name}))}
+		case metaLeader(first) != "" && metaLeader(first) == metaLeader(next), connected(first, next), connected(next, first):
+		default:
+			if consent := s.missingConsent("join", first.Name, next.Name); consent != "" {
+				return &Blocker{v1beta1.ReasonOwnMetaGroup, fmt.Sprintf("%s and %s may have different JetStream meta "+
+					"groups, and connecting them deletes the streams of one side. List only the members of one "+
+					"supercluster in spec.gateway.remotes. If they share a meta group, set the annotation %s",
+					first.Name, next.Name, consent)}
+			}
 		}
 	}
 	return nil

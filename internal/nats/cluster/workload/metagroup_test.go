@@ -101,7 +101,7 @@ func neighbor(name, leader string, remotes ...string) *v1beta1.NatsCluster {
 	for _, remote := range remotes {
 		cluster.Spec.Gateway.Remotes = append(cluster.Spec.Gateway.Remotes, v1beta1.GatewayRemote{Name: remote})
 	}
-	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Spec.JetStream, cluster.Status.ObservedGeneration = &v1beta1.JetStream{}, 1
 	cluster.Status.JetStream, cluster.Status.NeverReady = &v1beta1.JetStreamStatus{MetaLeader: leader}, new(leader == "")
 	return cluster
 }
@@ -110,6 +110,38 @@ func neighbor(name, leader string, remotes ...string) *v1beta1.NatsCluster {
 func core(name string) *v1beta1.NatsCluster {
 	return &v1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1beta1.NatsClusterSpec{Gateway: &v1beta1.Gateway{}},
+	}
+}
+
+// replying records the replies of members that have JetStream. Those named in established have a meta group.
+func replying(in Input, members, established string) Input {
+	in.Supercluster.Replies = map[string]Member{}
+	for name := range strings.FieldsSeq(members) {
+		in.Supercluster.Replies[name] = Member{JetStream: true, MetaGroup: name == established}
+	}
+	return in
+}
+
+func TestClusterWithoutJetStreamCannotBridgeMetaGroups(t *testing.T) {
+	electing := neighbor("b", "b-1")
+	electing.Status.JetStream = nil
+	for name, tc := range map[string]struct {
+		other   *v1beta1.NatsCluster
+		consent string
+		blocked bool
+	}{
+		"two leaders":     {neighbor("b", "b-1"), "", true},
+		"leader unknown":  {electing, "", true},
+		"with consent":    {electing, "join:a,join:b", false},
+		"the same leader": {neighbor("b", "a-1"), "", false},
+		"one is new":      {neighbor("b", ""), "", false},
+	} {
+		in := consenting(beside(Input{}, neighbor("a", "a-1"), tc.other), tc.consent)
+		in.Rendered, in.Servers = rendered(2), fact.Known(observe.Servers{})
+		in.Rendered.Servers[0].Config = []byte(`{"cluster":{},"gateway":{"gateways":[{"name":"a"},{"name":"b"}]}}`)
+		if got := Decide(in).Blocker; (got != nil) != tc.blocked || got != nil && got.Reason != v1beta1.ReasonOwnMetaGroup {
+			t.Errorf("%s: got %+v", name, got)
+		}
 	}
 }
 
@@ -132,6 +164,8 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 	}
 	const rest = "demo-1 demo-2"
 	fresh, recreated := Input{NeverReady: true}, Input{NeverReady: true, Created: time.Unix(1, 0)}
+	allNew, restored := replying(fresh, "a south west", ""), neighbor("x", "")
+	restored.Annotations = map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "join:demo"}
 	first := func() observe.Servers { return observe.Servers{server(0)} }
 	kept := func() observe.Servers {
 		return append(first(), server(1, bare, withPVC(nil, false)), server(2, bare, withPVC(nil, false)))
@@ -144,16 +178,21 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 	}{
 		"nothing exists":            {fresh, nil, "west", "", "demo-0", "connected to west"},
 		"gateway unreachable":       {fresh, first(), "west", "", "", "connected to west"},
-		"the only other member":     {fresh, first(), "a", "a", rest, ""},
 		"one of two unreachable":    {fresh, first(), "south west", "south", "", "connected to west"},
-		"founder":                   {fresh, first(), "south west", "south west", rest, ""},
-		"another member founds":     {fresh, first(), "a west", "a west", "", "status of a"},
-		"first has no JetStream":    {beside(fresh, core("a")), first(), "a west", "a west", rest, ""},
+		"founder":                   {allNew, first(), "south west", "south west", rest, ""},
+		"founder among neighbors":   {beside(fresh, neighbor("west", "")), first(), "west", "west", rest, ""},
+		"another member founds":     {allNew, first(), "a west", "a west", "", "status of a"},
+		"founder found by gossip":   {allNew, first(), "west", "a west", "", "status of a"},
+		"member does not reply":     {fresh, first(), "west", "west", "", "cannot tell whether west"},
+		"group without a leader":    {replying(fresh, "west", "west"), first(), "west", "west", "", "group on west"},
+		"neighbor has been ready":   {beside(fresh, neighbor("x", "x-0")), first(), "x", "x", "", "group on x"},
+		"neighbor on retained PVCs": {beside(fresh, restored), first(), "x", "x", "", "cannot tell whether x"},
+		"gossip without JetStream":  {beside(fresh, core("a")), first(), "a", "a", "", "a has no JetStream"},
 		"remote of a remote":        {beside(fresh, neighbor("b", "", "far")), first(), "b", "b", "", "connected to far"},
 		"gossip seed alone":         {fresh, first(), "", "", "", "another member connects"},
-		"gossip seed found":         {fresh, first(), "", "west", rest, ""},
+		"gossip seed found":         {allNew, first(), "", "west", rest, ""},
 		"joined, one member down":   {Input{}, observe.Servers{server(0, ready)}, "a west", "a", rest, ""},
-		"PVCs of a failed attempt":  {fresh, kept(), "a west", "a west", "", "status of a"},
+		"PVCs of a failed attempt":  {allNew, kept(), "a west", "a west", "", "status of a"},
 		"retained PVCs":             {recreated, kept(), "a west", "a west", rest, ""},
 		"retained PVCs, cut off":    {recreated, kept(), "a west", "a", "", "connected to west"},
 		"StatefulSets were deleted": {Input{}, kept(), "west", "", rest, ""},
