@@ -58,7 +58,7 @@ func TestClustersAreSettled(t *testing.T) {
 			if got, want := len(groups), tc.groups; got != want {
 				t.Errorf("%d groups, want %d", got, want)
 			}
-			if got, want := transport.Requests(), tc.size*(1+tc.pages); got != want {
+			if got, want := transport.Requests(), tc.size*(2+tc.pages); got != want {
 				t.Errorf("%d requests, want %d", got, want)
 			}
 		})
