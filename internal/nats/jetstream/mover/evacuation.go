@@ -85,7 +85,8 @@ func (e *evacuation) observe(ctx context.Context) error {
 	}
 	if len(snapshot.Missing) > 0 {
 		return resource.Waiting(v1beta1.ReasonServersDown,
-			"The evacuation is paused: %s. Restore the servers, or remove them from the meta group.", msgfmt.Reasons(snapshot.Missing))
+			"The evacuation is paused: %s. Restore the servers, or remove them from the meta group.",
+			msgfmt.Reasons(snapshot.Missing))
 	}
 	from, state := e.self.Spec.From.Cluster, &e.self.Status
 	if !slices.ContainsFunc(snapshot.Servers, func(s placement.Server) bool { return s.Cluster == from }) {

@@ -41,7 +41,8 @@ func newSnapshot() *Snapshot { return &Snapshot{groups: map[placement.ID]*placem
 // addAccount records a server's report. server is empty if the leader of each group reported it.
 func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 	for _, stream := range account.Streams {
-		id, from := placement.ID{Account: account.ID, Stream: stream.Name}, ptr.Deref(stream.Config, monitorapi.StreamConfig{})
+		id := placement.ID{Account: account.ID, Stream: stream.Name}
+		from := ptr.Deref(stream.Config, monitorapi.StreamConfig{})
 		config := &placement.Config{
 			Cluster: from.Placement.Cluster, Tags: from.Placement.Tags,
 			MaxBytes: from.MaxBytes, InMemory: from.Storage == "memory", OwnerUID: from.Metadata.Owner,

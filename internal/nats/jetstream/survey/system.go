@@ -75,8 +75,8 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 			return fmt.Errorf("the user must be allowed to publish to %s: %w", sysapi.Ping("HEALTHZ"), err)
 		}
 		if len(health.Errors) > 0 {
-			first := slices.MinFunc(health.Errors, func(a, b monitorapi.HealthError) int { return cmp.Compare(a.Error, b.Error) })
-			return fmt.Errorf("%s reports %q", servers[i].Name, first.Error)
+			byText := func(a, b monitorapi.HealthError) int { return cmp.Compare(a.Error, b.Error) }
+			return fmt.Errorf("%s reports %q", servers[i].Name, slices.MinFunc(health.Errors, byText).Error)
 		}
 		return nil
 	})
