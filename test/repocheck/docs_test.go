@@ -208,7 +208,7 @@ func TestGarageGatesAreDocumented(t *testing.T) {
 	page, n := read(t, "docs/troubleshooting/garage.md"), 0
 	for _, pkg := range []string{
 		"internal/garage/cluster/rollout", "internal/garage/cluster/topology/drain",
-		"internal/garage/cluster/topology/layout",
+		"internal/garage/cluster/layout",
 	} {
 		for name, value := range constants(t, pkg) {
 			if !strings.HasPrefix(name, "Gate") {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
 )
 
 // validatePoolMember rejects a pool GarageNode that the live GarageCluster does not control.

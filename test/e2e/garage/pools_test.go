@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 	"github.com/holdfast-dev/holdfast/test/support/tier"

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 

@@ -10,13 +10,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 )

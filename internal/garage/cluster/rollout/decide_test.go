@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 

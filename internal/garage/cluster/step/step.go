@@ -19,8 +19,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/backing"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"

@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 )
 

@@ -5,7 +5,7 @@ package membership
 import (
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 )
 
 // Input is the state that the decisions evaluate. Only Decide uses the fields that come from Garage.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 )
 
 var disks = hostpath.Disks{{Path: "/data/metadata", HostPath: "/m"}, {Path: "/data/data", HostPath: "/d"}}
