@@ -1,7 +1,11 @@
-// Package arbiter decides which topology operation may run: a layout change, a rollout or a drain.
+// Package arbiter decides the precedence of the topology operations.
 //
-// An operation that has written its journal finishes first. Otherwise a layout change precedes a rollout, and a
-// rollout precedes a drain. A layout change that cannot proceed for a long time yields to a rollout.
+// A running migration of the replication factor excludes everything except the layout changes that it needs, because
+// the layout and the tables do not show where the data is. Otherwise a recovery comes first, and nothing blocks it. A
+// retirement and a cycle only request drains and layout changes. A migration starts last, when all others are idle.
+//
+// Of a layout change, a rollout and a drain, the one that has written its journal finishes first. Otherwise they run in
+// that order. A layout change that cannot proceed for a long time yields to a rollout.
 //
 // Each verdict becomes one gate of its operation. The rollout skips that gate for a node that is already down,
 // because a new Pod may be what the other operation is waiting for.
@@ -9,7 +13,61 @@ package arbiter
 
 import (
 	"cmp"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 )
+
+// An Operation is a kind of topology change.
+type Operation int
+
+// The operations, in the order in which a reconcile advances them.
+const (
+	Recovery Operation = iota
+	Retirement
+	Cycle
+	Drain
+	Layout
+	Rollout
+	Migration
+)
+
+// InProgress returns the state that the persisted journals show. The caller adds what is only pending.
+func InProgress(snap observe.Snapshot) State {
+	return State{
+		Draining: snap.Draining(), Replacing: snap.Cluster.Status.StorageRollout.GarageNodeName,
+		Recovering: snap.Recovering(), Retiring: snap.Cluster.IsRetiring(),
+		Migrating: snap.Cluster.Status.FactorMigration.Running(), Unmanaged: snap.Cluster.IsHandle(),
+	}
+}
+
+// Order returns the operations that a reconcile may advance. Each one ends the reconcile if it acts.
+func (s State) Order() []Operation {
+	switch {
+	case s.Migrating:
+		return []Operation{Migration, Layout}
+	case s.Unmanaged:
+		return []Operation{Recovery, Retirement, Cycle, Drain, Layout}
+	}
+	return []Operation{Recovery, Retirement, Cycle, Drain, Layout, Rollout, Migration}
+}
+
+// BlocksStart explains why a retirement, cycle or migration must wait for another operation, or returns "".
+func (s State) BlocksStart(operation Operation) string {
+	switch busy := cmp.Or(s.Draining, s.Recovering, s.Replacing); {
+	case operation == Retirement && s.Draining != "":
+		return "the drain of " + s.Draining + " must end first"
+	case operation == Cycle && s.Cycling != "":
+		return s.Cycling + " is replaced first"
+	case operation == Cycle && s.Retiring:
+		return "the site is retiring, so a replacement would get no role"
+	case operation != Migration:
+	case busy != "":
+		return "the drain, recovery or restart of " + busy + " must finish first"
+	case s.Layout.Pending || s.Layout.Foreign:
+		return "a layout change must finish first (see status.layoutDiagnosis)"
+	}
+	return ""
+}
 
 // State describes the operations that are in progress or pending. The verdict for an operation does not depend on
 // its own demand or on lower-priority demand, so the caller can fill in State as it plans each operation.
@@ -24,6 +82,10 @@ type State struct {
 	Recovering string
 	// Joining names a Kubernetes Node whose pool Pod could start at any moment, which also leads to one.
 	Joining string
+	// Cycling names the node that is being replaced by a cycle.
+	Cycling string
+	// Retiring and Migrating are true once those operations have started. Unmanaged is true for a management handle.
+	Retiring, Migrating, Unmanaged bool
 }
 
 // LayoutDemand summarizes the layout plan.
@@ -65,7 +127,7 @@ type Blockers struct{ Draining, Replacing string }
 
 const layoutFirst = "a pending layout change must be applied first"
 
-// Decide returns the verdict for every operation.
+// Decide returns the verdicts for a layout change, a rollout and a drain.
 func Decide(s State) Verdict {
 	verdict := Verdict{
 		Layout:  Blockers{Draining: s.Draining, Replacing: s.Replacing},

@@ -1,6 +1,7 @@
 package arbiter
 
 import (
+	"slices"
 	"testing"
 )
 
@@ -53,6 +54,43 @@ func TestExactlyOneOperationMayRun(t *testing.T) {
 		}
 		if allowed != 1 {
 			t.Errorf("%+v: %d operations may run: %+v", s, allowed, verdict)
+		}
+	}
+}
+
+func TestOrder(t *testing.T) {
+	for name, c := range map[string]struct {
+		state State
+		want  []Operation
+	}{
+		"idle":      {State{}, []Operation{Recovery, Retirement, Cycle, Drain, Layout, Rollout, Migration}},
+		"migrating": {State{Migrating: true, Recovering: "r"}, []Operation{Migration, Layout}},
+		"handle":    {State{Unmanaged: true}, []Operation{Recovery, Retirement, Cycle, Drain, Layout}},
+	} {
+		if got := c.state.Order(); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestBlocksStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		state   State
+		blocked []Operation
+	}{
+		"idle":            {},
+		"drain":           {State{Draining: "d"}, []Operation{Retirement, Migration}},
+		"recovery":        {State{Recovering: "r"}, []Operation{Migration}},
+		"rollout":         {State{Replacing: "r"}, []Operation{Migration}},
+		"layout change":   {State{Layout: LayoutDemand{Pending: true}}, []Operation{Migration}},
+		"foreign staging": {State{Layout: LayoutDemand{Foreign: true}}, []Operation{Migration}},
+		"cycle":           {State{Cycling: "c"}, []Operation{Cycle}},
+		"retirement":      {State{Retiring: true}, []Operation{Cycle}},
+	} {
+		for _, operation := range []Operation{Recovery, Retirement, Cycle, Migration} {
+			if why := c.state.BlocksStart(operation); (why != "") != slices.Contains(c.blocked, operation) {
+				t.Errorf("%s: operation %d got %q", name, operation, why)
+			}
 		}
 	}
 }

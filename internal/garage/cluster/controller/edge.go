@@ -42,7 +42,7 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 	// No journal is needed: after a crash, the same removal is planned again and matches the staged change.
 	unjournalled := step.Journal[layout.Plan]{Intend: func(context.Context, layout.Plan) error { return nil }}
 	plan := layout.Decide(build(ctx, snap))
-	plan, result := layout.Step{Env: env, Journal: unjournalled, Rebuild: build}.Run(ctx, snap, plan)
+	plan, result := layout.Run(ctx, env, snap, plan, build, unjournalled)
 	if view, _ := snap.Sites[0].View.Get(); !plan.Wanted && layout.Settled(view.History) {
 		return "", nil
 	}

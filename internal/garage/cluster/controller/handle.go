@@ -17,86 +17,78 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 )
 
 // runHandle reconciles a management handle. It has no workloads, and touches the layout only for its GarageNodes.
-func (p *pipeline) runHandle(ctx context.Context) {
-	if _, err := p.readObjects(ctx); err != nil {
-		p.out.proceed(step.Abort(err))
+func (r *reconciliation) runHandle(ctx context.Context) {
+	if _, err := r.readObjects(ctx); err != nil {
+		r.out.proceed(step.Abort(err))
 		return
 	}
-	hasNodes := len(p.snap.Nodes) > 0 || p.snap.Draining() != "" || p.snap.ReplacingLost() != ""
-	reason, err := p.observeEndpoint(ctx, hasNodes)
-	p.out.report.HandleReason = reason
+	hasNodes := len(r.snap.Nodes) > 0 || r.snap.Draining() != "" || r.snap.ReplacingLost() != ""
+	reason, err := r.observeEndpoint(ctx, hasNodes)
+	r.out.report.HandleReason = reason
 	switch {
 	case err != nil:
-		p.out.proceed(step.Block(err.Error()))
-	case hasNodes && !ptr.Deref(p.snap.Cluster.Spec.Maintenance.Suspended, false):
-		p.convergeExternalNodes(ctx)
+		r.out.proceed(step.Block(err.Error()))
+	case hasNodes && !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
+		r.convergeExternalNodes(ctx)
 	default:
-		p.out.proceed(step.Requeue(cmp.Or(p.out.resyncPeriod, step.WhenSettled), "resync"))
+		r.out.proceed(step.Requeue(cmp.Or(r.out.resyncPeriod, step.WhenSettled), "resync"))
 	}
 }
 
 // observeEndpoint queries the Admin API and returns the reason of the ManagementHandleReady condition.
-func (p *pipeline) observeEndpoint(ctx context.Context, hasNodes bool) (reason string, err error) {
-	target, err := connect.Resolve(ctx, p.env.Client, client.ObjectKeyFromObject(p.snap.Cluster))
+func (r *reconciliation) observeEndpoint(ctx context.Context, hasNodes bool) (reason string, err error) {
+	target, err := connect.Resolve(ctx, r.env.Client, client.ObjectKeyFromObject(r.snap.Cluster))
 	if err != nil {
 		return v1beta2.ReasonReconcileFailed, err
 	}
-	admin, address := &p.env.Admin, p.snap.Cluster.Spec.ConnectTo.AdminAPIEndpoint
-	p.out.report.Endpoints = &v1beta2.Endpoints{
+	admin, address := &r.env.Admin, r.snap.Cluster.Spec.ConnectTo.AdminAPIEndpoint
+	r.out.report.Endpoints = &v1beta2.Endpoints{
 		S3: target.S3, Admin: cmp.Or(address, target.Cluster.Status.Endpoints.Admin),
 	}
 	if address == "" {
-		member, err := connect.NewPool(p.env.Client, p.env.Live, admin.Transport).Connect(ctx, target.Cluster)
+		member, err := connect.NewPool(r.env.Client, r.env.Live, admin.Transport).Connect(ctx, target.Cluster)
 		if err != nil {
 			return v1beta2.ReasonAdminUnreachable, err
 		}
 		admin.Endpoint = member.Client
-	} else if admin.Endpoint, err = connect.Endpoint(ctx, p.env.Live, admin.Transport, p.snap.Cluster); err != nil {
+	} else if admin.Endpoint, err = connect.Endpoint(ctx, r.env.Live, admin.Transport, r.snap.Cluster); err != nil {
 		return v1beta2.ReasonAdminTokenMissing, err
 	}
 
-	start := p.env.Clock.Now()
+	start := r.env.Clock.Now()
 	if hasNodes {
-		p.snap.Processes = admin.Observe(ctx, p.snap.Nodes)
+		r.snap.Processes = admin.Observe(ctx, r.snap.Nodes)
 	} else {
-		p.snap.Processes = admin.ProbeEndpoint(ctx)
+		r.snap.Processes = admin.ProbeEndpoint(ctx)
 	}
-	p.out.report.Processes, p.out.report.ObservedAt, p.out.queryTime = p.snap.Processes, start, p.env.Clock.Since(start)
-	if why := p.snap.Processes.Of(observe.EndpointName).Why(); why != "" {
+	r.out.report.Processes, r.out.report.ObservedAt, r.out.queryTime = r.snap.Processes, start, r.env.Clock.Since(start)
+	if why := r.snap.Processes.Of(observe.EndpointName).Why(); why != "" {
 		return v1beta2.ReasonAdminUnreachable, errors.New(why)
 	}
 	return v1beta2.ReasonReconcileSuccess, nil
 }
 
-func (p *pipeline) convergeExternalNodes(ctx context.Context) {
-	plan, err := render.HandlePlan(p.snap.Cluster)
-	if err := cmp.Or(err, checkHandleNodes(p.snap)); err != nil {
-		p.out.proceed(step.Block(err.Error()))
+func (r *reconciliation) convergeExternalNodes(ctx context.Context) {
+	plan, err := render.HandlePlan(r.snap.Cluster)
+	if err := cmp.Or(err, checkHandleNodes(r.snap)); err != nil {
+		r.out.proceed(step.Block(err.Error()))
 		return
 	}
-	p.snap.Plan = plan
-	p.warnAboutTags()
-	p.routing.identities = identity.Check(ctx, p.env, p.snap)
-	p.out.report.Identity = p.routing.identities
+	r.snap.Plan = plan
+	r.warnAboutTags()
+	r.routing.identities = identity.Check(ctx, r.env, r.snap)
+	r.out.report.Identity = r.routing.identities
 
-	inputs := topology.Inputs{Env: p.env, Memory: p.memory}
-	layoutPlan := layout.Decide(inputs.Layout(ctx, p.snap))
-	p.out.setLayout(layoutPlan)
-	if !p.replaceNodes(ctx, inputs, layoutPlan) {
-		return
-	}
-	removed, result := removal.Run(ctx, p.env, p.snap)
-	p.out.report.Removal, p.out.removing = removed.Plan, removed.Removing
-	if p.out.proceed(result) &&
-		p.out.proceed(peers.RunThroughEndpoint(ctx, p.env, p.snap.WithoutLost(), p.routing.identities)) &&
-		p.runOperations(ctx, inputs) {
-		p.changeLayout(ctx, inputs, layoutPlan)
-	}
+	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory}
+	r.changeTopology(ctx, inputs, func(layout.Plan) bool {
+		_, ok := r.finalizeNodes(ctx)
+		return ok && r.out.proceed(peers.RunThroughEndpoint(ctx, r.env, r.snap.WithoutLost(), r.routing.identities)) &&
+			r.runOperations(ctx, inputs)
+	})
 }
 
 func checkHandleNodes(snap observe.Snapshot) error {

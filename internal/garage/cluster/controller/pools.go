@@ -16,30 +16,28 @@ const needsNodeAccess = "node-local pools and zoneFrom need access to Kubernetes
 	"Install the operator with nodeLocalPools.enabled=true and without watchNamespaces."
 
 // readPools adds the pools and the zones to the snapshot, and lets waiting pool Pods start.
-func (p *pipeline) readPools(ctx context.Context) bool {
-	if p.poolStep.Version == nil {
+func (r *reconciliation) readPools(ctx context.Context) bool {
+	if r.env.Version == nil {
 		hasZoneFrom := func(node observe.Node) bool { return node.GarageNode.Spec.ZoneFrom.NodeLabel != "" }
-		if nodepool.Used(p.snap.Cluster, p.snap.Nodes) || p.snap.Cluster.Spec.ZoneFrom.NodeLabel != "" ||
-			slices.ContainsFunc(p.snap.Nodes, hasZoneFrom) {
-			return p.out.proceed(step.Block("The spec is not supported: " + needsNodeAccess))
+		if nodepool.Used(r.snap.Cluster, r.snap.Nodes) || r.snap.Cluster.Spec.ZoneFrom.NodeLabel != "" ||
+			slices.ContainsFunc(r.snap.Nodes, hasZoneFrom) {
+			return r.out.proceed(step.Block("The spec is not supported: " + needsNodeAccess))
 		}
 		return true
 	}
 	var err error
-	if p.pools, err = nodepool.Read(ctx, p.env, p.snap); err != nil {
-		return p.out.proceed(step.Fail(p.snap.Cluster, err))
+	if r.pools, err = nodepool.Read(ctx, r.env, r.snap); err != nil {
+		return r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}
-	p.snap.Pools, p.snap.Zones = p.pools.Summary(), zones.Resolve(ctx, p.env.Client, p.snap.Nodes)
-	return p.out.proceed(p.pools.AdmitPods(ctx, p.env))
+	r.snap.Pools, r.snap.Zones = r.pools.Summary(), zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
+	return r.out.proceed(r.pools.AdmitPods(ctx, r.env))
 }
 
-func (p *pipeline) syncPools(ctx context.Context, layoutPlan layout.Plan) bool {
-	pools := p.poolStep
-	pools.Env, pools.Layout, pools.Conflicts = p.env, layoutPlan, p.routing.identities.Conflicts
-	pools.Image = p.scanImage
-	ready, result := pools.Run(ctx, p.snap, p.pools)
-	p.out.report.Pools = ready
-	return p.out.proceed(result)
+func (r *reconciliation) syncPools(ctx context.Context, layoutPlan layout.Plan) bool {
+	others := nodepool.Others{Layout: layoutPlan, Conflicts: r.routing.identities.Conflicts}
+	ready, result := nodepool.Run(ctx, r.env, r.snap, r.pools, others, &r.memory.pools)
+	r.out.report.Pools = ready
+	return r.out.proceed(result)
 }
 
 // tearDownPools returns what the pools of a deleted GarageCluster are waiting for, or "" once no Node is marked.

@@ -3,8 +3,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
@@ -46,91 +45,85 @@ func (r *Reconciler) Preview(
 	case cluster.Status.FactorMigration.Running():
 		return preview.Only(preview.Wait, factor.Summary(cluster.Status.FactorMigration))
 	}
-	p := previewer{pipeline: pipeline{
-		env: r.env(), out: &reporter{}, defaultImage: r.DefaultImage,
-		snap: observe.Snapshot{Cluster: cluster}, poolStep: nodepool.Step{Version: r.Pools},
-	}}
-	if !p.prepare(ctx, edited) {
-		p.steps.Note(preview.Blocked, p.out.report.Failure.Text)
-		if len(p.steps) == 0 {
-			p.steps.Note(preview.Unknown, "A request to the API server failed. Try again.")
+	state := reconciliation{
+		env: r.env(), out: &reporter{}, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
+	}
+	if steps, ok := state.prepareSnapshot(ctx, edited); !ok {
+		if steps.Note(preview.Blocked, state.out.report.Failure.Text); len(steps) == 0 {
+			steps.Note(preview.Unknown, "A request to the API server failed. Try again.")
 		}
-		return p.steps
+		return steps
 	}
-	p.env.Admin.Port, _ = p.snap.Plan.Ports()
-	p.snap.Sites, p.snap.Processes = sites.Observe(ctx, p.env, cluster), p.env.Admin.Observe(ctx, p.snap.Nodes)
-	inputs := topology.Inputs{Env: p.env, Memory: &topology.Memory{}, ScanImage: r.ScanImage}
-	layoutInput := inputs.Layout(ctx, p.snap)
+	env, snap := state.env, state.snap
+	env.Admin.Port, _ = snap.Plan.Ports()
+	snap.Sites, snap.Processes = sites.Observe(ctx, env, cluster), env.Admin.Observe(ctx, snap.Nodes)
+	return previewDecisions(ctx, env, snap, state.pools)
+}
+
+// previewDecisions runs the decisions of the steps that follow the rendering.
+func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, pools *nodepool.State) preview.Steps {
+	cluster, inputs := snap.Cluster, topology.Inputs{Env: env, Memory: &topology.Memory{}}
+	layoutInput := inputs.Layout(ctx, snap)
 	layoutPlan := layout.Decide(layoutInput)
-
-	p.steps = slices.Concat(p.pools.Preview(), expansion.Preview(ctx, p.env, p.snap), tuning.Preview(ctx, p.env, p.snap))
-	if factor.Pending(cluster) {
-		p.steps.Note(preview.Migrate, fmt.Sprintf("Changing the replication factor from %d to %d stops all nodes, "+
-			"so S3 is unavailable. It starts once the annotation %s confirms it and its checks pass.",
-			render.Factor(cluster), render.DesiredFactor(cluster), v1beta2.AnnotationPurgeClusterLayout))
-		lost, consent := factor.Discards(cluster, render.Factor(cluster), render.DesiredFactor(cluster))
-		p.steps.Discard(consent, lost)
+	steps := slices.Concat(pools.Preview(), expansion.Preview(ctx, env, snap), tuning.Preview(ctx, env, snap),
+		factor.Preview(cluster), operations.Preview(cluster.Annotations, layoutInput),
+		recovery.Preview(recovery.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}))
+	previewMembers(&steps, snap)
+	previewRoles(&steps, snap, layoutInput)
+	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
+		steps.Note(preview.Wait, layout.ReadOnlyReason)
 	}
-	p.steps = slices.Concat(p.steps, operations.Preview(cluster.Annotations, layoutInput),
-		recovery.Preview(recovery.Input{Snapshot: p.snap, Layout: layoutPlan, Now: p.env.Clock.Now()}))
-	p.previewMembers()
-	p.previewRoles(layoutInput)
-	if layoutInput.ReadOnly && p.steps.Has(preview.Create, preview.Rebalance) {
-		p.steps.Note(preview.Wait, layout.ReadOnlyReason)
+	for _, add := range []func(context.Context, *preview.Steps, topology.Inputs, observe.Snapshot, layout.Plan) error{
+		previewRollout, previewDrain, previewCycleDrain,
+	} {
+		if err := add(ctx, &steps, inputs, snap, layoutPlan); err != nil {
+			steps.Note(preview.Unknown, err.Error())
+		}
 	}
-	if err := errors.Join(p.previewRollout(ctx, inputs, layoutPlan), p.previewDrain(ctx, inputs, layoutPlan),
-		p.previewCycleDrain(ctx, inputs, layoutPlan)); err != nil {
-		p.steps.Note(preview.Unknown, err.Error())
+	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
+		steps.Note(preview.Wait, health.Why(health.Members(snap), ""))
 	}
-	if p.steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
-		p.steps.Note(preview.Wait, health.Why(health.Members(p.snap), ""))
-	}
-	return p.steps
+	return steps
 }
 
-// A previewer runs the pipeline up to the rendering, and then only the decisions of the later steps.
-type previewer struct {
-	pipeline
-	steps preview.Steps
-}
-
-// prepare reads and renders the cluster as it would be once the operator has updated its GarageNodes.
-func (p *previewer) prepare(ctx context.Context, edited *v1beta1.GarageNode) bool {
-	retained, err := p.readObjects(ctx)
+// prepareSnapshot reads and renders the cluster as it would be once the operator has updated its GarageNodes. If that
+// fails, the steps or the reporter have the cause.
+func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.GarageNode) (preview.Steps, bool) {
+	retained, err := r.readObjects(ctx)
 	if err != nil {
-		p.steps.Note(preview.Unknown, err.Error())
-		return false
+		return preview.Only(preview.Unknown, err.Error()), false
 	}
 	if edited != nil {
-		if node, exists := p.snap.Nodes.Get(edited.Name); exists {
+		if node, exists := r.snap.Nodes.Get(edited.Name); exists {
 			*node.GarageNode = *edited
 		} else {
-			p.snap.Nodes = append(p.snap.Nodes, observe.Node{GarageNode: edited})
+			r.snap.Nodes = append(r.snap.Nodes, observe.Node{GarageNode: edited})
 		}
 	}
-	secrets := credentials.Preview(ctx, p.env.Live, p.snap.Cluster, p.snap.MayHaveStarted())
-	p.steps.Note(preview.Unknown, secrets.Wait)
-	p.steps.Add(preview.Blocked, "the Secret exists and belongs to another owner", secrets.Foreign...)
-	if len(p.steps) > 0 || !p.readPools(ctx) || !p.checkPodExtras(ctx) {
-		return false
+	var steps preview.Steps
+	secrets := credentials.Preview(ctx, r.env.Live, r.snap.Cluster, r.snap.MayHaveStarted())
+	steps.Note(preview.Unknown, secrets.Wait)
+	steps.Add(preview.Blocked, "the Secret exists and belongs to another owner", secrets.Foreign...)
+	if len(steps) > 0 || !r.readPools(ctx) || !r.checkPodExtras(ctx) {
+		return steps, false
 	}
-	objects, ok := p.renderSpec(ctx, secrets, retained)
+	objects, ok := r.renderSpec(ctx, secrets, retained)
 	if ok {
-		_, ok = p.checkDiskSettings(ctx, objects)
+		_, ok = r.checkDiskSettings(ctx, objects)
 	}
 	if !ok {
-		return false
+		return nil, false
 	}
-	p.updateNodes(slices.Concat(objects.Nodes, p.snap.Plan.Gateways(), p.pools.DesiredMembers(p.snap.Plan)))
-	p.snap.Zones = zones.Resolve(ctx, p.env.Client, p.snap.Nodes)
-	_, ok = p.renderSpec(ctx, secrets, retained)
-	return ok
+	updateNodes(r.snap, slices.Concat(objects.Nodes, r.snap.Plan.Gateways(), r.pools.DesiredMembers(r.snap.Plan)))
+	r.snap.Zones = zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
+	_, ok = r.renderSpec(ctx, secrets, retained)
+	return nil, ok
 }
 
 // updateNodes copies the fields that the operator manages into the snapshot's GarageNodes.
-func (p *previewer) updateNodes(desired []*v1beta1.GarageNode) {
+func updateNodes(snap observe.Snapshot, desired []*v1beta1.GarageNode) {
 	for _, object := range desired {
-		node, exists := p.snap.Nodes.Get(object.Name)
+		node, exists := snap.Nodes.Get(object.Name)
 		if !exists {
 			continue
 		}
@@ -143,66 +136,68 @@ func (p *previewer) updateNodes(desired []*v1beta1.GarageNode) {
 	}
 }
 
-func (p *previewer) previewMembers() {
-	cluster, gateways := p.snap.Cluster, render.GatewayNames(p.snap.Cluster)
-	for _, name := range slices.Concat(p.snap.DesiredNodes(), gateways) {
-		if _, exists := p.snap.Nodes.Get(name); !exists {
-			p.steps.Add(preview.Create, "", name)
+func previewMembers(steps *preview.Steps, snap observe.Snapshot) {
+	cluster, gateways := snap.Cluster, render.GatewayNames(snap.Cluster)
+	for _, name := range slices.Concat(snap.DesiredNodes(), gateways) {
+		if _, exists := snap.Nodes.Get(name); !exists {
+			steps.Add(preview.Create, "", name)
 		}
 	}
-	cycles := cycle.Decide(p.snap, true)
-	for _, node := range p.snap.Nodes {
+	cycles := cycle.Decide(snap, true)
+	for _, node := range snap.Nodes {
 		switch state := cycles[node.Name()]; {
 		case node.GarageNode.ResourceVersion == "":
-			p.steps.Add(preview.Create, "", node.Name())
+			steps.Add(preview.Create, "", node.Name())
 		case state.Reason == v1beta1.ReasonCycleBlocked:
-			p.steps.Add(preview.Blocked, state.Message, node.Name())
+			steps.Add(preview.Blocked, state.Message, node.Name())
 		case state.Phase != "":
-			p.steps.Add(preview.Replace, state.Sibling+" joins first", node.Name())
+			steps.Add(preview.Replace, state.Sibling+" joins first", node.Name())
 		case node.Gateway() && metav1.IsControlledBy(node.GarageNode, cluster) &&
 			cluster.Spec.LayoutPolicy != v1beta2.LayoutPolicyManual && !slices.Contains(gateways, node.Name()):
-			p.steps.Add(preview.Remove, "a gateway stores no objects", node.Name())
+			steps.Add(preview.Remove, "a gateway stores no objects", node.Name())
 		}
 	}
 }
 
-func (p *previewer) previewRoles(in layout.Input) {
-	current := p.snap.Newest().Layout
+func previewRoles(steps *preview.Steps, snap observe.Snapshot, in layout.Input) {
+	current := snap.Newest().Layout
 	switch {
-	case current.Version == 0 && !p.snap.Bootstrapping():
-		p.steps.Note(preview.Unknown, "No node reported the layout.")
+	case current.Version == 0 && !snap.Bootstrapping():
+		steps.Note(preview.Unknown, "No node reported the layout.")
 	case current.Version > 0 && current.Redundancy != in.Redundancy:
-		p.steps.Note(preview.Rebalance, "the zone redundancy changes")
+		steps.Note(preview.Rebalance, "the zone redundancy changes")
 	}
 	for _, node := range in.Nodes {
 		i := slices.IndexFunc(current.Roles, func(role adminapi.NodeRole) bool { return role.ID == node.ID })
 		switch {
 		case i < 0 || node.Leaving || node.Remote || current.Roles[i].Equal(node.Role):
 		case node.Blocked != "":
-			p.steps.Add(preview.Blocked, node.Blocked, node.Name)
+			steps.Add(preview.Blocked, node.Blocked, node.Name)
 		default:
-			p.steps.Add(preview.Rebalance, "a new layout version changes the capacity, zone or tags", node.Name)
+			steps.Add(preview.Rebalance, "a new layout version changes the capacity, zone or tags", node.Name)
 		}
 	}
 }
 
-func (p *previewer) previewRollout(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) error {
-	in, err := inputs.Rollout(ctx, p.snap, layoutPlan)
+func previewRollout(
+	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
+) error {
+	in, err := inputs.Rollout(ctx, snap, layoutPlan)
 	if err != nil {
 		return err
 	}
-	behind := rollout.Decide(in, p.env.Clock.Now()).Behind
+	behind := rollout.Decide(in, inputs.Env.Clock.Now()).Behind
 	for _, node := range in.Nodes {
 		switch problem := cmp.Or(node.PVCProblem, node.LimitProblem, node.IdentityConflict); {
 		case !slices.Contains(behind, node.Name):
 		case problem != "":
-			p.steps.Add(preview.Blocked, problem, node.Name)
+			steps.Add(preview.Blocked, problem, node.Name)
 		case node.Suspended != "":
-			p.steps.Add(preview.Wait, node.Suspended, node.Name)
+			steps.Add(preview.Wait, node.Suspended, node.Name)
 		case node.Pod != nil && node.Pod.Revision.Config != node.Rendered.Config:
-			p.steps.Add(preview.Restart, "garage.toml changes", node.Name)
+			steps.Add(preview.Restart, "garage.toml changes", node.Name)
 		default:
-			p.steps.Add(preview.Restart, "the Pod template changes", node.Name)
+			steps.Add(preview.Restart, "the Pod template changes", node.Name)
 		}
 	}
 	return nil
@@ -214,29 +209,31 @@ var lastingGates = []string{
 	drain.GateStaging, layout.GateMinHealthy, layout.GateWritable,
 }
 
-func (p *previewer) previewDrain(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) error {
-	p.steps.Note(preview.Blocked, drain.ScaleDownBlocker(p.snap))
-	in, err := inputs.Drain(ctx, p.snap, layoutPlan)
+func previewDrain(
+	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
+) error {
+	steps.Note(preview.Blocked, drain.ScaleDownBlocker(snap))
+	in, err := inputs.Drain(ctx, snap, layoutPlan)
 	if err != nil || in.Request == nil {
 		return err
 	}
-	if node, _ := p.snap.Nodes.Get(in.Request.Name); node.GarageNode != nil &&
+	if node, _ := snap.Nodes.Get(in.Request.Name); node.GarageNode != nil &&
 		node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
 		return nil // the drain annotation is part of the acknowledgement
 	}
 	const reason = "the data moves to the other nodes and is verified there"
-	p.steps.Add(preview.Drain, reason, in.Request.Name)
+	steps.Add(preview.Drain, reason, in.Request.Name)
 	for _, other := range in.Others {
-		p.steps.Add(preview.Drain, reason, other.Name)
+		steps.Add(preview.Drain, reason, other.Name)
 	}
-	for _, gate := range drain.Decide(in, p.env.Clock.Now()).Gates {
+	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
 		switch {
 		case gate.Name == drain.GateHealthy: // needs two observations
 		case gate.Name == drain.GateDirectories: // tries the disk-scan Pod, which needs the operator's permissions
 		case slices.Contains(lastingGates, gate.Name):
-			p.steps.Note(preview.Blocked, gate.Why)
+			steps.Note(preview.Blocked, gate.Why)
 		default:
-			p.steps.Note(preview.Wait, gate.Why)
+			steps.Note(preview.Wait, gate.Why)
 		}
 	}
 	return nil
@@ -247,8 +244,10 @@ var cycleGates = []string{drain.GateMode, drain.GatePeers, drain.GateVersions, d
 
 // previewCycleDrain reports what would block the drain that ends a new cycle. By then the replacement has joined, and
 // cancelling needs a drain too.
-func (p *previewer) previewCycleDrain(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) error {
-	snap, cycles := p.snap, cycle.Decide(p.snap, true)
+func previewCycleDrain(
+	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
+) error {
+	cycles := cycle.Decide(snap, true)
 	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == cycle.Create })
 	if i < 0 {
 		return nil
@@ -260,9 +259,9 @@ func (p *previewer) previewCycleDrain(ctx context.Context, inputs topology.Input
 	if err != nil {
 		return err
 	}
-	for _, gate := range drain.Decide(in, p.env.Clock.Now()).Gates {
+	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
 		if slices.Contains(cycleGates, gate.Name) {
-			p.steps.Note(preview.Blocked, "The replacement ends with a drain: "+gate.Why)
+			steps.Note(preview.Blocked, "The replacement ends with a drain: "+gate.Why)
 		}
 	}
 	return nil

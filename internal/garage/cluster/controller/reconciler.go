@@ -75,10 +75,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	env, memory := r.env(), r.memories.get(cluster)
 	out := newReporter(env, r.Metrics, cluster, &memory.blockers)
 	out.resyncPeriod = r.ResyncPeriod
-	steps := pipeline{
-		env: env, out: out, memory: &memory.topology, defaultImage: r.DefaultImage, scanImage: r.ScanImage,
-		snap: observe.Snapshot{Cluster: cluster}, poolStep: nodepool.Step{Version: r.Pools, Memory: &memory.pools},
-		migration: &memory.factor,
+	steps := reconciliation{
+		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
 	}
 	stepCtx, cancel := step.Reserve(ctx, statusReserve)
 	defer cancel()
@@ -101,8 +99,8 @@ func (r *Reconciler) env() step.Env {
 	}
 	return step.Env{
 		Client: r.Client, Live: r.Live, Events: r.Events, Clock: r.Clock, Writers: &r.writers,
-		Backing: workloads,
-		Admin:   observe.Admin{Live: r.Live, Transport: r.Transport},
+		Backing: workloads, Version: r.Pools, OperatorImage: r.ScanImage,
+		Admin: observe.Admin{Live: r.Live, Transport: r.Transport},
 		Applier: &apply.Applier{
 			Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
 		},
@@ -154,8 +152,9 @@ func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (rec
 
 // clusterMemory is all in-memory state of one GarageCluster. Only that cluster's reconcile accesses it.
 type clusterMemory struct {
+	topology.Memory
+
 	uid      types.UID
-	topology topology.Memory
 	factor   factor.Memory
 	blockers blockerLog
 	pools    nodepool.Memory
@@ -175,7 +174,9 @@ func (m *memories) get(cluster *v1beta2.GarageCluster) *clusterMemory {
 	}
 	key := client.ObjectKeyFromObject(cluster)
 	if memory := m.byName[key]; memory == nil || memory.uid != cluster.UID {
-		m.byName[key] = &clusterMemory{uid: cluster.UID}
+		memory = &clusterMemory{uid: cluster.UID}
+		memory.factor = factor.Memory{Health: &memory.Health, Resync: &memory.Resync}
+		m.byName[key] = memory
 	}
 	return m.byName[key]
 }

@@ -79,7 +79,7 @@ type reporter struct {
 
 	report status.Report
 	// total combines the results of the steps that have run.
-	total step.Result
+	total step.Outcome
 	// removing names a node whose status must not be written, because it may no longer exist.
 	removing string
 	// queryTime is how long the members took to respond.
@@ -98,7 +98,7 @@ func newReporter(
 
 // proceed records a step's result and reports whether the next step may run. The first step that stops the
 // reconcile determines its outcome, unless a later one returns the first error.
-func (r *reporter) proceed(result step.Result) bool {
+func (r *reporter) proceed(result step.Outcome) bool {
 	if !r.total.Stops() || result.Kind() == outcome.KindFailed && r.total.Kind() != outcome.KindFailed {
 		r.total.Outcome = result.Outcome
 	}
@@ -133,17 +133,18 @@ func (r *reporter) timedOut() {
 
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
 func (r *reporter) setRecovery(plan recovery.Plan)           { r.report.Recovery = &plan }
+func (r *reporter) setFactor(plan factor.Plan)               { r.report.Factor = &plan }
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }
 
-func (r *reporter) setDrain(report drain.StepReport) {
+func (r *reporter) setDrain(report drain.Result) {
 	r.report.Drain = &status.Drain{Plan: report.Plan, Source: report.Source}
 }
 
 func (r *reporter) setRetirement(plan retirement.Plan) {
 	r.report.Retirement = &plan
 	if plan.CloseDrain {
-		r.setDrain(drain.StepReport{})
+		r.setDrain(drain.Result{})
 	}
 }
 
@@ -227,7 +228,7 @@ func (r *reporter) requeueWithoutDrain() time.Duration {
 	switch {
 	case r.total.Acted:
 		return step.WhenActed
-	case r.total.Incomplete || layoutPlan.Wanted || !layoutPlan.Settled:
+	case r.total.Incomplete || !layoutPlan.Idle():
 		return poll
 	case rolloutPlan.Wake > 0:
 		return rolloutPlan.Wake

@@ -267,25 +267,35 @@ func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string
 // maxSteps bounds one reconcile: up to three creations and a final check.
 const maxSteps = 4
 
-// Ensure creates the missing Secrets of a GarageCluster and returns the final plan, which may have Wait set. It returns
-// an *apply.ForeignError if a required Secret exists but is not controlled by the GarageCluster.
-func Ensure(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
+// Run creates the missing Secrets, and blocks the reconcile while one is missing, invalid or has another owner.
+// nodesMayRun must be true if any node may already have started with the RPC secret.
+func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, step.Outcome) {
 	for range maxSteps {
 		plan := Decide(observe(ctx, env.Live, cluster, nodesMayRun))
 		if len(plan.Foreign) > 0 {
-			return plan, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
+			return Plan{}, step.Fail(cluster, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign))
 		}
 		if plan.Action == nil {
-			return plan, nil
+			return plan, plan.outcome()
 		}
 		if err := create(ctx, env.Applier, cluster, *plan.Action); err != nil {
-			return plan, err
+			return Plan{}, step.Fail(cluster, err)
 		}
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: plan.Action.Name}}
 		env.Events.Action(cluster, secret, "SecretCreated", "Create", "Created Secret "+secret.Name)
 	}
-	return Plan{}, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; "+
-		"check whether another controller deletes them", cluster.Name, maxSteps)
+	return Plan{}, step.Fail(cluster, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; "+
+		"check whether another controller deletes them", cluster.Name, maxSteps))
+}
+
+func (p Plan) outcome() (out step.Outcome) {
+	if p.Wait != "" {
+		out = step.Block(p.Wait)
+	}
+	if p.Warning != "" {
+		out.Warnings = []string{p.Warning}
+	}
+	return out
 }
 
 // observe reads the Secrets from the API server: they are not cached.

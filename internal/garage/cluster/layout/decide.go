@@ -193,6 +193,9 @@ func (v view) planApply(plan Plan, checks []gates.Check[view]) Plan {
 	return plan
 }
 
+// Idle reports whether the layout matches the spec and has synced.
+func (p Plan) Idle() bool { return !p.Wanted && p.Settled }
+
 func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
 
 // stale reports whether the staged change is unwanted. During a drain, only a revert request makes it so.

@@ -169,64 +169,63 @@ func joinsUndersized(node observe.Node, shares map[string]float64) bool {
 	return limited && !ptr.Deref(node.GarageNode.Status.InLayout, false)
 }
 
-// Step is the reconcile step that changes the layout.
-type Step struct {
-	Env     step.Env
-	Journal step.Journal[Plan]
-	// Rebuild builds the input for the re-read before an action.
-	Rebuild func(context.Context, observe.Snapshot) Input
-}
+// A Builder derives the Input from a snapshot.
+type Builder func(context.Context, observe.Snapshot) Input
 
 // Run journals the plan and applies at most one layout version. The returned plan includes a rejection by Garage.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot, plan Plan) (Plan, step.Result) {
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, build Builder, journal step.Journal[Plan],
+) (Plan, step.Outcome) {
 	if plan.Action == nil {
-		return plan, step.Result{}
+		return plan, step.Outcome{}
 	}
-	if err := s.Journal.Intend(ctx, plan); err != nil {
+	if err := journal.Intend(ctx, plan); err != nil {
 		return plan, step.Abort(err)
 	}
-	out, err := s.act(ctx, snap, *plan.Action)
+	out, err := act(ctx, env, snap, *plan.Action, build)
 	rejection, isRejected := errors.AsType[*RefusedError](err)
 	switch {
 	case isRejected:
 		plan.Journal.Refused, plan.Refused = rejection.Message, rejection.Message
-		return plan, step.Result{Acted: true}
+		return plan, step.Outcome{Acted: true}
 	case err != nil:
 		return plan, step.Fail(snap.Cluster, err)
 	case out.Stops():
 		return plan, step.Skip(out)
 	case plan.Action.Kind == Stop:
-		s.Env.Events.Action(snap.Cluster, nil, "GatewayStopped", string(Stop),
+		env.Events.Action(snap.Cluster, nil, "GatewayStopped", string(Stop),
 			"Stopped "+plan.Action.Gateway+", so that its clients reconnect before it loses its role")
 		return plan, step.Requeue(step.WhenActed, "a gateway is stopping")
 	}
-	s.Env.Events.Action(snap.Cluster, nil, "LayoutChanged", string(plan.Action.Kind),
+	env.Events.Action(snap.Cluster, nil, "LayoutChanged", string(plan.Action.Kind),
 		fmt.Sprintf("Layout version %d: %s", plan.Action.Version, plan.Action.For))
 	return plan, step.Requeue(step.WhenActed, "the layout was changed")
 }
 
-func (s Step) act(ctx context.Context, snap observe.Snapshot, action Action) (outcome.Outcome, error) {
-	in, nodes, err := step.Reread(ctx, s.Env, snap, func(ctx context.Context, live observe.Snapshot) (Input, error) {
-		return s.Rebuild(ctx, live), nil
+func act(
+	ctx context.Context, env step.Env, snap observe.Snapshot, action Action, build Builder,
+) (outcome.Outcome, error) {
+	in, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Input, error) {
+		return build(ctx, live), nil
 	})
 	if err != nil {
 		return outcome.Stale(err.Error()), nil // the next reconcile decides again
 	}
 	snap.Nodes = nodes
-	defer s.Env.Writers.Lock(string(action.Writer))()
+	defer env.Writers.Lock(string(action.Writer))()
 	actor := Actor{
 		Reread: func(context.Context) Input { return in },
-		Of:     func(id adminapi.NodeID) (API, error) { return writerFor(ctx, s.Env.Admin, snap, id) },
+		Of:     func(id adminapi.NodeID) (API, error) { return writerFor(ctx, env.Admin, snap, id) },
 		Stop: func(name string) error {
 			gateway, _ := nodes.Get(name)
-			return gateway.Workload.Stop(ctx, s.Env.Applier)
+			return gateway.Workload.Stop(ctx, env.Applier)
 		},
 		Witnesses: Witnesses(snap),
 	}
 	out, err := actor.Act(ctx, action)
 	if err == nil && !out.Stops() && (action.Kind == Skip || in.requested(RequestRevert, action.Hash)) {
 		lost, consent := Discards(in)
-		s.Env.Events.Discard(snap.Cluster, nil, consent, lost)
+		env.Events.Discard(snap.Cluster, nil, consent, lost)
 	}
 	return out, err
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// Run executes the request on all members concurrently and returns their joined errors. The caller must first record
+// Act executes the request on all members concurrently and returns their joined errors. The caller must first record
 // the start of the operation in status.
-func Run(ctx context.Context, clientFor func(node string) (API, error), request Request, members []string) error {
+func Act(ctx context.Context, clientFor func(node string) (API, error), request Request, members []string) error {
 	errs := make([]error, len(members))
 	var wait sync.WaitGroup
 	for i, member := range members {

@@ -74,7 +74,7 @@ func (s fakeCluster) workers(node, name string) int {
 func (s fakeCluster) run(request Request, members, begins, ends string) {
 	s.Helper()
 	why := ""
-	if err := Run(s.Context(), s.of, request, strings.Split(members, "")); err != nil {
+	if err := Act(s.Context(), s.of, request, strings.Split(members, "")); err != nil {
 		why = err.Error()
 	}
 	if begins+ends == "" && why != "" || !strings.HasPrefix(why, begins) || !strings.HasSuffix(why, ends) {
@@ -127,7 +127,7 @@ func (slowSnapshot) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID
 
 func TestLongSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := Run(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil },
+		err := Act(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil },
 			Request{Snapshot: true}, []string{"a"})
 		if err == nil || !strings.HasPrefix(err.Error(),
 			"a: the snapshot is still running after 30s and continues in the background") {

@@ -16,49 +16,44 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
-// Runner is the reconcile step that runs the operations that users request by annotation.
-type Runner struct {
-	Env     step.Env
-	Journal step.Journal[*v1beta2.LastOperation]
-	// Layout builds the input against which a layout operation is checked.
-	Layout func(context.Context, observe.Snapshot) layout.Input
-}
-
 // Run advances at most one operation. It returns the new status.lastOperation, or nil to keep the current one.
-func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOperation, step.Result) {
-	in := r.buildInput(ctx, snap)
-	plan := Decide(in, r.Env.Clock.Now())
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder,
+	journal step.Journal[*v1beta2.LastOperation],
+) (*v1beta2.LastOperation, step.Outcome) {
+	in := buildInput(ctx, snap, build)
+	plan := Decide(in, env.Clock.Now())
 	if plan.Step == None {
-		return nil, step.Result{}
+		return nil, step.Outcome{}
 	}
 	last := plan.Last
-	if err := r.Journal.Record(ctx, last); err != nil {
+	if err := journal.Record(ctx, last); err != nil {
 		return nil, step.Abort(err) // the operation has not started, so the final status must not record it
 	}
 	if plan.Step == Record {
 		return last, step.Requeue(step.WhenActed, "an operation was recorded")
 	}
 	if plan.Step == Execute {
-		if !r.Env.Unchanged(ctx, snap.Cluster) { // the operation may have finished since the cached read
+		if !env.Unchanged(ctx, snap.Cluster) { // the operation may have finished since the cached read
 			return last, step.Requeue(step.WhenActed, "the GarageCluster changed during the reconcile")
 		}
-		clientFor := func(name string) (API, error) { return r.Env.Admin.ByName(ctx, snap.Nodes, name) }
+		clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
 		failure := ""
-		if err := Run(ctx, clientFor, plan.Request, in.Reachable()); err != nil {
+		if err := Act(ctx, clientFor, plan.Request, in.Reachable()); err != nil {
 			if ctx.Err() != nil { // interrupted, not failed: the next reconcile continues as after a crash
 				return last, step.Abort(err)
 			}
 			failure = err.Error()
 		}
 		last = Ended(last, failure)
-		if err := r.Journal.Record(ctx, last); err != nil {
+		if err := journal.Record(ctx, last); err != nil {
 			return last, step.Abort(err)
 		}
 	}
-	if err := RemoveAnnotations(ctx, r.Env.Client, snap.Cluster, plan.Request); err != nil {
+	if err := RemoveAnnotations(ctx, env.Client, snap.Cluster, plan.Request); err != nil {
 		return last, step.Abort(err)
 	}
-	emitResult(r.Env.Events, snap.Cluster, last)
+	emitResult(env.Events, snap.Cluster, last)
 	last = last.DeepCopy()
 	last.Consumed = new(true)
 	return last, step.Requeue(step.WhenActed, "an operation finished")
@@ -93,13 +88,13 @@ func emitResult(recorder events.Recorder, cluster *v1beta2.GarageCluster, last *
 	})
 }
 
-func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) Input {
+func buildInput(ctx context.Context, snap observe.Snapshot, build layout.Builder) Input {
 	in := Input{
 		Annotations:  snap.Cluster.Annotations,
 		Last:         snap.Cluster.Status.LastOperation,
 		Inconsistent: consistencyProblem(snap),
 		Layout: func(request layout.Request) layout.Verdict {
-			layoutInput := r.Layout(ctx, snap)
+			layoutInput := build(ctx, snap)
 			layoutInput.Request = &request
 			return layout.Evaluate(layoutInput)
 		},

@@ -2,7 +2,9 @@ package operations
 
 import (
 	"context"
+	"strings"
 	"testing"
+	"time"
 
 	"k8s.io/utils/clock"
 
@@ -14,11 +16,23 @@ import (
 func TestOperationIsNotReportedIfItsJournalWriteFails(t *testing.T) {
 	cluster := &v1beta2.GarageCluster{}
 	cluster.Annotations = map[string]string{v1beta2.AnnotationTriggerSnapshot: "true"}
-	runner := Runner{Env: step.Env{Clock: clock.RealClock{}}}
-	runner.Journal.Record = func(context.Context, *v1beta2.LastOperation) error { return context.DeadlineExceeded }
+	journal := step.Journal[*v1beta2.LastOperation]{
+		Record: func(context.Context, *v1beta2.LastOperation) error { return context.DeadlineExceeded },
+	}
 
-	last, result := runner.Run(t.Context(), observe.Snapshot{Cluster: cluster})
+	last, result := Run(t.Context(), step.Env{Clock: clock.RealClock{}}, observe.Snapshot{Cluster: cluster}, nil, journal)
 	if last != nil || !result.Stops() {
 		t.Errorf("got %+v and %v, want no operation and a failed step", last, result)
+	}
+}
+
+func TestOrphansAreNotRepairedWhileANodeIsLost(t *testing.T) {
+	cluster := &v1beta2.GarageCluster{}
+	cluster.Annotations = map[string]string{v1beta2.AnnotationTriggerRepair: "Versions"}
+	cluster.Status.LostNodes = []v1beta2.LostNode{{GarageNodeName: "b", Step: v1beta2.RecoveryResyncing}}
+	in := buildInput(t.Context(), observe.Snapshot{Cluster: cluster}, nil)
+	in.Members = []Member{{Name: "a"}}
+	if plan := Decide(in, time.Time{}); plan.Step != Consume || !strings.Contains(plan.Last.Error, "lost node b") {
+		t.Errorf("got %s and %+v, want a refusal", plan.Step, plan.Last)
 	}
 }

@@ -25,27 +25,22 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
-// Step is the reconcile step that replaces outdated Pods.
-type Step struct {
-	Env     step.Env
-	Journal step.Journal[Plan]
-	// Rebuild builds the input for the re-read before an action.
-	Rebuild step.Builder[Input]
-}
-
-// Run journals and takes at most one action on one node.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot, in Input) (Plan, step.Result) {
-	plan := Decide(in, s.Env.Clock.Now())
+// Run journals and takes at most one action on one node. rebuild builds the input for the re-read before the action.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, in Input, rebuild step.Builder[Input],
+	journal step.Journal[Plan],
+) (Plan, step.Outcome) {
+	plan := Decide(in, env.Clock.Now())
 	if plan.Action == nil {
-		return plan, step.Result{}
+		return plan, step.Outcome{}
 	}
-	if err := s.Journal.Intend(ctx, plan); err != nil {
+	if err := journal.Intend(ctx, plan); err != nil {
 		return plan, step.Abort(err)
 	}
 	actor := Actor{
-		Applier: s.Env.Applier, Now: s.Env.Clock.Now, Pause: observe.Pause,
+		Applier: env.Applier, Now: env.Clock.Now, Pause: observe.Pause,
 		Reread: func(ctx context.Context) (Input, observe.Nodes) {
-			in, nodes, _ := step.Reread(ctx, s.Env, snap, s.Rebuild) // on error, the empty input allows no action
+			in, nodes, _ := step.Reread(ctx, env, snap, rebuild) // on error, the empty input allows no action
 			return in, nodes
 		},
 	}
@@ -58,7 +53,7 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot, in Input) (Plan, s
 	if plan.EndsStep {
 		plan.Journal = nil
 	}
-	emitAction(s.Env.Events, snap, plan)
+	emitAction(env.Events, snap, plan)
 	return plan, step.Requeue(step.WhenActed, "the rollout advanced")
 }
 

@@ -1,8 +1,8 @@
-// Package step defines what the steps of a GarageCluster reconcile have in common: their dependencies, their result,
+// Package step defines what the steps of a GarageCluster reconcile have in common: their dependencies, their outcome,
 // journalling, and the re-read that precedes an irreversible action.
 //
-// A step is a function of an Env, an observe.Snapshot and the results of earlier steps. It returns its plan and a
-// Result, and has no access to the status that the reconcile is building.
+// A step is a function Run(ctx, env, snapshot, inputs...) that returns its result and an Outcome, or only the Outcome.
+// Its inputs are the results of earlier steps. It has no access to the status that the reconcile is building.
 package step
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/discovery"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -50,12 +51,16 @@ type Env struct {
 	// Events emits and logs events.
 	Events events.Recorder
 	Clock  clock.PassiveClock
+	// Version reports the Kubernetes version. It is nil if the operator has no access to Kubernetes Nodes.
+	Version discovery.ServerVersionInterface
+	// OperatorImage runs the disk-scan and task Pods.
+	OperatorImage string
 	// Writers serializes layout writes by node ID, because edge gateways write through their cluster's node.
 	Writers *Locks
 }
 
-// A Result describes how a step ended. The zero Result lets the next step run.
-type Result struct {
+// An Outcome describes how a step ended. The zero Outcome lets the next step run.
+type Outcome struct {
 	// Outcome determines whether the reconcile continues.
 	outcome.Outcome
 	// Failure is the message for the Ready condition. It is empty for transient errors such as conflicts.
@@ -73,20 +78,20 @@ type Result struct {
 }
 
 // Requeue ends the reconcile and schedules the next one.
-func Requeue(after time.Duration, reason string) Result {
-	return Result{Outcome: outcome.Retry(after, reason)}
+func Requeue(after time.Duration, reason string) Outcome {
+	return Outcome{Outcome: outcome.Retry(after, reason)}
 }
 
 // Block ends the reconcile with a problem that the user has to fix.
-func Block(message string) Result {
-	return Result{Outcome: outcome.Retry(WhenUnsettled, message), Failure: message}
+func Block(message string) Outcome {
+	return Outcome{Outcome: outcome.Retry(WhenUnsettled, message), Failure: message}
 }
 
 // Skip ends the reconcile because the state changed between the decision and the action.
-func Skip(out outcome.Outcome) Result { return Result{Outcome: out, Skipped: true} }
+func Skip(out outcome.Outcome) Outcome { return Outcome{Outcome: out, Skipped: true} }
 
 // Abort ends the reconcile with an error and without writing the status.
-func Abort(err error) Result { return Result{Outcome: outcome.Failed(err)} }
+func Abort(err error) Outcome { return Outcome{Outcome: outcome.Failed(err)} }
 
 // ErrStale marks an error that only means that an object changed between a decision and its action.
 var ErrStale = errors.New("changed since it was read")
@@ -101,7 +106,7 @@ func isStale(err error) bool {
 }
 
 // Fail ends the reconcile with an error, which is reported in the status unless it is a transient API server error.
-func Fail(cluster *v1beta2.GarageCluster, err error) Result {
+func Fail(cluster *v1beta2.GarageCluster, err error) Outcome {
 	if isStale(err) {
 		return Abort(err)
 	}
@@ -110,9 +115,9 @@ func Fail(cluster *v1beta2.GarageCluster, err error) Result {
 	if garageErr, ok := errors.AsType[*adminapi.Error](err); ok {
 		// Timeouts are reported too, because a slow member may stay slow.
 		retrying := garageErr.Class == adminapi.Unavailable || garageErr.Class == adminapi.Ambiguous
-		return Result{Outcome: out, Failure: garageErr.Error(), Retrying: retrying}
+		return Outcome{Outcome: out, Failure: garageErr.Error(), Retrying: retrying}
 	}
-	return Result{Outcome: out, Failure: message}
+	return Outcome{Outcome: out, Failure: message}
 }
 
 // A Journal persists a step's plan in the status during a reconcile. Both functions fail with a conflict if the

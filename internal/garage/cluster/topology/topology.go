@@ -37,9 +37,7 @@ type Inputs struct {
 	Env    step.Env
 	Memory *Memory
 	// Volumes is the result of the PVC expansion step.
-	Volumes expansion.State
-	// ScanImage is the image of the disk-scan Pod.
-	ScanImage string
+	Volumes expansion.Result
 }
 
 // Layout returns the input of the layout decision.
@@ -47,7 +45,7 @@ func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input 
 	snap = snap.WithoutLost()
 	volumes := b.Volumes.Replan(snap)
 	constraints := layout.Constraints{
-		Blockers:   arbiter.Decide(journals(snap)).Layout,
+		Blockers:   arbiter.Decide(arbiter.InProgress(snap)).Layout,
 		Unverified: identity.Check(ctx, b.Env, snap).Conflicts,
 		Expanding:  len(volumes.Growing) > 0,
 		Undersized: volumes.Undersized,
@@ -74,7 +72,7 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(snap.Cluster.UID, incarnations, healthy, b.Env.Clock.Now())
 	in.Missed = catchup.Missing(b.Memory.CatchUp.Observe(snap.Cluster.UID, incarnations, healthy))
-	if node, exists := snap.Nodes.Get(journals(snap).Replacing); exists && node.Gateway() {
+	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Replacing); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}
 	state := b.demand(snap, layoutPlan)
@@ -93,7 +91,7 @@ func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan lay
 	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in)
 	in.Unhealthy = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
 	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
-	return drain.WithSources(ctx, b.Env, snap, in, b.ScanImage), nil
+	return drain.WithSources(ctx, b.Env, snap, in), nil
 }
 
 // Replanned turns Inputs.Rollout or Inputs.Drain into a step.Builder that first plans the layout again.
@@ -118,16 +116,8 @@ func (b Inputs) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutP
 	return fact.Known(arbiter.Decide(state).Drain)
 }
 
-func journals(snap observe.Snapshot) arbiter.State {
-	state := arbiter.State{Draining: snap.Draining(), Recovering: snap.Recovering()}
-	if journal := snap.RolloutJournal(); journal != nil {
-		state.Replacing = journal.GarageNodeName
-	}
-	return state
-}
-
 func (b Inputs) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
-	state := journals(snap)
+	state := arbiter.InProgress(snap)
 	state.Expanding = len(b.Volumes.Plan.Growing) > 0
 	state.Joining = cmp.Or(snap.Pools.Activated...)
 	state.Layout = arbiter.LayoutDemand{

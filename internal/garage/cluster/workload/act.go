@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
@@ -24,68 +25,70 @@ type Objects struct {
 	Nodes []*v1beta1.GarageNode
 	// Rendered is the initial value of observe.Snapshot.Rendered.
 	Rendered map[string]render.Node
+	// Adoptable is the set of Nodes that do not exist yet and will adopt a retained PVC.
+	Adoptable map[string]bool
 }
 
 // act continues after an error, so that the joined error names every object that has another owner.
-func (s Step) act(ctx context.Context, snap observe.Snapshot, plan Plan) error {
-	services := slices.DeleteFunc(slices.Clone(s.Objects.Shared), isBudget) // package evictions applies the budget
-	errs := []error{s.Env.Applier.ApplyAll(ctx, snap.Cluster, services)}
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, plan Plan) error {
+	services := slices.DeleteFunc(slices.Clone(objects.Shared), isBudget) // package evictions applies the budget
+	errs := []error{env.Applier.ApplyAll(ctx, snap.Cluster, services)}
 	applied := map[string]bool{}
 	for _, name := range plan.Configured { // restores deleted ConfigMaps
 		node, _ := snap.Nodes.Get(name)
 		if config := snap.Rendered[name].ConfigMap.Name; !applied[config] {
 			applied[config] = true
-			errs = append(errs, s.applyConfig(ctx, snap, node))
+			errs = append(errs, applyConfig(ctx, env, snap, node))
 		}
 	}
-	for _, desired := range s.Objects.Nodes {
-		errs = append(errs, s.applyNode(ctx, snap, desired, plan))
+	for _, desired := range objects.Nodes {
+		errs = append(errs, applyNode(ctx, env, snap, desired, plan))
 	}
 	for _, name := range plan.Eject {
 		node, _ := snap.Nodes.Get(name)
-		errs = append(errs, s.eject(ctx, snap.Cluster, node.GarageNode))
+		errs = append(errs, eject(ctx, env, snap.Cluster, node.GarageNode))
 	}
 	for _, name := range plan.Create {
 		node, _ := snap.Nodes.Get(name)
-		errs = append(errs, s.createWorkload(ctx, snap, node))
+		errs = append(errs, createWorkload(ctx, env, snap, node))
 	}
 	return errors.Join(errs...)
 }
 
-func (s Step) applyConfig(ctx context.Context, snap observe.Snapshot, node observe.Node) error {
+func applyConfig(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	desired, owner := snap.Rendered[node.Name()], client.Object(node.GarageNode)
 	if desired.Shared {
 		owner = snap.Cluster
 	}
-	_, err := s.Env.Applier.Apply(ctx, owner, desired.ConfigMap)
+	_, err := env.Applier.Apply(ctx, owner, desired.ConfigMap)
 	return err
 }
 
 // applyNode updates a GarageNode, which restarts nothing by itself, or creates it if the plan allows.
-func (s Step) applyNode(ctx context.Context, snap observe.Snapshot, desired *v1beta1.GarageNode, plan Plan) error {
+func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired *v1beta1.GarageNode, plan Plan) error {
 	if current, exists := snap.Nodes.Get(desired.Name); exists {
 		if !neverStarted(snap, current) {
 			desired = render.KeepLargerSizes(desired, current.GarageNode)
 		}
-		_, err := s.Env.Applier.Apply(ctx, snap.Cluster, desired)
+		_, err := env.Applier.Apply(ctx, snap.Cluster, desired)
 		return err
 	}
 	if !slices.Contains(plan.Add, desired.Name) {
 		return nil
 	}
-	if err := s.Env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}); err != nil {
+	if err := env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}); err != nil {
 		return err
 	}
-	s.Env.Events.Action(snap.Cluster, desired, "NodeCreated", "Create", "Created GarageNode "+desired.Name)
+	env.Events.Action(snap.Cluster, desired, "NodeCreated", "Create", "Created GarageNode "+desired.Name)
 	return nil
 }
 
 // eject hands a GarageNode over to the user. It keeps running and is no longer deleted with the GarageCluster.
-func (s Step) eject(ctx context.Context, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) error {
+func eject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) error {
 	if !metav1.IsControlledBy(node, cluster) {
 		return nil // it belongs to a previous GarageCluster with the same name
 	}
-	err := apply.Edit(ctx, s.Env.Client, node, func(node *v1beta1.GarageNode) {
+	err := apply.Edit(ctx, env.Client, node, func(node *v1beta1.GarageNode) {
 		node.OwnerReferences = slices.DeleteFunc(node.OwnerReferences, func(owner metav1.OwnerReference) bool {
 			return owner.UID == cluster.UID
 		})
@@ -94,26 +97,26 @@ func (s Step) eject(ctx context.Context, cluster *v1beta2.GarageCluster, node *v
 	if err != nil {
 		return fmt.Errorf("removing the owner reference from GarageNode %s: %w", node.Name, err)
 	}
-	s.Env.Events.Action(node, nil, "NodeEjected", "Eject",
+	env.Events.Action(node, nil, "NodeEjected", "Eject",
 		"The GarageNode is now managed by the user because the layout policy is Manual")
 	return nil
 }
 
 // createWorkload applies the ConfigMap first, because the Pod cannot start without it.
-func (s Step) createWorkload(ctx context.Context, snap observe.Snapshot, node observe.Node) error {
+func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	desired := snap.Rendered[node.Name()]
 	if err := errors.Join(
-		rejectForeignPVCs(ctx, s.Env.Live, node, desired.PVCs),
-		rejectSharedPVCs(ctx, s.Env.Client, node, desired.PVCs),
+		rejectForeignPVCs(ctx, env.Live, node, desired.PVCs),
+		rejectSharedPVCs(ctx, env.Client, node, desired.PVCs),
 	); err != nil {
 		return err
 	}
-	if err := s.applyConfig(ctx, snap, node); err != nil {
+	if err := applyConfig(ctx, env, snap, node); err != nil {
 		return err
 	}
-	if err := s.Env.Backing.Create(ctx, s.Env.Applier, node.GarageNode, desired); err != nil {
+	if err := env.Backing.Create(ctx, env.Applier, node.GarageNode, desired); err != nil {
 		return err
 	}
-	s.Env.Events.Action(node.GarageNode, nil, "WorkloadCreated", "Create", "Created the workload of "+node.Name())
+	env.Events.Action(node.GarageNode, nil, "WorkloadCreated", "Create", "Created the workload of "+node.Name())
 	return nil
 }

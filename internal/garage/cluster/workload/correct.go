@@ -21,8 +21,8 @@ import (
 
 // correctVolumes applies changed volume settings to the nodes that have never started. Claim templates and PVC specs
 // are immutable, so it deletes those objects, and ends the reconcile if it did. A later reconcile recreates them.
-func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) step.Result {
-	var result step.Result
+func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+	var result step.Outcome
 	for _, node := range snap.Nodes {
 		stop, discard := planCorrection(snap, node)
 		if stop {

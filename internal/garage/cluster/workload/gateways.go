@@ -12,19 +12,20 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
 // syncGateways creates, updates and deletes the GarageNodes, Service and PodDisruptionBudget of spec.gateway. The
 // finalizer of a deleted gateway waits for the removal of its role.
-func (s Step) syncGateways(ctx context.Context, snap observe.Snapshot) error {
+func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	var errs []error
 	names := render.GatewayNames(snap.Cluster)
 	for _, desired := range snap.Plan.Gateways() {
 		if current, exists := snap.Nodes.Get(desired.Name); exists && !neverStarted(snap, current) {
 			desired.Spec.Storage = current.GarageNode.Spec.Storage
 		}
-		errs = append(errs, s.applyNode(ctx, snap, desired, Plan{Add: names}))
+		errs = append(errs, applyNode(ctx, env, snap, desired, Plan{Add: names}))
 	}
 	count := int32(len(names))
 	for _, node := range snap.Nodes {
@@ -33,25 +34,25 @@ func (s Step) syncGateways(ctx context.Context, snap observe.Snapshot) error {
 		case !metav1.IsControlledBy(object, snap.Cluster):
 			count++
 		default:
-			errs = append(errs, s.releaseGateway(ctx, snap.Cluster, node))
+			errs = append(errs, releaseGateway(ctx, env, snap.Cluster, node))
 		}
 	}
 	shared := metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.GatewayName(snap.Cluster.Name)}
-	return errors.Join(append(errs, s.Env.Applier.ApplyAll(ctx, snap.Cluster, snap.Plan.GatewayObjects(count),
+	return errors.Join(append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, snap.Plan.GatewayObjects(count),
 		&corev1.Service{ObjectMeta: shared}, &policyv1.PodDisruptionBudget{ObjectMeta: shared}))...)
 }
 
 // releaseGateway deletes a gateway that the spec no longer includes, or hands it to the user under the Manual policy.
-func (s Step) releaseGateway(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node) error {
+func releaseGateway(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node) error {
 	switch {
 	case cluster.Spec.LayoutPolicy == v1beta2.LayoutPolicyManual:
-		return s.eject(ctx, cluster, node.GarageNode)
+		return eject(ctx, env, cluster, node.GarageNode)
 	case node.Suspended() != "":
 		return nil
 	}
-	if err := s.Env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode)); err != nil {
+	if err := env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode)); err != nil {
 		return err
 	}
-	s.Env.Events.Action(cluster, node.GarageNode, "NodeDismissed", "Delete", "Deleted gateway "+node.Name())
+	env.Events.Action(cluster, node.GarageNode, "NodeDismissed", "Delete", "Deleted gateway "+node.Name())
 	return nil
 }

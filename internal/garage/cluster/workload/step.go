@@ -89,7 +89,7 @@ func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) m
 // data. The plan is returned even then, provided that the cluster-wide settings are valid.
 func Render(
 	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
-) (*render.Plan, Objects, step.Result) {
+) (*render.Plan, Objects, step.Outcome) {
 	in := render.Input{
 		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs,
 		RPC:   render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
@@ -103,6 +103,7 @@ func Render(
 	if err == nil {
 		objects, err = renderObjects(plan, snap)
 	}
+	objects.Adoptable = retained.Adoptable
 	if unsupported, ok := errors.AsType[*render.UnsupportedError](err); ok {
 		return plan, objects, step.Block(unsupported.Error())
 	}
@@ -112,7 +113,7 @@ func Render(
 	if problem := CheckRetained(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem != "" {
 		return plan, objects, step.Block(problem)
 	}
-	return plan, objects, step.Result{}
+	return plan, objects, step.Outcome{}
 }
 
 func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
@@ -164,37 +165,29 @@ func isBudget(object client.Object) bool {
 	return is
 }
 
-// Step is the reconcile step that creates missing GarageNodes, workloads and shared objects.
-type Step struct {
-	Env      step.Env
-	Objects  Objects
-	Retained Retained
-	// LayoutSettled is true if no layout change is pending or syncing.
-	LayoutSettled bool
-	// KeepRunning is the set of deleted nodes that must run until they are drained.
-	KeepRunning map[string]bool
-}
-
-// Run applies the shared objects and creates the nodes and workloads that may be created now.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot) (Plan, step.Result) {
+// Run applies the shared objects and creates the nodes and workloads that may be created now. settled is true if no
+// layout change is pending or syncing. keepRunning is the set of deleted nodes that must run until they are drained.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, settled bool, keepRunning map[string]bool,
+) (Plan, step.Outcome) {
 	plan := Decide(Input{
 		Wanted:      snap.DesiredNodes(),
 		Nodes:       snap.Nodes,
 		InLayout:    nodesInLayout(snap),
 		Manual:      render.Policy(snap.Cluster) == v1beta2.LayoutPolicyManual,
-		Settled:     s.LayoutSettled,
+		Settled:     settled,
 		Recovering:  snap.ReplacingLost() != "",
-		Adoptable:   s.Retained.Adoptable,
-		KeepRunning: s.KeepRunning,
+		Adoptable:   objects.Adoptable,
+		KeepRunning: keepRunning,
 		Rendered:    startable(snap),
 	})
-	if result := correctVolumes(ctx, s.Env, snap); result.Stops() {
+	if result := correctVolumes(ctx, env, snap); result.Stops() {
 		return plan, result
 	}
-	if err := errors.Join(s.act(ctx, snap, plan), s.syncGateways(ctx, snap)); err != nil {
+	if err := errors.Join(act(ctx, env, snap, objects, plan), syncGateways(ctx, env, snap)); err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
-	return plan, step.Result{
+	return plan, step.Outcome{
 		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0, Warnings: classWarnings(snap),
 	}
 }

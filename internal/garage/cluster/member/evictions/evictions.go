@@ -59,41 +59,38 @@ func (m *Memory) restarted(snap observe.Snapshot, caughtUp bool) []string {
 	return names
 }
 
-// Step is the reconcile step that maintains the PodDisruptionBudget.
-type Step struct {
-	Env     step.Env
-	Memory  *Memory
-	CatchUp *catchup.Memory
-	// Budget is the budget for a healthy cluster, or nil if it is disabled. Run modifies it.
-	Budget *policyv1.PodDisruptionBudget
-}
-
-// Run applies the budget and advances the catch-up of a member that restarted outside a rollout.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot) step.Result {
+// Run applies the budget and advances the catch-up of a member that restarted outside a rollout. It modifies budget,
+// which is the one for a healthy cluster, or nil if that is disabled.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, memory *Memory,
+	catchUp *catchup.Memory,
+) step.Outcome {
 	healthy := health.Why(health.Members(snap), "") == ""
-	round := s.CatchUp.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), healthy)
-	restarted := s.Memory.restarted(snap, catchup.Missing(round) == "")
-	if err := s.apply(ctx, snap, restarted); err != nil {
+	round := catchUp.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), healthy)
+	restarted := memory.restarted(snap, catchup.Missing(round) == "")
+	if err := applyBudget(ctx, env, snap, budget, restarted); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
 	if len(restarted) == 0 || !healthy || snap.RolloutJournal() != nil {
-		return step.Result{}
+		return step.Outcome{}
 	}
-	result := catchup.Run(ctx, s.Env, snap, s.CatchUp, restarted[0])
+	result := catchup.Run(ctx, env, snap, catchUp, restarted[0])
 	result.Incomplete = true
 	return result
 }
 
-func (s Step) apply(ctx context.Context, snap observe.Snapshot, restarted []string) error {
-	if s.Budget == nil {
-		return s.Env.Applier.ApplyAll(ctx, snap.Cluster, nil, &policyv1.PodDisruptionBudget{
+func applyBudget(
+	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, restarted []string,
+) error {
+	if budget == nil {
+		return env.Applier.ApplyAll(ctx, snap.Cluster, nil, &policyv1.PodDisruptionBudget{
 			ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
 		})
 	}
-	reasons := restrict(s.Budget, snap, restarted)
-	changed, err := s.Env.Applier.Apply(ctx, snap.Cluster, s.Budget)
+	reasons := restrict(budget, snap, restarted)
+	changed, err := env.Applier.Apply(ctx, snap.Cluster, budget)
 	if err == nil && changed && len(reasons) > 0 {
-		s.Env.Events.Action(snap.Cluster, s.Budget, "EvictionsBlocked", "Restrict",
+		env.Events.Action(snap.Cluster, budget, "EvictionsBlocked", "Restrict",
 			"Evictions of healthy Pods are blocked until every node has recovered: "+msgfmt.Reasons(reasons))
 	}
 	return err

@@ -18,10 +18,10 @@ import (
 )
 
 // Run records the node IDs of new Pods in the GarageNode statuses and returns the plan that applies afterwards.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.Result) {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.Outcome) {
 	plan := Check(ctx, env, snap)
 	if len(plan.Records) == 0 {
-		return plan, step.Result{}
+		return plan, step.Outcome{}
 	}
 	actor := Actor{Client: env.Client, Live: env.Live, Ask: env.Admin.Connect}
 	for _, record := range plan.Records {
@@ -37,7 +37,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.R
 		env.Events.Action(node.GarageNode, node.Pod, "IdentityRecorded", "Record",
 			fmt.Sprintf("Recorded node ID %s for Pod %s", record.ID, node.Pod.Name))
 	}
-	return Check(ctx, env, snap), step.Result{Acted: true}
+	return Check(ctx, env, snap), step.Outcome{Acted: true}
 }
 
 // Check compares the reported node IDs with the recorded ones. It writes nothing.

@@ -24,18 +24,18 @@ type Endpoints struct {
 }
 
 // SyncEndpoints creates, updates and deletes the Services for publicEndpoint. It fails only if it cannot list them.
-func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, error) {
+func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, step.Outcome) {
 	desired, backends := desiredServices(snap)
 	found := Endpoints{Services: len(desired), Addresses: map[string]string{}}
 	if len(desired) == 0 &&
 		meta.FindStatusCondition(snap.Cluster.Status.Conditions, v1beta2.ConditionPublicEndpointReady) == nil {
-		return found, nil
+		return found, step.Outcome{}
 	}
 	var list corev1.ServiceList
 	if err := env.Client.List(ctx, &list, client.InNamespace(snap.Cluster.Namespace), client.MatchingLabels{
 		v1beta2.LabelCluster: snap.Cluster.Name, v1beta2.LabelPublicEndpoint: "true",
 	}); err != nil {
-		return found, fmt.Errorf("listing Services: %w", err)
+		return found, step.Abort(fmt.Errorf("listing Services: %w", err))
 	}
 	var existing []client.Object
 	live := map[string]corev1.Service{}
@@ -53,7 +53,7 @@ func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (En
 			found.Addresses[nodes[0].Name()] = address
 		}
 	}
-	return found, nil
+	return found, step.Outcome{}
 }
 
 // desiredServices returns the Services, and their nodes by Service name.

@@ -59,8 +59,8 @@ func clientOf(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster)
 }
 
 // Connect opens the missing RPC connections in both directions. A failure is a warning.
-func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) step.Result {
-	var result step.Result
+func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) step.Outcome {
+	var result step.Outcome
 	for _, site := range snap.Sites {
 		requests := missingConnections(snap, site, identities)
 		err := peers.Act(ctx, func(name string) (peers.API, error) {

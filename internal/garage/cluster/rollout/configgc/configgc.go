@@ -24,8 +24,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // Input is the observed state that Decide works from.
@@ -139,4 +143,71 @@ func deleteSecret(ctx context.Context, applier *apply.Applier, namespace, name s
 		return nil // not one of our token Secrets, although status lists it
 	}
 	return applier.Delete(ctx, &secret, apply.At(&secret))
+}
+
+// Run deletes unused ConfigMaps and token Secrets, and returns the Secret names to drop from the status.
+// tokenSecret names the current token Secret. rollingOut is true while a rollout is pending or in progress.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, tokenSecret string, rollingOut bool,
+) ([]string, step.Outcome) {
+	in, err := buildInput(ctx, env, snap)
+	if err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	in.Rendered[tokenSecret], in.Rolling = true, rollingOut
+	plan := Decide(in)
+	dropped, err := Act(ctx, env.Applier, snap.Cluster.Namespace, snap.Cluster.UID, plan)
+	if err != nil {
+		return dropped, step.Fail(snap.Cluster, err)
+	}
+	names := slices.Clone(dropped)
+	for i := range plan.Configs {
+		names = append(names, plan.Configs[i].Name)
+	}
+	if len(names) > 0 {
+		env.Events.Action(snap.Cluster, nil, "RevisionsPruned", "Prune",
+			"Pruned unused configuration and token revisions: "+msgfmt.Names(names))
+	}
+	return dropped, step.Outcome{}
+}
+
+func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (Input, error) {
+	var (
+		configs corev1.ConfigMapList
+		podList corev1.PodList
+	)
+	if err := observe.ListLabelled(ctx, env.Client, snap.Cluster, &configs); err != nil {
+		return Input{}, err
+	}
+	workloads, err := env.Backing.List(ctx, env.Client, snap.Cluster)
+	if err != nil {
+		return Input{}, err
+	}
+	if err := observe.ListLabelled(ctx, env.Client, snap.Cluster, &podList); err != nil {
+		return Input{}, err
+	}
+	in := Input{
+		Templates: workloads.Templates(), Pods: podList.Items,
+		Secrets: snap.Cluster.Status.CredentialSnapshots, Rendered: map[string]bool{},
+	}
+	for _, desired := range snap.Rendered {
+		in.Rendered[desired.ConfigMap.Name] = true
+	}
+	for _, config := range configs.Items {
+		ownedBy := func(node observe.Node) bool { return metav1.IsControlledBy(&config, node.GarageNode) }
+		owned := metav1.IsControlledBy(&config, snap.Cluster) || slices.ContainsFunc(snap.Nodes, ownedBy)
+		if owned && config.Annotations[v1beta2.AnnotationConfigHash] != "" && !isOnlyDiskRecord(config, in.Templates) {
+			in.Configs = append(in.Configs, config)
+		}
+	}
+	return in, nil
+}
+
+// isOnlyDiskRecord reports whether the ConfigMap belongs to a pool whose DaemonSet was deleted. It then shows which
+// disks the pool's members use.
+func isOnlyDiskRecord(config corev1.ConfigMap, templates []corev1.PodTemplateSpec) bool {
+	pool := config.Labels[v1beta2.LabelNodeLocalPool]
+	return pool != "" && !slices.ContainsFunc(templates, func(template corev1.PodTemplateSpec) bool {
+		return template.Labels[v1beta2.LabelNodeLocalPool] == pool
+	})
 }

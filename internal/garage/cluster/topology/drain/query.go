@@ -23,7 +23,7 @@ import (
 
 // WithSources completes the input with the disks and disk-scan results of the nodes to drain or restore. The input
 // must have a journal or a request.
-func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in Input, scanImage string) Input {
+func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in Input) Input {
 	verdict := in.Busy
 	blocker := func(node observe.Node) fact.Fact[string] {
 		if in.Journal == nil && node.Suspended() != "" { // suspension must not leave a drain half done
@@ -33,7 +33,7 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	}
 	for i := range in.Others {
 		node, _ := snap.Nodes.Get(in.Others[i].Name)
-		in.Others[i].Directories, in.Others[i].Busy = dataDirectories(ctx, env, snap, node, scanImage), blocker(node)
+		in.Others[i].Directories, in.Others[i].Busy = dataDirectories(ctx, env, snap, node), blocker(node)
 	}
 	var name string
 	if in.Journal != nil {
@@ -48,16 +48,14 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 		return in
 	}
 	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
-	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node, scanImage), blocker(node)
+	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node), blocker(node)
 	in.Scan, in.RunningScan = latestScan(node, in.Journal)
 	return in
 }
 
 // dataDirectories returns the node's data directories, or unknown if they cannot be scanned.
-func dataDirectories(
-	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, scanImage string,
-) fact.Fact[[]string] {
-	if scanImage == "" {
+func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) fact.Fact[[]string] {
+	if env.OperatorImage == "" {
 		return fact.Unknown[[]string]("set --operator-image on the operator; drains need it for the disk-scan Pod")
 	}
 	userPVCs, err := readUserPVCs(ctx, env.Live, node.GarageNode)
@@ -66,7 +64,7 @@ func dataDirectories(
 	}
 	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
 	if err == nil && snap.Draining() == "" {
-		err = dryRunScanPod(ctx, env, snap.Cluster.Name, node, scanImage)
+		err = dryRunScanPod(ctx, env, snap.Cluster.Name, node)
 	}
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
@@ -75,8 +73,8 @@ func dataDirectories(
 }
 
 // dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
-func dryRunScanPod(ctx context.Context, env step.Env, cluster string, node observe.Node, scanImage string) error {
-	pod, err := render.DiskScanPod(cluster, node.GarageNode, node.Pod, scanImage, "try")
+func dryRunScanPod(ctx context.Context, env step.Env, cluster string, node observe.Node) error {
+	pod, err := render.DiskScanPod(cluster, node.GarageNode, node.Pod, env.OperatorImage, "try")
 	if err != nil {
 		return err
 	}

@@ -16,48 +16,42 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// StepReport is the result of the drain step.
-type StepReport struct {
+// Result is the plan of the drain step and its subject.
+type Result struct {
 	Plan Plan
 	// Source names the node that the plan applies to. It is empty if no drain is requested or in progress.
 	Source string
 }
 
 // Leaving returns the name of the node that is draining, or "" if there is no drain or it was cancelled.
-func (r StepReport) Leaving() string {
+func (r Result) Leaving() string {
 	if journal := r.Plan.Journal; journal != nil && !journal.Cancelled {
 		return journal.Name
 	}
 	return ""
 }
 
-// Runner is the reconcile step that drains nodes.
-type Runner struct {
-	Env     step.Env
-	Journal step.Journal[StepReport]
-	// Rebuild builds the input for the re-read before an action.
-	Rebuild step.Builder[Input]
-	// ScanImage is the image of the disk-scan Pod.
-	ScanImage string
-}
-
 // Run journals and takes at most one action that advances or cancels a drain, or deletes one drained surplus node.
-func (r Runner) Run(ctx context.Context, snap observe.Snapshot, in Input) (StepReport, step.Result) {
-	plan := Decide(in, r.Env.Clock.Now())
-	report := StepReport{Plan: plan, Source: planSource(in, plan)}
-	if err := r.actor(snap).DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal); err != nil {
-		return report, step.Fail(snap.Cluster, err)
+// rebuild builds the input for the re-read before an action.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, in Input, rebuild step.Builder[Input],
+	journal step.Journal[Result],
+) (Result, step.Outcome) {
+	plan, actor := Decide(in, env.Clock.Now()), newActor(env, snap, rebuild)
+	result := Result{Plan: plan, Source: planSource(in, plan)}
+	if err := actor.DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal); err != nil {
+		return result, step.Fail(snap.Cluster, err)
 	}
 	if plan.Action == nil && !mustPersistFirst(in.Journal, plan.Journal) {
-		return report, r.deleteSurplus(ctx, snap, plan)
+		return result, deleteSurplus(ctx, env, snap, plan, actor)
 	}
-	if err := r.Journal.Intend(ctx, report); err != nil {
-		return report, step.Abort(err)
+	if err := journal.Intend(ctx, result); err != nil {
+		return result, step.Abort(err)
 	}
 	if plan.Action == nil {
-		return report, step.Requeue(step.WhenBusy, "a drain started or its proof was withdrawn")
+		return result, step.Requeue(step.WhenBusy, "a drain started or its proof was withdrawn")
 	}
-	return r.act(ctx, snap, report)
+	return act(ctx, env, snap, result, actor, journal)
 }
 
 // mustPersistFirst reports whether a drain starts or loses its proof. No later step may run on the old journal.
@@ -77,43 +71,45 @@ func planSource(in Input, plan Plan) string {
 	return ""
 }
 
-func (r Runner) act(ctx context.Context, snap observe.Snapshot, report StepReport) (StepReport, step.Result) {
-	action, persisted := *report.Plan.Action, snap.Cluster.Status.StorageDrain
-	confirmed, out, err := r.actor(snap).Act(ctx, action)
+func act(
+	ctx context.Context, env step.Env, snap observe.Snapshot, result Result, actor *Actor, journal step.Journal[Result],
+) (Result, step.Outcome) {
+	action, persisted := *result.Plan.Action, snap.Cluster.Status.StorageDrain
+	confirmed, out, err := actor.Act(ctx, action)
 	switch {
 	case err != nil:
-		return report, step.Fail(snap.Cluster, err)
+		return result, step.Fail(snap.Cluster, err)
 	case out.Stops():
-		return report, step.Skip(out)
+		return result, step.Skip(out)
 	case action.Kind == Abandon:
-		return StepReport{}, r.abandon(ctx, snap.Cluster, persisted)
+		if err := journal.Record(ctx, Result{}); err != nil {
+			return Result{}, step.Abort(err)
+		}
+		return Result{}, reportAbandoned(env, snap.Cluster, persisted)
 	}
 	rejected := confirmed.Journal.Refused != "" && confirmed.Journal.Refused != persisted.Refused
 	if action.Kind == Complete || rejected {
-		report.Plan = confirmed
-		if err := r.Journal.Record(ctx, report); err != nil {
-			return report, step.Abort(err)
+		result.Plan = confirmed
+		if err := journal.Record(ctx, result); err != nil {
+			return result, step.Abort(err)
 		}
 	}
 	if rejected {
-		return report, step.Requeue(step.WhenUnsettled, confirmed.Journal.Refused)
+		return result, step.Requeue(step.WhenUnsettled, confirmed.Journal.Refused)
 	}
 	node, _ := snap.Nodes.Get(persisted.GarageNodeName) // may no longer exist
-	r.Env.Events.Action(snap.Cluster, node.GarageNode, "StorageDrain", string(action.Kind),
+	env.Events.Action(snap.Cluster, node.GarageNode, "StorageDrain", string(action.Kind),
 		eventNote(snap.Nodes, persisted.GarageNodeName, action, confirmed))
 	if action.Kind == Launch {
-		return report, step.Requeue(step.WhenBusy/4, "waiting for the repair worker to appear")
+		return result, step.Requeue(step.WhenBusy/4, "waiting for the repair worker to appear")
 	}
-	return report, step.Requeue(step.WhenActed, "the drain advanced")
+	return result, step.Requeue(step.WhenActed, "the drain advanced")
 }
 
-// abandon clears the journal and warns that data may have been lost.
-func (r Runner) abandon(ctx context.Context, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) step.Result {
-	if err := r.Journal.Record(ctx, StepReport{}); err != nil {
-		return step.Abort(err)
-	}
+// reportAbandoned warns that data may have been lost.
+func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) step.Outcome {
 	if _, lost := observe.Lost(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
-		r.Env.Events.Action(cluster, nil, "StorageDrain", string(Abandon),
+		env.Events.Action(cluster, nil, "StorageDrain", string(Abandon),
 			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
 		return step.Requeue(step.WhenActed, "the drain's source is lost")
 	}
@@ -121,44 +117,44 @@ func (r Runner) abandon(ctx context.Context, cluster *v1beta2.GarageCluster, old
 		"If it still has a layout role, run /garage layout remove %.16s in a Garage Pod, and then the apply command "+
 		"that /garage layout show prints.",
 		old.GarageNodeName, old.GarageNodeID)
-	r.Env.Events.Report(cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "DrainAbandoned", Note: note}})
+	env.Events.Report(cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "DrainAbandoned", Note: note}})
 	return step.Requeue(step.WhenActed, "the drain was abandoned")
 }
 
-func (r Runner) deleteSurplus(ctx context.Context, snap observe.Snapshot, plan Plan) step.Result {
+func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, actor *Actor) step.Outcome {
 	blocked := ScaleDownBlocker(snap) != ""
 	allowed := func(plan Plan, node observe.Node) bool { return mayDelete(snap.Cluster, plan, node) }
 	for _, node := range surplusNodes(snap) {
 		if blocked || node.GarageNode.DeletionTimestamp != nil || !allowed(plan, node) {
 			continue
 		}
-		deleted, err := r.actor(snap).DeleteNode(ctx, node.Name(), allowed)
+		deleted, err := actor.DeleteNode(ctx, node.Name(), allowed)
 		if err != nil {
 			return step.Abort(err)
 		}
 		if deleted {
-			r.Env.Events.Action(node.GarageNode, nil, "NodeDismissed", "Delete",
+			env.Events.Action(node.GarageNode, nil, "NodeDismissed", "Delete",
 				"Deleted the GarageNode: spec.storage no longer includes it and it stores no needed data")
 			return step.Requeue(step.WhenActed, "a node is being deleted")
 		}
 	}
-	return step.Result{Acted: awaitsPersistedProof(snap, plan)}
+	return step.Outcome{Acted: awaitsPersistedProof(snap, plan)}
 }
 
-func (r Runner) actor(snap observe.Snapshot) *Actor {
+func newActor(env step.Env, snap observe.Snapshot, rebuild step.Builder[Input]) *Actor {
 	return &Actor{
-		Applier: r.Env.Applier,
-		Now:     r.Env.Clock.Now,
+		Applier: env.Applier,
+		Now:     env.Clock.Now,
 		Reread: func(ctx context.Context) (Input, observe.Nodes) {
-			in, nodes, _ := step.Reread(ctx, r.Env, snap, r.Rebuild) // on error, the empty input allows no action
+			in, nodes, _ := step.Reread(ctx, env, snap, rebuild) // on error, the empty input allows no action
 			return in, nodes
 		},
 		ClientFor: func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error) {
-			return clientFor(ctx, r.Env.Admin, observe.Snapshot{Nodes: nodes, Processes: snap.Processes}, id)
+			return clientFor(ctx, env.Admin, observe.Snapshot{Nodes: nodes, Processes: snap.Processes}, id)
 		},
 		Witnesses: layout.Witnesses(snap),
 		ScanPod: func(node observe.Node, token string) (*corev1.Pod, error) {
-			return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, r.ScanImage, token)
+			return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, env.OperatorImage, token)
 		},
 	}
 }

@@ -57,7 +57,7 @@ func TestSuspensionBlocksOnlyNewDrains(t *testing.T) {
 			snap.Cluster.Status.StorageDrain = stored
 			in := Requests(snap, nil, nil)
 			in.Busy = fact.Known("")
-			in = WithSources(t.Context(), step.Env{}, snap, in, "")
+			in = WithSources(t.Context(), step.Env{}, snap, in)
 			busy, known := in.Busy.Get()
 			if want := suspended && stored.GarageNodeName == ""; in.Request == nil || !known || (busy == why) != want {
 				t.Errorf("suspended %t, journal %+v: blocked by %q, want blocked: %t", suspended, in.Journal, busy, want)
@@ -165,7 +165,7 @@ func TestProvedNodeIsDeletedPromptly(t *testing.T) {
 		snap := observe.Snapshot{Cluster: cluster}
 		snap.Nodes = observe.Nodes{{GarageNode: node}}
 		plan := Plan{Step: PhaseFinalCheck, Proved: true, RequeueAfter: step.WhenSettled, Journal: &Journal{Name: source}}
-		out := Runner{}.deleteSurplus(t.Context(), snap, plan)
+		out := deleteSurplus(t.Context(), step.Env{}, snap, plan, nil)
 		if out.Stops() {
 			t.Fatalf("%s: %v", name, out)
 		}

@@ -294,6 +294,15 @@ func (d *decision) converge() {
 	}
 }
 
+// RestrictLayout returns the layout plan without its action, if a running migration does not allow that.
+func RestrictLayout(snap observe.Snapshot, plan layout.Plan) layout.Plan {
+	if snap.Cluster.Status.FactorMigration.Running() && plan.Action != nil && !AllowsLayout(snap, *plan.Action) {
+		plan.Action, plan.Journal = nil, layout.JournalFromStatus(snap.Cluster.Status.LayoutChange)
+		plan.Gates = []gates.Gate{{Name: "NoFactorMigration", Why: "the replication factor is changing"}}
+	}
+	return plan
+}
+
 // AllowsLayout reports whether a running migration permits the layout action. The first version must include every
 // storage node, and later versions must move no data.
 func AllowsLayout(snap observe.Snapshot, action layout.Action) bool {

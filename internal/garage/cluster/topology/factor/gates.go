@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
@@ -105,11 +106,10 @@ func (in Input) tooFewNodes() string {
 }
 
 func (in Input) busy() string {
-	switch name := cmp.Or(in.Draining(), in.Recovering(), in.Cluster.Status.StorageRollout.GarageNodeName); {
-	case name != "":
-		return "the drain, recovery or restart of " + name + " must finish first"
-	case in.Layout.Wanted || len(in.Layout.Foreign) > 0:
-		return "a layout change must finish first (see status.layoutDiagnosis)"
+	state := arbiter.InProgress(in.Snapshot)
+	state.Layout.Pending, state.Layout.Foreign = in.Layout.Wanted, len(in.Layout.Foreign) > 0
+	if why := state.BlocksStart(arbiter.Migration); why != "" {
+		return why
 	}
 	for _, name := range in.DesiredNodes() {
 		if _, exists := in.Nodes.Get(name); !exists {

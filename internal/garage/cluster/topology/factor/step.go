@@ -15,79 +15,94 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 const eventReason = v1beta2.ReasonFactorMigration
 
-// Memory contains one cluster's evidence for the current phase. The zero value is ready to use.
+// Memory contains one cluster's evidence for the current phase.
 type Memory struct {
+	// Health and Resync are shared with the other operations, and must be set.
+	Health *health.Memory
+	Resync *resync.Memory
+
 	phase     v1beta2.FactorMigrationPhase
 	snapshots map[string]*snapshot
 	rebuild   rebuild.Progress
 }
 
-// Step is the reconcile step that changes the replication factor.
-type Step struct {
-	topology.Inputs
-	Journal  step.Journal[Plan]
-	Evidence *Memory
-}
-
 // Run advances the migration by at most one phase. It returns a nil plan if the status must not change.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot) (*Plan, step.Result) {
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder, memory *Memory,
+	journal step.Journal[Plan],
+) (*Plan, step.Outcome) {
 	before := snap.Cluster.Status.FactorMigration
-	if s.Evidence.phase != before.Phase {
-		*s.Evidence = Memory{phase: before.Phase}
+	if memory.phase != before.Phase {
+		*memory = Memory{Health: memory.Health, Resync: memory.Resync, phase: before.Phase}
 	}
-	plan := Decide(s.observe(ctx, snap))
+	decide := func(ctx context.Context, snap observe.Snapshot) (Plan, error) {
+		return Decide(memory.observe(ctx, env, snap, build)), nil
+	}
+	plan, _ := decide(ctx, snap)
 	if advances(before, plan.Record) || len(plan.Actions) > 0 {
-		return s.confirmAndAct(ctx, snap)
+		return confirmAndAct(ctx, env, snap, decide, journal)
 	}
 	if plan.TakeSnapshots {
-		if err := s.Evidence.takeSnapshots(ctx, s.Env, snap); err != nil {
+		if err := memory.takeSnapshots(ctx, env, snap); err != nil {
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
 	confirmed := Pending(snap.Cluster) && Input{Snapshot: snap}.unconfirmed() == ""
-	return &plan, step.Result{Incomplete: confirmed || before.Running()}
+	return &plan, step.Outcome{Incomplete: confirmed || before.Running()}
 }
 
 func advances(before, after v1beta2.FactorMigration) bool {
 	return before.Phase != after.Phase || before.Offline() != after.Offline()
 }
 
-func (s Step) confirmAndAct(ctx context.Context, snap observe.Snapshot) (*Plan, step.Result) {
-	plan, nodes, err := step.Reread(ctx, s.Env, snap, func(ctx context.Context, live observe.Snapshot) (Plan, error) {
-		return Decide(s.observe(ctx, live)), nil
-	})
+func confirmAndAct(
+	ctx context.Context, env step.Env, snap observe.Snapshot, decide step.Builder[Plan], journal step.Journal[Plan],
+) (*Plan, step.Outcome) {
+	plan, nodes, err := step.Reread(ctx, env, snap, decide)
 	if err != nil {
 		return nil, step.Skip(outcome.Stale(err.Error()))
 	}
 	if advances(snap.Cluster.Status.FactorMigration, plan.Record) {
-		if err := s.Journal.Record(ctx, plan); err != nil {
+		if err := journal.Record(ctx, plan); err != nil {
 			return nil, step.Abort(err)
 		}
-		s.Env.Events.Action(snap.Cluster, nil, eventReason, cmp.Or(string(plan.Record.Phase), "Cancel"),
+		env.Events.Action(snap.Cluster, nil, eventReason, cmp.Or(string(plan.Record.Phase), "Cancel"),
 			Summary(plan.Record))
 		if plan.Record.Phase == v1beta2.FactorPurging {
 			lost, consent := Discards(snap.Cluster, plan.Record.FromFactor, plan.Record.ToFactor)
-			s.Env.Events.Discard(snap.Cluster, nil, consent, lost)
+			env.Events.Discard(snap.Cluster, nil, consent, lost)
 		}
 	}
 	for _, action := range plan.Actions {
 		node, _ := nodes.Get(action.Node)
-		if err := s.act(ctx, snap, node, action); err != nil {
+		if err := act(ctx, env, snap, node, action); err != nil {
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
 	return &plan, step.Requeue(step.WhenActed, "the replication factor migration advanced")
+}
+
+// Preview returns the migration that the spec requests, if any.
+func Preview(cluster *v1beta2.GarageCluster) (steps preview.Steps) {
+	if from, to := render.Factor(cluster), render.DesiredFactor(cluster); from != to {
+		steps.Note(preview.Migrate, fmt.Sprintf("Changing the replication factor from %d to %d stops all nodes, "+
+			"so S3 is unavailable. It starts once the annotation %s confirms it and its checks pass.",
+			from, to, v1beta2.AnnotationPurgeClusterLayout))
+		lost, consent := Discards(cluster, from, to)
+		steps.Discard(consent, lost)
+	}
+	return steps
 }
 
 // Summary describes the state of a migration for a condition or an event.
@@ -103,54 +118,54 @@ func Summary(m v1beta2.FactorMigration) string {
 	return msgfmt.Because(summary, m.Message)
 }
 
-func (s Step) act(ctx context.Context, snap observe.Snapshot, node observe.Node, action Action) (err error) {
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, action Action) (err error) {
 	var note string
 	switch action.Kind {
 	case Stop:
-		note, err = "Stopped the workload", node.Workload.Stop(ctx, s.Env.Applier)
+		note, err = "Stopped the workload", node.Workload.Stop(ctx, env.Applier)
 	case StartTask:
-		pod := render.MetadataTaskPod(snap.Cluster, snap.Rendered[node.Name()], s.ScanImage, action.Target)
-		note, err = "Created Pod "+pod.Name, s.Env.Applier.ApplyAt(ctx, node.GarageNode, pod, apply.Precondition{})
+		pod := render.MetadataTaskPod(snap.Cluster, snap.Rendered[node.Name()], env.OperatorImage, action.Target)
+		note, err = "Created Pod "+pod.Name, env.Applier.ApplyAt(ctx, node.GarageNode, pod, apply.Precondition{})
 	case DeleteTask:
 		pod := &node.TaskPods[slices.IndexFunc(node.TaskPods, func(p corev1.Pod) bool { return p.Name == action.Target })]
-		note, err = "Deleted Pod "+pod.Name, s.Env.Applier.Delete(ctx, pod, apply.At(pod))
+		note, err = "Deleted Pod "+pod.Name, env.Applier.Delete(ctx, pod, apply.At(pod))
 	}
 	if err != nil {
 		return fmt.Errorf("migrating the replication factor of %s: %w", node.Name(), err)
 	}
-	s.Env.Events.Action(node.GarageNode, nil, eventReason, string(action.Kind), note)
+	env.Events.Action(node.GarageNode, nil, eventReason, string(action.Kind), note)
 	return nil
 }
 
 // observe collects the facts that the current phase needs. In the Converging phase it also launches repairs.
-func (s Step) observe(ctx context.Context, snap observe.Snapshot) Input {
-	in := Input{Snapshot: snap, Now: s.Env.Clock.Now(), Image: s.ScanImage}
+func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder) Input {
+	in := Input{Snapshot: snap, Now: env.Clock.Now(), Image: env.OperatorImage}
 	switch record := snap.Cluster.Status.FactorMigration; {
 	case KeepsNodesStopped(record.Phase):
-		s.Memory.Resync = resync.Memory{} // layout versions start again from 1
+		*m.Resync = resync.Memory{} // layout versions start again from 1
 	case record.Running():
-		in.Layout = layout.Decide(s.Layout(ctx, snap))
+		in.Layout = layout.Decide(build(ctx, snap))
 		snap.Nodes = storageNodes(snap)
 		in.Unhealthy = fact.Known(health.Why(health.Members(snap), ""))
 		if record.Phase == v1beta2.FactorConverging {
-			in.Rebuild = fact.Known(s.verify(ctx, snap))
-			in.TablesSynced, in.BlocksFetched = s.Evidence.rebuild.FirstPass()
+			in.Rebuild = fact.Known(m.verify(ctx, env, snap))
+			in.TablesSynced, in.BlocksFetched = m.rebuild.FirstPass()
 		}
 	case Pending(snap.Cluster):
-		in.Layout = layout.Decide(s.Layout(ctx, snap))
-		in.Unhealthy = fact.Known(health.Unstable(snap, &s.Memory.Health, in.Now))
+		in.Layout = layout.Decide(build(ctx, snap))
+		in.Unhealthy = fact.Known(health.Unstable(snap, m.Health, in.Now))
 		in.Unsynced = fact.Known(cmp.Or(
-			resync.Moving(ctx, s.Env, snap, &s.Memory.Resync, in.Layout), s.query(ctx, snap, failedBlocks)))
-		in.Snapshots = fact.Known(s.Evidence.missingSnapshots(snap, in.Now))
+			resync.Moving(ctx, env, snap, m.Resync, in.Layout), query(ctx, env, snap, failedBlocks)))
+		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
 	}
 	return in
 }
 
 // verify advances the repairs on the snapshot's nodes, and returns what they are waiting for.
-func (s Step) verify(ctx context.Context, snap observe.Snapshot) string {
-	if synced, _ := s.Evidence.rebuild.FirstPass(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
-		if why := s.query(ctx, snap, queuedRows); why != "" {
-			s.Evidence.rebuild = rebuild.Progress{}
+func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) string {
+	if synced, _ := m.rebuild.FirstPass(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
+		if why := query(ctx, env, snap, queuedRows); why != "" {
+			m.rebuild = rebuild.Progress{}
 			return why
 		}
 	}
@@ -160,15 +175,15 @@ func (s Step) verify(ctx context.Context, snap observe.Snapshot) string {
 		ids, processes[node.Name()] = append(ids, observe.Recorded(node.GarageNode)), snap.Processes.Of(node.Name())
 	}
 	snap.Processes = processes
-	return rebuild.Run(ctx, s.Env, snap, &s.Evidence.rebuild, ids, eventReason)
+	return rebuild.Advance(ctx, env, snap, &m.rebuild, ids, eventReason)
 }
 
 // query checks the statistics of every storage node and joins the problems.
-func (s Step) query(
-	ctx context.Context, snap observe.Snapshot, check func(adminapi.NodeStatistics) string,
+func query(
+	ctx context.Context, env step.Env, snap observe.Snapshot, check func(adminapi.NodeStatistics) string,
 ) string {
 	all := observe.Concurrently(storageNodes(snap), func(node observe.Node) string {
-		api, err := s.Env.Admin.Client(ctx, node)
+		api, err := env.Admin.Client(ctx, node)
 		if _, responds := snap.Processes.Verified(node).Get(); err != nil || !responds {
 			return node.Name() + " does not respond"
 		}

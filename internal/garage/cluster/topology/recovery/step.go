@@ -25,70 +25,62 @@ import (
 
 const eventReason = "StorageRecovery"
 
-// Step is the reconcile step that recovers from lost nodes and data volumes.
-type Step struct {
-	Env     step.Env
-	Journal step.Journal[Plan]
-	// Layout builds the layout input for the re-read before an irreversible action.
-	Layout   func(context.Context, observe.Snapshot) layout.Input
-	Progress *rebuild.Progress
-	// Image is the operator's own image.
-	Image string
-}
-
 // Run advances every recovery. It takes at most one irreversible action.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (*Plan, step.Result) {
-	if err := s.prepare(ctx, snap); err != nil {
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan, build layout.Builder,
+	progress *rebuild.Progress, journal step.Journal[Plan],
+) (*Plan, step.Outcome) {
+	if err := prepare(ctx, env, snap); err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
-	in := Input{Snapshot: snap, Layout: layoutPlan, Now: s.Env.Clock.Now()}
+	in := Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}
 	plan := Decide(in)
 	if len(plan.Resyncing) == 0 {
-		*s.Progress = rebuild.Progress{}
+		*progress = rebuild.Progress{}
 	} else {
-		members := s.Env.Admin.WithUndeclaredNodes(ctx, snap).WithoutLost().WithoutGateways()
-		in.Rebuild = fact.Known(rebuild.Run(ctx, s.Env, members, s.Progress, plan.Resyncing, eventReason))
+		members := env.Admin.WithUndeclaredNodes(ctx, snap).WithoutLost().WithoutGateways()
+		in.Rebuild = fact.Known(rebuild.Advance(ctx, env, members, progress, plan.Resyncing, eventReason))
 		plan = Decide(in)
 	}
 	for _, action := range plan.Actions {
 		if action.Kind == Accept || action.Kind == ReleasePVCs {
-			return s.confirmAndAct(ctx, snap, plan, action)
+			return confirmAndAct(ctx, env, snap, plan, action, build, journal)
 		}
 		node, _ := snap.Nodes.Get(action.Node)
-		if err := s.act(ctx, action.Kind, node); err != nil {
+		if err := act(ctx, env, action.Kind, node); err != nil {
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
 	if len(plan.Actions) > 0 || !equality.Semantic.DeepEqual(plan.Lost, snap.Cluster.Status.LostNodes) {
 		return &plan, step.Requeue(step.WhenActed, "the recovery advanced") // later steps read the persisted records
 	}
-	return &plan, step.Result{Incomplete: snap.Recovering() != ""}
+	return &plan, step.Outcome{Incomplete: snap.Recovering() != ""}
 }
 
 // prepare marks the PVCs of lost nodes, before any plan can allow their deletion, and deletes obsolete task Pods.
-func (s Step) prepare(ctx context.Context, snap observe.Snapshot) error {
+func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	var errs []error
 	for _, node := range snap.Nodes {
 		if snap.IsLost(node) {
-			errs = append(errs, s.markPVCs(ctx, node))
+			errs = append(errs, markPVCs(ctx, env, node))
 		}
 		needed := lastCrash(node) != nil && node.Confirms(v1beta2.AnnotationAcknowledgeLostData)
 		for i := range node.TaskPods {
 			if pod := &node.TaskPods[i]; !needed && pod.DeletionTimestamp == nil {
-				errs = append(errs, s.Env.Applier.Delete(ctx, pod, apply.At(pod)))
+				errs = append(errs, env.Applier.Delete(ctx, pod, apply.At(pod)))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (s Step) markPVCs(ctx context.Context, node observe.Node) error {
+func markPVCs(ctx context.Context, env step.Env, node observe.Node) error {
 	volumes, _ := render.PVCs(node.GarageNode) // the names are valid even if other settings are not
 	for _, volume := range volumes {
 		pvc := &corev1.PersistentVolumeClaim{}
-		err := s.Env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: volume.Name}, pvc)
+		err := env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: volume.Name}, pvc)
 		if err == nil && pvc.Annotations[v1beta2.AnnotationLostNodeID] == "" {
-			err = apply.Edit(ctx, s.Env.Client, pvc, func(pvc *corev1.PersistentVolumeClaim) {
+			err = apply.Edit(ctx, env.Client, pvc, func(pvc *corev1.PersistentVolumeClaim) {
 				observe.MarkOutdated(pvc, observe.Recorded(node.GarageNode))
 			})
 		}
@@ -99,9 +91,12 @@ func (s Step) markPVCs(ctx context.Context, node observe.Node) error {
 	return nil
 }
 
-func (s Step) confirmAndAct(ctx context.Context, snap observe.Snapshot, plan Plan, action Action) (*Plan, step.Result) {
-	fresh, nodes, err := step.Reread(ctx, s.Env, snap, func(ctx context.Context, live observe.Snapshot) (Plan, error) {
-		return Decide(Input{Snapshot: live, Layout: layout.Decide(s.Layout(ctx, live)), Now: s.Env.Clock.Now()}), nil
+func confirmAndAct(
+	ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, action Action, build layout.Builder,
+	journal step.Journal[Plan],
+) (*Plan, step.Outcome) {
+	fresh, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Plan, error) {
+		return Decide(Input{Snapshot: live, Layout: layout.Decide(build(ctx, live)), Now: env.Clock.Now()}), nil
 	})
 	if err != nil || !slices.Contains(fresh.Actions, action) {
 		return &plan, step.Skip(outcome.Stale("cluster state changed before recovery action " + string(action.Kind)))
@@ -112,41 +107,41 @@ func (s Step) confirmAndAct(ctx context.Context, snap observe.Snapshot, plan Pla
 			NodeID: string(action.ID), GarageNodeName: action.Node, Step: v1beta2.RecoveryFencing,
 			KubernetesNodeName: node.GarageNode.Spec.KubernetesNodeName,
 		})
-		if err := s.Journal.Record(ctx, plan); err != nil {
+		if err := journal.Record(ctx, plan); err != nil {
 			return nil, step.Abort(err)
 		}
 	}
-	if err := s.act(ctx, action.Kind, node); err != nil {
+	if err := act(ctx, env, action.Kind, node); err != nil {
 		return &plan, step.Fail(snap.Cluster, err)
 	}
 	return &plan, step.Requeue(step.WhenActed, "the recovery advanced")
 }
 
-func (s Step) act(ctx context.Context, kind Kind, node observe.Node) (err error) {
+func act(ctx context.Context, env step.Env, kind Kind, node observe.Node) (err error) {
 	var note string
 	lost, consent := discards(kind, node)
 	switch kind {
 	case Refuse:
 		note = "Refused to treat the running node as lost, now or in a later outage"
-		err = apply.Edit(ctx, s.Env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
 			node.Annotations[v1beta2.AnnotationLostSourceRefused] = "true"
-		}, client.FieldOwner(s.Env.Applier.Owner+"-recovery"))
+		}, client.FieldOwner(env.Applier.Owner+"-recovery"))
 	case ClearRefusal:
 		note = "The declaration of a loss was withdrawn"
-		err = apply.Edit(ctx, s.Env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
 			delete(node.Annotations, v1beta2.AnnotationLostSourceRefused)
 		})
 	case Accept:
 		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
 	case Fence:
-		note, err = "Stopped the workload of the lost node", node.Workload.Stop(ctx, s.Env.Applier)
+		note, err = "Stopped the workload of the lost node", node.Workload.Stop(ctx, env.Applier)
 	case ReleasePVCs:
-		note, err = "Finalized the deleted data PVCs", s.releasePVCs(ctx, node)
+		note, err = "Finalized the deleted data PVCs", releasePVCs(ctx, env, node)
 	case ResetDataLayout:
-		note, err = "Started a Pod that prepares the empty data volume", s.startReset(ctx, node)
+		note, err = "Started a Pod that prepares the empty data volume", startReset(ctx, env, node)
 	case Finish:
 		note = "Restored the blocks of the lost data volume"
-		err = apply.Edit(ctx, s.Env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
 			delete(node.Annotations, v1beta2.AnnotationAcknowledgeLostData)
 			delete(node.Annotations, v1beta2.AnnotationAllowMissingData)
 		})
@@ -154,22 +149,22 @@ func (s Step) act(ctx context.Context, kind Kind, node observe.Node) (err error)
 	if err != nil {
 		return fmt.Errorf("recovery action %s on %s: %w", kind, node.Name(), err)
 	}
-	s.Env.Events.Action(node.GarageNode, nil, eventReason, string(kind), note)
-	s.Env.Events.Discard(node.GarageNode, nil, consent, lost)
+	env.Events.Action(node.GarageNode, nil, eventReason, string(kind), note)
+	env.Events.Discard(node.GarageNode, nil, consent, lost)
 	return nil
 }
 
 // releasePVCs also stops the workload, which a later reconcile recreates. The StatefulSet controller does not watch
 // PVCs, and would otherwise retry only after a backoff of up to 16 minutes.
-func (s Step) releasePVCs(ctx context.Context, node observe.Node) error {
+func releasePVCs(ctx context.Context, env step.Env, node observe.Node) error {
 	if node.Workload != nil {
-		if err := node.Workload.Stop(ctx, s.Env.Applier); err != nil {
+		if err := node.Workload.Stop(ctx, env.Applier); err != nil {
 			return err
 		}
 	}
 	_, deleted := deletedPVCs(node)
 	for _, name := range deleted {
-		if err := apply.Edit(ctx, s.Env.Client, node.PVC(name), func(pvc *corev1.PersistentVolumeClaim) {
+		if err := apply.Edit(ctx, env.Client, node.PVC(name), func(pvc *corev1.PersistentVolumeClaim) {
 			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerClaim)
 			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerStorageRollout)
 		}); err != nil {
@@ -179,10 +174,11 @@ func (s Step) releasePVCs(ctx context.Context, node observe.Node) error {
 	return nil
 }
 
-func (s Step) startReset(ctx context.Context, node observe.Node) error {
-	if s.Image == "" {
+func startReset(ctx context.Context, env step.Env, node observe.Node) error {
+	if env.OperatorImage == "" {
 		return errors.New("set --operator-image on the operator")
 	}
-	_, err := s.Env.Applier.Apply(ctx, node.GarageNode, render.ResetDataLayoutPod(node.GarageNode, node.Pod, s.Image))
+	pod := render.ResetDataLayoutPod(node.GarageNode, node.Pod, env.OperatorImage)
+	_, err := env.Applier.Apply(ctx, node.GarageNode, pod)
 	return err
 }

@@ -26,8 +26,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// Report is the result of the removal step.
-type Report struct {
+// Result is the plan of the removal step and its consequences for later steps.
+type Result struct {
 	Plan Plan
 	// KeepRunning is the set of deleted nodes that must run until they are drained.
 	KeepRunning map[string]bool
@@ -36,11 +36,11 @@ type Report struct {
 }
 
 // Run adds missing finalizers and takes at most one action to finalize a deleted node.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Report, step.Result) {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, step.Outcome) {
 	build := func(ctx context.Context, snap observe.Snapshot) (observed, error) { return collect(ctx, env, snap) }
 	current, err := build(ctx, snap)
 	if err != nil {
-		return Report{}, step.Fail(snap.Cluster, err)
+		return Result{}, step.Fail(snap.Cluster, err)
 	}
 	actor := newActor(env.Applier, env.Clock.Now(), func(ctx context.Context) (observed, error) {
 		live, _, err := step.Reread(ctx, env, snap, build)
@@ -51,17 +51,17 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Report, step
 	})
 	plan := Decide(current.input)
 	if err := actor.Guard(ctx, current.objects, plan.Guards); err != nil {
-		return Report{}, step.Fail(snap.Cluster, err)
+		return Result{}, step.Fail(snap.Cluster, err)
 	}
-	report := Report{Plan: plan, KeepRunning: current.input.KeepRunning()}
+	result := Result{Plan: plan, KeepRunning: current.input.KeepRunning()}
 	if plan.Action == nil {
-		return report, step.Result{}
+		return result, step.Outcome{}
 	}
 	if err := actAndEmit(ctx, env, actor, current, *plan.Action); err != nil {
-		return report, step.Fail(snap.Cluster, err)
+		return result, step.Fail(snap.Cluster, err)
 	}
-	report.Removing = plan.Action.Node
-	return report, step.Requeue(step.WhenActed, "a node is being finalized")
+	result.Removing = plan.Action.Node
+	return result, step.Requeue(step.WhenActed, "a node is being finalized")
 }
 
 // maxTeardownActions bounds the work of one reconcile.
@@ -82,7 +82,7 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingF
 		plan := Decide(in)
 		switch {
 		case plan.Action == nil && in.Cluster == nil && len(plan.Waits) == 0:
-			return "", outcome.Continue() // watches report any later change to the nodes
+			return "", outcome.Continue() // watches result any later change to the nodes
 		case plan.Action == nil:
 			return plan.Waiting(), outcome.Retry(step.WhenUnsettled, plan.Waiting())
 		}

@@ -73,7 +73,7 @@ func TestDecide(t *testing.T) {
 		{"starts", notStarted, func(*Input) {}, "[] [a b]"},
 		{"not requested", notStarted, func(in *Input) { in.Requested = false }, "none"},
 		{"refused", notStarted, func(in *Input) { in.Refusal = "read-only" }, "none"},
-		{"another drain runs", notStarted, func(in *Input) { in.Drain.GarageNodeName = "a" }, "none"},
+		{"another drain runs", notStarted, func(in *Input) { in.Others.Draining = "a" }, "none"},
 		{"too few survivors", notStarted, func(in *Input) { in.Factor = 3 }, "none"},
 		{
 			"gateways are no survivors", notStarted,

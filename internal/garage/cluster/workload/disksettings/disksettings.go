@@ -151,8 +151,8 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 
 // Record writes the records that changed. It ends the reconcile if there were any, because later steps would write
 // the same objects with an outdated resourceVersion.
-func Record(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Result {
-	var result step.Result
+func Record(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Outcome {
+	var result step.Outcome
 	for _, h := range holders {
 		changes := h.changes(cluster)
 		if len(changes) == 0 {

@@ -21,10 +21,10 @@ import (
 )
 
 // Backing implements backing.Backing for pool members, and passes all other nodes to the embedded Backing. Create is
-// never called for a member, because Step activates it.
+// never called for a member, because Run activates it.
 type Backing struct{ backing.Backing }
 
-// Find implements backing.Backing. It finds no DaemonSet, because Step restores lost labels.
+// Find implements backing.Backing. It finds no DaemonSet, because Run restores lost labels.
 func (b Backing) Find(ctx context.Context, reader client.Reader, node *v1beta1.GarageNode) (backing.Workload, error) {
 	if node.InPool() {
 		return nil, nil

@@ -96,7 +96,7 @@ func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, pla
 		Roles: s.countRoles(snap, view.Layout), Survivors: layout.StorageNodesExcept(view.Layout.Roles, ""),
 		Busy: busy(snap, view),
 	}
-	if plan.Wanted || !plan.Settled {
+	if !plan.Idle() {
 		summary.Unsettled = cmp.Or(summary.Busy, "a change is pending or a node is down; see condition StorageTopologyReady")
 	}
 	for _, node := range snap.Nodes {

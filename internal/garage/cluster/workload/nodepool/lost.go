@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
@@ -18,36 +19,38 @@ import (
 // checkDirectories runs a short-lived Pod on each Node that is about to join although a member was lost there. It
 // returns, by slot, why the Node may still have that member's metadata. The check cannot wait for Garage to report its
 // ID, because Garage reconnects to its former peers as soon as it starts.
-func (s Step) checkDirectories(ctx context.Context, snap observe.Snapshot, state *State) (map[slotKey]string, error) {
+func checkDirectories(
+	ctx context.Context, env step.Env, snap observe.Snapshot, state *State,
+) (map[slotKey]string, error) {
 	if len(snap.Cluster.Status.LostNodes) == 0 {
 		return nil, nil
 	}
-	unused, err := s.listChecks(ctx, snap.Cluster)
+	unused, err := listChecks(ctx, env, snap.Cluster)
 	if err != nil {
 		return nil, err
 	}
 	problems := map[slotKey]string{}
 	for key, slot := range state.slots {
-		desired := snap.Plan.CheckIdentityPod(key.pool, key.node, s.Image)
+		desired := snap.Plan.CheckIdentityPod(key.pool, key.node, env.OperatorImage)
 		if desired == nil || !slot.Selected || slot.Claim != nil || slot.Member != nil || slot.Conflict != "" {
 			continue
 		}
 		pod := unused[desired.Name]
 		delete(unused, desired.Name)
 		if pod == nil {
-			pod, err = desired, errors.Join(err, s.Env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}))
+			pod, err = desired, errors.Join(err, env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}))
 		}
 		problems[key] = checkResult(pod, state.pools[key.pool].Disks[0].HostPath)
 	}
 	for _, pod := range unused {
-		err = errors.Join(err, s.Env.Applier.Delete(ctx, pod, apply.At(pod)))
+		err = errors.Join(err, env.Applier.Delete(ctx, pod, apply.At(pod)))
 	}
 	return problems, err
 }
 
-func (s Step) listChecks(ctx context.Context, cluster *v1beta2.GarageCluster) (map[string]*corev1.Pod, error) {
+func listChecks(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (map[string]*corev1.Pod, error) {
 	var list corev1.PodList
-	err := observe.ListLabelled(ctx, s.Env.Client, cluster, &list)
+	err := observe.ListLabelled(ctx, env.Client, cluster, &list)
 	checks := map[string]*corev1.Pod{}
 	for i := range list.Items {
 		pod := &list.Items[i]

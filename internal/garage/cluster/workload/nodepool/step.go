@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/discovery"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
@@ -51,22 +50,22 @@ func Read(ctx context.Context, env step.Env, snap observe.Snapshot) (*State, err
 
 // AdmitPods removes the scheduling gates of the Pods that may start. It needs neither a valid spec nor Garage, and
 // must run even while the cluster is suspended or blocked: an evicted Pod would otherwise never return.
-func (s *State) AdmitPods(ctx context.Context, env step.Env) step.Result {
+func (s *State) AdmitPods(ctx context.Context, env step.Env) step.Outcome {
 	if s == nil {
-		return step.Result{}
+		return step.Outcome{}
 	}
 	planned := membership.AdmitPods(s.input())
 	if len(planned) == 0 {
-		return step.Result{}
+		return step.Outcome{}
 	}
 	live, err := readLive(ctx, env, s.cluster)
 	if err == nil {
 		err = actor{State: live, env: env}.takeAll(ctx, confirmed(planned, membership.AdmitPods(live.input())))
 	}
 	if err != nil { // the other steps can still run
-		return step.Result{Incomplete: true, Failure: step.Fail(s.cluster, err).Failure}
+		return step.Outcome{Incomplete: true, Failure: step.Fail(s.cluster, err).Failure}
 	}
-	return step.Result{Incomplete: true}
+	return step.Outcome{Incomplete: true}
 }
 
 func confirmed(planned, live []membership.Action) []membership.Action {
@@ -76,59 +75,55 @@ func confirmed(planned, live []membership.Action) []membership.Action {
 // Memory remembers a successful probe of scheduling gates. Losing it only repeats the probe.
 type Memory struct{ probedAt time.Time }
 
-// Step is the reconcile step that changes the membership of pools.
-type Step struct {
-	Env     step.Env
-	Version discovery.ServerVersionInterface
-	Memory  *Memory
+// Others are the results of the steps that precede a membership change.
+type Others struct {
 	// Layout is the layout plan, and Conflicts are the failures of the identity check by GarageNode name.
 	Layout    layout.Plan
 	Conflicts map[string]string
-	// Image is the operator's own image.
-	Image string
-
 	// checked has the result of checkDirectories.
 	checked map[slotKey]string
 }
 
 // Run takes the next membership actions and returns the NodeLocalPoolsReady condition. The condition is the zero value
 // if nothing of any pool remains, and nil if it could not be evaluated.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot, state *State) (*metav1.Condition, step.Result) {
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
+) (*metav1.Condition, step.Outcome) {
 	if state == nil || len(state.pools) == 0 {
-		return &metav1.Condition{}, step.Result{}
+		return &metav1.Condition{}, step.Outcome{}
 	}
-	state.explain(ctx, s.Env)
+	state.explain(ctx, env)
 	var err error
-	if s.checked, err = s.checkDirectories(ctx, snap, state); err != nil {
+	if others.checked, err = checkDirectories(ctx, env, snap, state); err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
-	return s.changeMembership(ctx, snap, state)
+	return changeMembership(ctx, env, snap, state, others, memory)
 }
 
-func (s Step) changeMembership(
-	ctx context.Context, snap observe.Snapshot, state *State,
-) (*metav1.Condition, step.Result) {
-	plan, err := s.decide(snap, state)
+func changeMembership(
+	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
+) (*metav1.Condition, step.Outcome) {
+	plan, err := decide(env, snap, state, others)
 	if err == nil {
-		err = state.updateMembers(ctx, s.Env.Applier, snap.Plan)
+		err = state.updateMembers(ctx, env.Applier, snap.Plan)
 	}
 	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
 	ready := condition(plan.Reason, plan.Message)
 	if len(plan.Actions) == 0 {
-		return ready, step.Result{}
+		return ready, step.Outcome{}
 	}
 	if !hasCondition(snap.Cluster) { // without it, a pool that is removed again at once would never be cleaned up
 		return ready, step.Requeue(step.WhenActed, "the first node-local pool was added")
 	}
-	if failure := s.probe(ctx, snap, plan.Actions); failure != nil {
+	if failure := memory.probe(ctx, env, snap, plan.Actions); failure != nil {
 		ready, plan.Actions = condition(failure.Reason, failure.Message), slices.DeleteFunc(plan.Actions, needsGates)
 		if len(plan.Actions) == 0 {
-			return ready, step.Result{Incomplete: failure.Reason == v1beta2.ReasonSchedulingGateProbePending}
+			return ready, step.Outcome{Incomplete: failure.Reason == v1beta2.ReasonSchedulingGateProbePending}
 		}
 	}
-	if err := s.act(ctx, snap, plan.Actions); err != nil {
+	if err := act(ctx, env, snap, others, plan.Actions); err != nil {
 		return ready, step.Fail(snap.Cluster, err)
 	}
 	return ready, step.Requeue(step.WhenActed, "a node-local pool changed")
@@ -143,7 +138,7 @@ func condition(reason, message string) *metav1.Condition {
 }
 
 // decide completes the state with the rendering and Garage's responses. Call it once per State.
-func (s Step) decide(snap observe.Snapshot, state *State) (membership.Plan, error) {
+func decide(env step.Env, snap observe.Snapshot, state *State, others Others) (membership.Plan, error) {
 	for name, pool := range state.pools {
 		desired, rendered := snap.Plan.Pool(name)
 		if !rendered || pool.set == nil {
@@ -153,37 +148,37 @@ func (s Step) decide(snap observe.Snapshot, state *State) (membership.Plan, erro
 		if i < 0 {
 			continue
 		}
-		set, setErr := s.Env.Applier.Matches(snap.Cluster, desired.DaemonSet, pool.set)
-		config, configErr := s.Env.Applier.Matches(snap.Cluster, desired.ConfigMap, &pool.configs[i])
+		set, setErr := env.Applier.Matches(snap.Cluster, desired.DaemonSet, pool.set)
+		config, configErr := env.Applier.Matches(snap.Cluster, desired.ConfigMap, &pool.configs[i])
 		if err := errors.Join(setErr, configErr); err != nil {
 			return membership.Plan{}, err
 		}
 		pool.Published = set && config
 	}
-	for key, problem := range s.checked {
+	for key, problem := range others.checked {
 		state.slot(key).Conflict = cmp.Or(state.slot(key).Conflict, problem)
 	}
 	view := newestView(snap)
 	state.addRoles(view.Layout.Roles)
-	state.addProcesses(snap, s.Conflicts)
+	state.addProcesses(snap, others.Conflicts)
 	in := state.input()
-	in.Layout = state.summarizeLayout(snap, view, s.Layout)
+	in.Layout = state.summarizeLayout(snap, view, others.Layout)
 	return membership.Decide(in), nil
 }
 
-func (s Step) act(ctx context.Context, snap observe.Snapshot, planned []membership.Action) error {
-	live, err := readLive(ctx, s.Env, snap.Cluster)
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, others Others, planned []membership.Action) error {
+	live, err := readLive(ctx, env, snap.Cluster)
 	if err != nil {
 		return err
 	}
-	if !equality.Semantic.DeepEqual(live.Summary().Specs, snap.Pools.Specs) || !s.Env.Unchanged(ctx, snap.Cluster) {
+	if !equality.Semantic.DeepEqual(live.Summary().Specs, snap.Pools.Specs) || !env.Unchanged(ctx, snap.Cluster) {
 		return nil // the rendering is stale
 	}
-	plan, err := s.decide(snap, live)
+	plan, err := decide(env, snap, live, others)
 	if err != nil {
 		return err
 	}
-	return actor{State: live, env: s.Env, plan: snap.Plan}.takeAll(ctx, confirmed(planned, plan.Actions))
+	return actor{State: live, env: env, plan: snap.Plan}.takeAll(ctx, confirmed(planned, plan.Actions))
 }
 
 func needsGates(action membership.Action) bool {
@@ -191,19 +186,21 @@ func needsGates(action membership.Action) bool {
 }
 
 // probe tests scheduling gates only if an action depends on them, so that a steady state writes nothing.
-func (s Step) probe(ctx context.Context, snap observe.Snapshot, actions []membership.Action) *gateprobe.Failure {
-	i, now := slices.IndexFunc(actions, needsGates), s.Env.Clock.Now()
-	if i < 0 || now.Sub(s.Memory.probedAt) < gateprobe.MaxAge {
+func (m *Memory) probe(
+	ctx context.Context, env step.Env, snap observe.Snapshot, actions []membership.Action,
+) *gateprobe.Failure {
+	i, now := slices.IndexFunc(actions, needsGates), env.Clock.Now()
+	if i < 0 || now.Sub(m.probedAt) < gateprobe.MaxAge {
 		return nil
 	}
 	desired, _ := snap.Plan.Pool(actions[i].Pool)
 	pod := &desired.DaemonSet.Spec.Template.Spec
 	failure := gateprobe.Probe{
-		Client: s.Env.Client, Live: s.Env.Live, Version: s.Version,
+		Client: env.Client, Live: env.Live, Version: env.Version,
 		Image: render.Image(*pod), HostPath: hostpath.OfPod(pod).HostPaths()[0],
 	}.Run(ctx, snap.Cluster, now)
 	if failure == nil {
-		s.Memory.probedAt = now
+		m.probedAt = now
 	}
 	return failure
 }

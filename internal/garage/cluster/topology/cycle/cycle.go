@@ -8,13 +8,23 @@ package cycle
 
 import (
 	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
 // A Kind is a type of action.
@@ -47,7 +57,7 @@ type Plan map[string]State
 // Decide returns the state of every requested or unfinished cycle. Only one runs at a time. settled is true if the
 // layout matches the spec and has synced.
 func Decide(snap observe.Snapshot, settled bool) Plan {
-	plan, running, nodes := Plan{}, "", snap.WithoutLost().Nodes
+	plan, others, nodes := Plan{}, arbiter.InProgress(snap), snap.WithoutLost().Nodes
 	siblings := map[string]observe.Node{}
 	for _, node := range nodes {
 		if source := node.GarageNode.Labels[v1beta2.LabelCycleSibling]; source != "" {
@@ -56,20 +66,20 @@ func Decide(snap observe.Snapshot, settled bool) Plan {
 	}
 	for _, source := range nodes {
 		if sibling, exists := siblings[string(source.GarageNode.UID)]; exists {
-			plan[source.Name()], running = advance(snap, source, sibling, settled), source.Name()
+			plan[source.Name()], others.Cycling = advance(snap, source, sibling, settled), source.Name()
 		}
 	}
 	for _, source := range nodes {
 		if _, started := plan[source.Name()]; started || !source.CycleRequested() {
 			continue
 		}
-		if why := cmp.Or(unsupported(snap, source), notNow(snap, source, running)); why != "" {
+		if why := cmp.Or(unsupported(snap, source), notNow(snap, source, others)); why != "" {
 			plan[source.Name()] = State{Reason: v1beta1.ReasonCycleBlocked, Message: "The cycle cannot start: " + why + "."}
 			continue
 		}
 		state := provisioning(render.SiblingName(source.GarageNode))
 		state.Action, state.Target = Create, source.Name()
-		plan[source.Name()], running = state, source.Name()
+		plan[source.Name()], others.Cycling = state, source.Name()
 	}
 	return plan
 }
@@ -88,16 +98,14 @@ func unsupported(snap observe.Snapshot, source observe.Node) string {
 	return ""
 }
 
-func notNow(snap observe.Snapshot, source observe.Node, running string) string {
+func notNow(snap observe.Snapshot, source observe.Node, others arbiter.State) string {
 	switch object := source.GarageNode; {
 	case source.DrainRequested() || object.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, object):
 		return "the node is being removed"
 	case object.Status.Phase != v1beta2.PhaseReady:
 		return "the node is not ready"
-	case running != "":
-		return running + " is replaced first"
 	}
-	return source.Suspended()
+	return cmp.Or(others.BlocksStart(arbiter.Cycle), source.Suspended())
 }
 
 func provisioning(sibling string) State {
@@ -137,4 +145,46 @@ func nextRemovalAction(snap observe.Snapshot, node observe.Node) Kind {
 		return Delete
 	}
 	return ""
+}
+
+// Run takes at most one action that advances or cancels a cycle.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, settled bool) (Plan, step.Outcome) {
+	plan, result := Decide(snap, settled), step.Outcome{}
+	for _, name := range slices.Sorted(maps.Keys(plan)) {
+		state := plan[name]
+		if state.Action == "" {
+			// The decision reads statuses, whose updates trigger no reconcile.
+			result.Incomplete = result.Incomplete || state.Sibling != ""
+			continue
+		}
+		target, _ := snap.Nodes.Get(state.Target)
+		note, err := act(ctx, env, snap, state, target.GarageNode)
+		if err != nil {
+			return plan, step.Fail(snap.Cluster, fmt.Errorf("cycling GarageNode %s: %w", name, err))
+		}
+		env.Events.Action(snap.Cluster, target.GarageNode, "NodeCycle", string(state.Action), note)
+		return plan, step.Requeue(step.WhenActed, "a cycle advanced")
+	}
+	return plan, result
+}
+
+func act(
+	ctx context.Context, env step.Env, snap observe.Snapshot, state State, target *v1beta1.GarageNode,
+) (note string, err error) {
+	switch state.Action {
+	case Create:
+		sibling, err := snap.Plan.Sibling(target)
+		if err != nil {
+			return "", err
+		}
+		// With the operator's own field manager, its next apply would remove the user's overrides.
+		return "Created GarageNode " + sibling.Name + " to replace " + target.Name,
+			env.Client.Create(ctx, sibling, client.FieldOwner(env.Applier.Owner+"-cycle"))
+	case Drain:
+		return "Requested a drain of " + target.Name, apply.Edit(ctx, env.Client, target, func(node *v1beta1.GarageNode) {
+			metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationDrain, "true")
+		}, client.FieldOwner(env.Applier.Owner+"-cycle"))
+	default:
+		return "Deleted drained GarageNode " + target.Name, env.Applier.Delete(ctx, target, apply.At(target))
+	}
 }

@@ -17,14 +17,23 @@
 package retirement
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -38,6 +47,8 @@ type Input struct {
 	Record *v1beta2.SiteRetirement
 	// Drain is the persisted drain journal.
 	Drain v1beta2.StorageDrain
+	// Others are the operations in progress.
+	Others arbiter.State
 	// Layout is the newest layout that a local node reports. Its version is 0 if none does.
 	Layout adminapi.Layout
 	// Factor is the replication factor.
@@ -109,11 +120,9 @@ func (in Input) startBlocker() string {
 			survivors++
 		}
 	}
-	switch {
-	case in.Refusal != "":
-		return in.Refusal
-	case in.Drain.GarageNodeName != "":
-		return "the drain of " + in.Drain.GarageNodeName + " must end first"
+	switch why := cmp.Or(in.Refusal, in.Others.BlocksStart(arbiter.Retirement)); {
+	case why != "":
+		return why
 	case survivors < in.Factor:
 		return fmt.Sprintf("the other sites have %d storage nodes, fewer than the replication factor of %d; "+
 			"add nodes there", survivors, in.Factor)
@@ -161,4 +170,67 @@ func (in Input) remaining(plan Plan) string {
 		return "the drain of " + in.Drain.GarageNodeName + " has not ended"
 	}
 	return ""
+}
+
+// Run persists any change to the retirement and then ends the reconcile, so that other steps see only persisted state.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, journal step.Journal[Plan]) (Plan, step.Outcome) {
+	in := buildInput(snap)
+	plan := Decide(in, env.Clock.Now())
+	if equality.Semantic.DeepEqual(plan.Record, in.Record) && !plan.CloseDrain {
+		return plan, step.Outcome{}
+	}
+	if err := journal.Record(ctx, plan); err != nil {
+		return plan, step.Abort(err)
+	}
+	note := "Cancelled the retirement of the site"
+	if record := plan.Record; record != nil {
+		note = fmt.Sprintf("Retiring the site: %d nodes are drained and %d are pending in layout version %d",
+			len(record.DrainedNodeIDs), len(record.PendingNodes), record.LayoutVersion)
+	}
+	env.Events.Action(snap.Cluster, nil, "SiteRetirement", "Record", note)
+	return plan, step.Requeue(step.WhenActed, "the retirement advanced")
+}
+
+func buildInput(snap observe.Snapshot) Input {
+	cluster := snap.Cluster
+	in := Input{Requested: cluster.RetirementRequested(), Record: cluster.Status.SiteRetirement}
+	if !in.Requested {
+		return in
+	}
+	in.Refusal, in.Drain = refusal(snap), cluster.Status.StorageDrain
+	in.Layout, in.Others = snap.Newest().Layout, arbiter.InProgress(snap)
+	in.Factor, in.OwnerTag = int(render.Factor(cluster)), v1beta2.TagClusterUID+string(cluster.UID)
+	for _, node := range snap.Nodes {
+		in.Nodes = append(in.Nodes, Node{
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), Gateway: node.Gateway(),
+			HadRole: !observe.NeverInLayout(node.GarageNode.Status) || observe.RoleVersion(cluster, node) > 0,
+		})
+	}
+	for _, name := range snap.DesiredNodes() {
+		if _, exists := snap.Nodes.Get(name); !exists && usesRetainedPVCs(snap, name) {
+			in.Nodes = append(in.Nodes, Node{Name: name, HadRole: true})
+		}
+	}
+	return in
+}
+
+// usesRetainedPVCs reports whether a node that does not exist yet will adopt the PVCs of an undrained node.
+func usesRetainedPVCs(snap observe.Snapshot, name string) bool {
+	ordinal, _, _ := render.Slot(snap.Cluster.Name, name)
+	return snap.Slots[ordinal] != ""
+}
+
+func refusal(snap observe.Snapshot) string {
+	for _, node := range snap.Nodes {
+		if why := node.Suspended(); why != "" {
+			return why
+		}
+	}
+	switch spec := snap.Cluster.Spec; {
+	case spec.DeletionPolicy != v1beta2.DeletionPolicyDrain || !snap.Cluster.IsFederated():
+		return "it requires spec.deletionPolicy Drain and another site in spec.remoteClusters"
+	case ptr.Deref(spec.LayoutManagement.ReadOnly, false):
+		return layout.ReadOnlyReason
+	}
+	return layout.SiteProblem(snap)
 }

@@ -1,0 +1,271 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// A reconciliation is the state of one reconcile. Its methods only wire the steps: they pass results on as arguments
+// and copy them to the reporter, from which they never read them back. A method that returns false has ended the
+// reconcile.
+type reconciliation struct {
+	env          step.Env
+	out          *reporter
+	memory       *clusterMemory
+	defaultImage string
+
+	snap      observe.Snapshot
+	queryTime time.Duration
+	pools     *nodepool.State
+	// routing outlives a failed step, because keepServing still needs it.
+	routing struct {
+		identities identity.Plan
+		leaving    string
+		synced     bool
+	}
+}
+
+func (r *reconciliation) run(ctx context.Context) {
+	retained, err := r.readObjects(ctx)
+	switch {
+	case err != nil:
+		r.out.proceed(step.Abort(err))
+	case !r.readPools(ctx):
+	case !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
+		r.converge(ctx, retained)
+	case r.keepServing(ctx):
+		r.out.proceed(step.Requeue(step.WhenSettled, "spec.maintenance.suspended is true"))
+	}
+	if r.out.failed() && !r.routing.synced {
+		r.keepServing(ctx)
+	}
+	r.guardEvictions(ctx)
+}
+
+// guardEvictions runs however the other steps ended, because a stale budget risks quorum or blocks kubectl drain.
+func (r *reconciliation) guardEvictions(ctx context.Context) {
+	if r.snap.Processes == nil || len(r.snap.Nodes) == 0 || ctx.Err() != nil {
+		return
+	}
+	r.out.proceed(evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), &r.memory.Restarts, &r.memory.CatchUp))
+}
+
+// converge prepares the snapshot, and then changes the topology.
+func (r *reconciliation) converge(ctx context.Context, retained workload.Retained) {
+	secrets, ok := r.ensureCredentials(ctx)
+	if !ok || !r.checkPodExtras(ctx) {
+		return
+	}
+	objects, ok := r.renderSpec(ctx, secrets, retained)
+	if !ok {
+		return
+	}
+	holders, ok := r.checkDiskSettings(ctx, objects)
+	if !ok || !r.observeMembers(ctx) || !r.out.proceed(disksettings.Record(ctx, r.env, r.snap.Cluster, holders)) {
+		return
+	}
+	volumes, ok := r.expandPVCs(ctx)
+	if !ok || !r.isMigrationCurrent(ctx) {
+		return
+	}
+	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory, Volumes: volumes}
+	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool {
+		if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
+			return !factor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
+		}
+		spare, cancel := r.spareTime(ctx)
+		defer cancel()
+		return r.syncNodes(ctx, objects, plan) && r.connectPeers(spare) && r.runOperations(ctx, inputs)
+	})
+}
+
+// isMigrationCurrent ends the reconcile if the cache may lag behind a running replication factor migration. The other
+// operations would restart nodes that must stay stopped.
+func (r *reconciliation) isMigrationCurrent(ctx context.Context) bool {
+	cluster := r.snap.Cluster
+	return cluster.Status.FactorMigration.Running() || !factor.Pending(cluster) || r.env.Unchanged(ctx, cluster) ||
+		r.out.proceed(step.Skip(outcome.Stale(step.ErrClusterChanged.Error())))
+}
+
+// keepServing runs the steps that must continue while the cluster is suspended or blocked, which can last for days.
+// Without them an evicted Pod would not rejoin its peers or the S3 Service, and eventually no Pod would serve.
+func (r *reconciliation) keepServing(ctx context.Context) bool {
+	if r.snap.Plan == nil {
+		plan, err := render.Listeners(r.snap.Cluster)
+		if err != nil {
+			return r.out.proceed(step.Block(err.Error()))
+		}
+		r.snap.Plan = plan
+	}
+	if r.snap.Processes == nil && !r.observeMembers(ctx) {
+		return false
+	}
+	return r.connectPeers(ctx) && r.out.proceed(r.syncServiceMembership(ctx))
+}
+
+func (r *reconciliation) readObjects(ctx context.Context) (workload.Retained, error) {
+	nodes, err := observe.Read(ctx, r.env.Client, r.env.Backing, r.snap.Cluster)
+	if err != nil {
+		return workload.Retained{}, err
+	}
+	r.snap.Nodes = nodes
+	retained, err := workload.FindRetained(ctx, r.env.Client, r.snap)
+	r.snap.Slots = retained.Slots
+	r.out.report.Wanted, r.out.report.Nodes, r.out.report.Stranded = r.snap.DesiredNodes(), &nodes, retained.Orphaned
+	return retained, err
+}
+
+func (r *reconciliation) ensureCredentials(ctx context.Context) (credentials.Plan, bool) {
+	secrets, result := credentials.Run(ctx, r.env, r.snap.Cluster, r.snap.MayHaveStarted())
+	r.env.Admin.Secret, r.env.Admin.Token = secrets.Static, secrets.Token
+	r.out.report.CurrentSnapshot = secrets.Static
+	return secrets, r.out.proceed(result)
+}
+
+func (r *reconciliation) checkPodExtras(ctx context.Context) bool {
+	err := workload.CheckExtras(ctx, r.env.Client, r.snap)
+	invalid, isInvalid := errors.AsType[*podextras.Error](err)
+	if err != nil && !isInvalid {
+		return r.out.proceed(step.Fail(r.snap.Cluster, err))
+	}
+	r.out.report.PodExtras.Checked, r.out.report.PodExtras.Invalid = true, invalid
+	return !isInvalid || r.out.proceed(step.Block(invalid.Error()))
+}
+
+func (r *reconciliation) renderSpec(
+	ctx context.Context, secrets credentials.Plan, retained workload.Retained,
+) (workload.Objects, bool) {
+	plan, objects, result := workload.Render(r.snap, secrets, retained, r.defaultImage)
+	r.snap.Plan, r.snap.Rendered = plan, objects.Rendered
+	if !result.Stops() {
+		r.out.report.Endpoints = new(plan.Endpoints())
+		r.warnAboutTags()
+	}
+	return objects, r.out.proceed(result) && r.syncPublicEndpoints(ctx)
+}
+
+// checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data.
+func (r *reconciliation) checkDiskSettings(ctx context.Context, want workload.Objects) ([]disksettings.Holder, bool) {
+	holders, err := workload.SettingsHolders(ctx, r.env, r.snap, want.Nodes)
+	if err != nil {
+		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
+	}
+	holders = append(holders, r.pools.SettingsHolders()...)
+	problem := disksettings.Check(holders)
+	return holders, problem == "" || r.out.proceed(step.Block(problem))
+}
+
+// syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.
+func (r *reconciliation) syncPublicEndpoints(ctx context.Context) bool {
+	endpoints, out := sites.SyncEndpoints(ctx, r.env, r.snap)
+	r.snap.Addresses, r.out.report.Public = endpoints.Addresses, &endpoints
+	return r.out.proceed(out)
+}
+
+func (r *reconciliation) warnAboutTags() {
+	for _, node := range r.snap.Nodes {
+		for _, tag := range r.snap.Plan.IgnoredTags(node.GarageNode) {
+			r.out.proceed(step.Outcome{Warnings: []string{"Ignoring the tag " + tag + ", whose prefix is reserved"}})
+		}
+	}
+}
+
+// observeMembers completes the snapshot with the Admin API responses, and verifies the node IDs.
+func (r *reconciliation) observeMembers(ctx context.Context) bool {
+	r.env.Admin.Port, _ = r.snap.Plan.Ports()
+	r.snap.Sites = sites.Observe(ctx, r.env, r.snap.Cluster)
+	r.out.report.Sites, r.out.report.Unpublished = r.snap.Sites, sites.Unpublished(r.snap)
+	start := r.env.Clock.Now()
+	r.snap.Processes = observe.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes)
+	r.queryTime = r.env.Clock.Since(start)
+	r.out.report.Processes, r.out.report.ObservedAt, r.out.queryTime = r.snap.Processes, start, r.queryTime
+	r.out.report.PodProblems = observe.PodProblems(ctx, r.env.Live, r.snap.Nodes)
+
+	identities, result := identity.Run(ctx, r.env, r.snap)
+	r.routing.identities, r.out.report.Identity = identities, identities
+	return r.out.proceed(result)
+}
+
+func (r *reconciliation) expandPVCs(ctx context.Context) (expansion.Result, bool) {
+	volumes, result := expansion.Run(ctx, r.env, r.snap)
+	r.out.report.Expansion = volumes.Plan
+	if !r.out.proceed(result) {
+		return volumes, false
+	}
+	rendered, err := volumes.Rerender(r.snap)
+	if err != nil {
+		return volumes, r.out.proceed(step.Fail(r.snap.Cluster, err))
+	}
+	r.snap.Rendered = rendered
+	return volumes, true
+}
+
+// finalizeNodes returns the deleted nodes that must keep running.
+func (r *reconciliation) finalizeNodes(ctx context.Context) (keepRunning map[string]bool, ok bool) {
+	removed, out := removal.Run(ctx, r.env, r.snap)
+	r.out.report.Removal, r.out.removing = removed.Plan, removed.Removing
+	return removed.KeepRunning, r.out.proceed(out)
+}
+
+// syncNodes finalizes deleted nodes and then creates missing ones.
+func (r *reconciliation) syncNodes(ctx context.Context, objects workload.Objects, layoutPlan layout.Plan) bool {
+	keepRunning, ok := r.finalizeNodes(ctx)
+	if !ok {
+		return false
+	}
+	plan, out := workload.Run(ctx, r.env, r.snap, objects, layoutPlan.Idle(), keepRunning)
+	r.out.report.Workload = plan
+	return r.out.proceed(out) && r.syncPools(ctx, layoutPlan)
+}
+
+// restartNodes starts the nodes that a migration has stopped, including deleted storage nodes.
+func (r *reconciliation) restartNodes(ctx context.Context, objects workload.Objects) bool {
+	keepRunning := map[string]bool{}
+	for _, node := range r.snap.Nodes {
+		keepRunning[node.Name()] = !node.Gateway()
+	}
+	objects.Adoptable = nil
+	plan, out := workload.Run(ctx, r.env, r.snap, objects, false, keepRunning)
+	r.out.report.Workload = plan
+	return r.out.proceed(out)
+}
+
+func (r *reconciliation) connectPeers(ctx context.Context) bool {
+	return r.out.proceed(peers.Run(ctx, r.env, r.snap.WithoutLost(), r.routing.identities)) &&
+		r.out.proceed(sites.Connect(ctx, r.env, r.snap.WithoutLost(), r.routing.identities))
+}
+
+func (r *reconciliation) runOperations(ctx context.Context, inputs topology.Inputs) bool {
+	last, result := operations.Run(ctx, r.env, r.snap, inputs.Layout, journal(r.out, r.out.setOperation))
+	r.out.setOperation(last)
+	return r.out.proceed(result)
+}
+
+func (r *reconciliation) syncServiceMembership(ctx context.Context) step.Outcome {
+	r.routing.synced = true
+	return serving.Run(ctx, r.env, r.snap, r.routing.identities, r.routing.leaving)
+}

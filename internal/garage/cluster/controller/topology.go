@@ -1,0 +1,112 @@
+package controller
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/catchup"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/tuning"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/configgc"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+)
+
+// changeTopology advances the operations in the arbiter's order, until one ends the reconcile. prepareLayout runs the
+// steps that precede a layout change.
+func (r *reconciliation) changeTopology(
+	ctx context.Context, inputs topology.Inputs, prepareLayout func(layout.Plan) bool,
+) {
+	plan := factor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
+	r.out.setLayout(plan)
+	for _, operation := range arbiter.InProgress(r.snap).Order() {
+		var out step.Outcome
+		switch operation {
+		case arbiter.Recovery:
+			r.out.report.Recovery, out = recovery.Run(
+				ctx, r.env, r.snap, plan, inputs.Layout, &r.memory.Rebuild, journal(r.out, r.out.setRecovery))
+		case arbiter.Retirement:
+			var retiring retirement.Plan
+			retiring, out = retirement.Run(ctx, r.env, r.snap, journal(r.out, r.out.setRetirement))
+			r.out.setRetirement(retiring)
+		case arbiter.Cycle:
+			r.out.report.Cycles, out = cycle.Run(ctx, r.env, r.snap, plan.Idle())
+		case arbiter.Drain:
+			out = r.drainNode(ctx, inputs, plan)
+		case arbiter.Layout:
+			if !prepareLayout(plan) {
+				return
+			}
+			plan, out = r.changeLayout(ctx, inputs, plan)
+		case arbiter.Rollout:
+			out = r.rollOut(ctx, inputs, plan)
+		case arbiter.Migration:
+			r.out.report.Factor, out = factor.Run(
+				ctx, r.env, r.snap, inputs.Layout, &r.memory.factor, journal(r.out, r.out.setFactor))
+		}
+		if !r.out.proceed(out) {
+			return
+		}
+	}
+}
+
+func (r *reconciliation) drainNode(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) step.Outcome {
+	r.out.report.ScaleDown = drain.ScaleDownBlocker(r.snap)
+	in, err := inputs.Drain(ctx, r.snap, layoutPlan)
+	if err != nil {
+		return step.Fail(r.snap.Cluster, err)
+	}
+	result, out := drain.Run(
+		ctx, r.env, r.snap, in, topology.Replanned(inputs, inputs.Drain), journal(r.out, r.out.setDrain))
+	r.routing.leaving = result.Leaving()
+	r.out.setDrain(result)
+	return out
+}
+
+// changeLayout writes the layout. If that needs no change, it updates the S3 Service and the workers.
+func (r *reconciliation) changeLayout(
+	ctx context.Context, inputs topology.Inputs, plan layout.Plan,
+) (layout.Plan, step.Outcome) {
+	plan, out := layout.Run(ctx, r.env, r.snap, plan, inputs.Layout, journal(r.out, r.out.setLayout))
+	r.out.setLayout(plan)
+	if !r.out.proceed(out) || r.snap.Cluster.IsHandle() {
+		return plan, out
+	}
+	if out := r.syncServiceMembership(ctx); out.Stops() {
+		return plan, out
+	}
+	spare, cancel := r.spareTime(ctx)
+	defer cancel()
+	return plan, tuning.Run(spare, r.env, r.snap)
+}
+
+// spareTime limits connecting peers and tuning workers to the time that a rollout does not need.
+func (r *reconciliation) spareTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	return step.Reserve(ctx, rollout.TimeNeeded(r.snap, r.queryTime))
+}
+
+// rollOut replaces at most one Pod, lets a restarted node catch up, and prunes unused configuration.
+func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) step.Outcome {
+	in, err := inputs.Rollout(ctx, r.snap, layoutPlan)
+	if err != nil {
+		return step.Fail(r.snap.Cluster, err)
+	}
+	plan, out := rollout.Run(
+		ctx, r.env, r.snap, in, topology.Replanned(inputs, inputs.Rollout), journal(r.out, r.out.setRollout))
+	r.out.setRollout(plan)
+	if !out.Stops() && plan.CatchingUp {
+		out = catchup.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)
+	}
+	if out.Stops() {
+		return out
+	}
+	rollingOut := plan.Journal != nil || len(plan.Behind) > 0
+	r.out.report.DeletedSnapshots, out = configgc.Run(ctx, r.env, r.snap, r.env.Admin.Secret, rollingOut)
+	return out
+}

@@ -1,0 +1,377 @@
+// Package expansion expands PVCs that are smaller than the spec requests.
+//
+// # Guarantees
+//
+// Operator-created PVCs are expanded one node at a time. An expansion is complete when the PVC's status shows that the
+// file system has the new size. Until then the node's layout capacity is not raised, because Garage would overfill the
+// disk. The capacities of all nodes are raised together, so that data moves only once.
+//
+// A PVC is reported and left unchanged if another controller owns it, its StorageClass does not allow expansion, or it
+// is already larger. PVCs are never shrunk or recreated. If the storage driver rejects an expansion, the remaining
+// nodes are not expanded.
+//
+// # Crash safety
+//
+// Progress is derived from the PVCs, and requesting the same size twice has no effect. Each PVC is re-read from the API
+// server, checked again and patched with its resourceVersion, so the write fails for a second leader or a recreated
+// PVC. Nothing is written if the StorageClass cannot be read.
+package expansion
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
+)
+
+// Input is the state that Decide evaluates.
+type Input struct {
+	// Nodes are the cluster's nodes, sorted by name.
+	Nodes []Node
+	// Classes contains allowVolumeExpansion by StorageClass name. A missing entry is unknown.
+	Classes map[string]fact.Fact[bool]
+	// Refused contains the API server's rejection of an expansion, by PVC name.
+	Refused map[string]string
+}
+
+// A Node is a GarageNode with its desired and existing PVCs.
+type Node struct {
+	Name string
+	// PVCs are the desired PVCs.
+	PVCs []render.PVC
+	// Live are the existing PVCs that carry the node's label.
+	Live []corev1.PersistentVolumeClaim
+	// Blocked explains why the node's PVCs must not be expanded now. It is empty if they may be.
+	Blocked string
+}
+
+func (in Input) node(name string) Node {
+	i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.Name == name })
+	return in.Nodes[i]
+}
+
+func (n Node) claim(name string) *corev1.PersistentVolumeClaim {
+	for i := range n.Live {
+		if n.Live[i].Name == name {
+			return &n.Live[i]
+		}
+	}
+	return nil
+}
+
+// Classes returns the StorageClass names of the PVCs that need expansion.
+func Classes(nodes []Node) map[string]bool {
+	wanted := map[string]bool{}
+	for _, node := range nodes {
+		for _, claim := range node.PVCs {
+			live := node.claim(claim.Name)
+			if claim.Existing || live == nil || live.Spec.StorageClassName == nil || *live.Spec.StorageClassName == "" {
+				continue
+			}
+			if live.Spec.Resources.Requests.Storage().Cmp(claim.Size) < 0 {
+				wanted[*live.Spec.StorageClassName] = true
+			}
+		}
+	}
+	return wanted
+}
+
+// A Resize is an increase of one PVC's storage request.
+type Resize struct {
+	// Node names the GarageNode, and PVC is the desired state.
+	Node string
+	PVC  render.PVC
+	// UID is the UID of the existing PVC.
+	UID types.UID
+	// From is the current storage request.
+	From resource.Quantity
+}
+
+// Plan lists the PVCs to expand now and describes the state of the others.
+type Plan struct {
+	// Grow lists the resizes to request now. They all belong to one node.
+	Grow []Resize
+	// Growing has one message for each PVC that is expanding or queued for expansion.
+	Growing []string
+	// Stuck has one message for each PVC that cannot reach the size in the spec.
+	Stuck []string
+	// Undersized explains, by node name, why a node's data PVCs are smaller than the spec requests.
+	Undersized map[string]string
+	// Share is the available fraction of the requested capacity, for nodes whose PVCs cannot expand.
+	Share map[string]float64
+}
+
+// state compares a PVC with its size in the spec. The order of the values matters.
+type state int
+
+const (
+	// complete: the PVC has the requested size.
+	complete state = iota
+	// blocked: the PVC cannot be expanded and was not changed.
+	blocked
+	// due: the storage request must be raised.
+	due
+	// growing: the expansion is in progress.
+	growing
+	// failing: the storage driver or the API server rejected the expansion.
+	failing
+)
+
+type volume struct {
+	node  string
+	claim render.PVC
+	live  *corev1.PersistentVolumeClaim
+	at    state
+	why   string
+}
+
+// Decide returns the PVCs to expand now. Only the first node with a due, running or failed expansion may proceed.
+func Decide(in Input) Plan {
+	plan := Plan{Undersized: map[string]string{}, Share: map[string]float64{}}
+	all := in.all()
+	turn := first(all, func(at state) bool { return at > blocked })
+	failed := first(all, func(at state) bool { return at == failing })
+	for _, one := range all {
+		if one.claim.Data && !pvcs.HasCapacity(one.live, one.claim.Size) && plan.Undersized[one.node] == "" {
+			plan.Undersized[one.node] = one.why
+		}
+		switch {
+		case one.at == blocked || one.at == failing:
+			plan.Stuck = append(plan.Stuck, one.why)
+		case one.at == due && one.node == turn:
+			plan.Grow = append(plan.Grow, Resize{
+				Node: one.node, PVC: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage(),
+			})
+			plan.Growing = append(plan.Growing, one.why)
+		case one.at == due && failed != "":
+			plan.Stuck = append(plan.Stuck, one.why+", once "+failed+" has finished expanding")
+		case one.at != complete:
+			plan.Growing = append(plan.Growing, one.why)
+		}
+	}
+	plan.share(all)
+	return plan
+}
+
+func (p *Plan) share(all []volume) {
+	if len(p.Growing) > 0 {
+		return
+	}
+	has, wanted := map[string]float64{}, map[string]float64{}
+	for _, one := range all {
+		if one.claim.Data && one.live != nil {
+			has[one.node] += min(one.live.Status.Capacity.Storage().AsApproximateFloat64(),
+				one.claim.Size.AsApproximateFloat64())
+		}
+		if one.claim.Data {
+			wanted[one.node] += one.claim.Size.AsApproximateFloat64()
+		}
+	}
+	for node := range p.Undersized {
+		if has[node] > 0 {
+			p.Share[node] = has[node] / wanted[node]
+		}
+	}
+}
+
+func (in Input) all() []volume {
+	var all []volume
+	for _, node := range in.Nodes {
+		for _, claim := range node.PVCs {
+			if claim.Existing {
+				continue
+			}
+			one := volume{node: node.Name, claim: claim, live: node.claim(claim.Name)}
+			one.at, one.why = in.classify(node, claim, one.live)
+			one.why = node.Name + ": " + one.why
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
+func first(all []volume, is func(state) bool) string {
+	for _, one := range all {
+		if is(one.at) {
+			return one.node
+		}
+	}
+	return ""
+}
+
+// classify returns the PVC's state and, unless it is complete, an explanation.
+func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVolumeClaim) (state, string) {
+	if live == nil {
+		return blocked, fmt.Sprintf("PVC %s is missing or has lost its labels", claim.Name)
+	}
+	requested := live.Spec.Resources.Requests.Storage()
+	switch requested.Cmp(claim.Size) {
+	case -1:
+		if why := cmp.Or(node.Blocked, pvcs.ExpansionBlocker(live, in.Classes)); why != "" {
+			return blocked, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
+		}
+		if why := in.Refused[claim.Name]; why != "" { // a quota, for example, would also reject the other nodes
+			return failing, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
+		}
+		return due, fmt.Sprintf("PVC %s will expand from %s to %s", claim.Name, requested, &claim.Size)
+	case 1:
+		return blocked, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the "+
+			"current request", claim.Name, requested, &claim.Size, claim.Path)
+	}
+	if pvcs.HasCapacity(live, claim.Size) {
+		return complete, ""
+	}
+	at := growing
+	stage, infeasible := pvcs.ResizeProgress(live)
+	if live.Status.Phase != corev1.ClaimBound {
+		at, stage = blocked, "the PVC is not bound yet"
+	} else if infeasible {
+		at = failing
+	}
+	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), requested, stage)
+}
+
+// An Actor patches PVCs.
+type Actor struct {
+	// Client writes, and Live reads from the API server.
+	Client client.Client
+	Live   client.Reader
+}
+
+var errChanged = fmt.Errorf("the PVC %w", step.ErrStale)
+
+// Act raises one PVC's storage request and returns the patched PVC. It fails if the live PVC no longer matches the
+// decision.
+func (a *Actor) Act(
+	ctx context.Context, in Input, resize Resize, namespace string,
+) (*corev1.PersistentVolumeClaim, error) {
+	live := &corev1.PersistentVolumeClaim{}
+	if err := a.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: resize.PVC.Name}, live); err != nil {
+		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, err)
+	}
+	at, _ := in.classify(in.node(resize.Node), resize.PVC, live)
+	if at != due || live.UID != resize.UID || live.Spec.Resources.Requests.Storage().Cmp(resize.From) != 0 {
+		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, errChanged)
+	}
+	return pvcs.Expand(ctx, a.Client, live, resize.PVC.Size)
+}
+
+// Result is the plan of the expansion step, and what it observed.
+type Result struct {
+	Plan Plan
+
+	classes  map[string]fact.Fact[bool]
+	rejected map[string]string
+}
+
+// Replan decides again on another snapshot, reusing the StorageClasses and rejections that Run observed.
+func (s Result) Replan(snap observe.Snapshot) Plan { return Decide(s.input(snap)) }
+
+func (s Result) input(snap observe.Snapshot) Input {
+	return Input{Nodes: buildNodes(snap), Classes: s.classes, Refused: s.rejected}
+}
+
+// Run raises the storage requests of at most one node's PVCs to the size in the spec.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, step.Outcome) {
+	var result step.Outcome
+	state := Result{classes: pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap))), rejected: map[string]string{}}
+	in, actor := state.input(snap), Actor{Client: env.Client, Live: env.Live}
+	for _, resize := range Decide(in).Grow {
+		pvc, err := actor.Act(ctx, in, resize, snap.Cluster.Namespace)
+		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
+			state.rejected[resize.PVC.Name] = err.Error() // a quota, for example, must not stop the other steps
+			continue
+		}
+		if err != nil {
+			return Result{}, step.Fail(snap.Cluster, err)
+		}
+		result.Acted = true
+		node, _ := snap.Nodes.Get(resize.Node)
+		env.Events.Action(node.GarageNode, pvc, "PVCExpanding", "Expand",
+			fmt.Sprintf("Expanding PVC %s from %s to %s", resize.PVC.Name, &resize.From, &resize.PVC.Size))
+	}
+	state.Plan = state.Replan(snap)
+	return state, result
+}
+
+// Rerender returns snap.Rendered, adjusted for multi-disk nodes whose PVCs cannot expand: each disk is configured
+// with its actual size. Otherwise Garage would fill the small disk and fail writes while the others have space.
+func (s Result) Rerender(snap observe.Snapshot) (map[string]render.Node, error) {
+	rendered := maps.Clone(snap.Rendered)
+	for name := range s.Plan.Share {
+		node, _ := snap.Nodes.Get(name)
+		if _, managed := rendered[name]; !managed || len(node.GarageNode.Spec.Storage.DataPaths) == 0 {
+			continue
+		}
+		var err error
+		if rendered[name], err = snap.Plan.Node(withActualCapacity(node)); err != nil {
+			return nil, err
+		}
+	}
+	return rendered, nil
+}
+
+func withActualCapacity(node observe.Node) *v1beta1.GarageNode {
+	capped := node.GarageNode.DeepCopy()
+	for i := range capped.Spec.Storage.DataPaths {
+		disk := &capped.Spec.Storage.DataPaths[i]
+		if disk.Size == nil {
+			continue
+		}
+		actual := render.DataPathSize(node.PVCs, node.Name(), i)
+		if actual != nil && actual.Cmp(*cmp.Or(disk.Capacity, disk.Size)) < 0 {
+			disk.Capacity = actual
+		}
+	}
+	return capped
+}
+
+func buildNodes(snap observe.Snapshot) []Node {
+	var nodes []Node
+	for _, node := range snap.Nodes {
+		desired, err := render.PVCs(node.GarageNode)
+		built := Node{Name: node.Name(), PVCs: desired, Live: node.PVCs}
+		switch {
+		case err != nil:
+			built.Blocked = err.Error()
+		case node.GarageNode.DeletionTimestamp != nil:
+			built.Blocked = "the GarageNode is being deleted"
+		case snap.Draining() != "":
+			built.Blocked = snap.Draining() + " is draining"
+		default:
+			built.Blocked = node.Suspended()
+		}
+		nodes = append(nodes, built)
+	}
+	return nodes
+}
+
+// Preview returns the PVCs that Run would expand, and those that it cannot.
+func Preview(ctx context.Context, env step.Env, snap observe.Snapshot) (steps preview.Steps) {
+	state := Result{classes: pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap)))}
+	for _, one := range state.input(snap).all() {
+		switch {
+		case one.live == nil || one.live.Spec.Resources.Requests.Storage().Equal(one.claim.Size):
+		case one.at == due:
+			steps.Add(preview.Expand, "to "+one.claim.Size.String(), one.claim.Name)
+		default:
+			steps.Note(preview.Blocked, one.why)
+		}
+	}
+	return steps
+}
