@@ -77,7 +77,7 @@ const (
 	AnnotationSkipDeadNodes = "garage.rajsingh.info/skip-dead-nodes"
 	// AnnotationAllowMissingData accepts possible data loss. On a GarageCluster, its value is a layout version, and
 	// skip-dead-nodes then proceeds even if data is not synced or the nodes could return. On a GarageNode, the
-	// node ID allows the deletion of a lost node that has no layout role, and the UIDs of deleted data PVCs release them
+	// node ID allows the deletion of a lost node that has no layout role, and the UIDs of deleted PVCs release them
 	// even if they may have the last replica.
 	AnnotationAllowMissingData = "garage.rajsingh.info/allow-missing-data"
 )

@@ -13,8 +13,8 @@ import (
 const Placeholder = "REDACTED"
 
 var (
-	// tokens matches JWTs, NKey seeds, PEM private keys, S3 signatures and bearer tokens.
-	tokens = regexp.MustCompile(`eyJ[\w-]+\.[\w-]+\.[\w-]+|\bS[OAUNCX][A-Z2-7]{56}\b|` +
+	// tokens matches JWTs, NKey seeds, cephx keys, PEM private keys, S3 signatures and bearer tokens.
+	tokens = regexp.MustCompile(`eyJ[\w-]+\.[\w-]+\.[\w-]+|\bS[OAUNCX][A-Z2-7]{56}\b|AQ[A-Za-z0-9+/]{36}==|` +
 		`-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*|(?i:(signature=))[^&\s"]+|(Bearer )[^&\s"]+`)
 	// A password that is not percent-encoded can contain any character, so the match extends to the last @. Only a
 	// quoted URL can be followed across white space.
@@ -23,7 +23,7 @@ var (
 	scheme    = regexp.MustCompile(`^[a-zA-Z][\w+.-]*://`)
 )
 
-// Text removes JWTs, NKey seeds, private keys, bearer tokens, S3 signatures and the credentials in URLs.
+// Text removes JWTs, NKey seeds, cephx and private keys, bearer tokens, S3 signatures and the credentials in URLs.
 func Text(text string) string {
 	text = tokens.ReplaceAllString(text, "${1}${2}"+Placeholder)
 	if !strings.Contains(text, "@") {

@@ -13,8 +13,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
 // Paths in the Pods.
@@ -136,7 +140,9 @@ func execute(ctx context.Context, stdin []byte, argv ...string) ([]byte, error) 
 	// The container cannot synchronize with the host's udev.
 	cmd.Env = append(os.Environ(), "DM_DISABLE_UDEV=1")
 	if argv[0] == cephVolume {
-		cmd.Stderr = os.Stderr
+		log := &maskingWriter{to: os.Stderr}
+		defer log.flush()
+		cmd.Stderr = log
 		cmd.Env = append(cmd.Env, "PATH="+Dir+":"+os.Getenv("PATH"), "CEPH_CONF="+configFile,
 			"CEPH_VOLUME_SKIP_RESTORECON=1", "CEPH_VOLUME_ALLOW_LOOP_DEVICES=1")
 	}
@@ -150,12 +156,36 @@ func execute(ctx context.Context, stdin []byte, argv ...string) ([]byte, error) 
 		case err == nil:
 			return stdout.Bytes(), nil
 		case argv[0] == cephVolume:
-			// Its output can include the new OSD's keys, which must not appear in events.
+			// Its output can include the new OSD's keys, and masking them is only a best effort.
 			return nil, fmt.Errorf("%s: %w; see the log of the Job", argv[0], err)
 		}
 		return nil, CommandError(argv[0], err, stderr.String())
 	}
 }
+
+// keys matches a cephx key, and anything as long as the base64 form of a dm-crypt key.
+var keys = regexp.MustCompile(`AQ[A-Za-z0-9+/]{36,}=*|[A-Za-z0-9+/]{128,}=*`)
+
+// A maskingWriter copies complete lines without the keys in them.
+type maskingWriter struct {
+	to io.Writer
+	// mu protects pending from a process that outlives its context.
+	mu      sync.Mutex
+	pending []byte
+}
+
+// Write implements io.Writer.
+func (w *maskingWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pending = append(w.pending, p...)
+	end := bytes.LastIndexByte(w.pending, '\n') + 1
+	_, err := w.to.Write(keys.ReplaceAll(w.pending[:end], []byte(redact.Placeholder)))
+	w.pending = w.pending[end:]
+	return len(p), err
+}
+
+func (w *maskingWriter) flush() { _, _ = w.Write([]byte("\n")) }
 
 // CommandError returns an error that ends with the last part of a failed program's standard error, on one line.
 func CommandError(program string, err error, stderr string) error {

@@ -131,3 +131,16 @@ func TestWrapperRefusesRollbackAndReplacesCredentials(t *testing.T) {
 	argv, err := cephCommandLine("mon", strings.Fields(prefix+"-i - osd new uuid 1"))
 	g.Expect(strings.Join(argv, " "), err).To(gomega.HaveSuffix(" --cluster ceph -i - osd new uuid 1"))
 }
+
+func TestKeysAreMaskedInTheJobLog(t *testing.T) {
+	cephx, luks := "AQ"+strings.Repeat("HIDE", 9)+"==", strings.Repeat("HIDE", 43)+"="
+	var log strings.Builder
+	w := &maskingWriter{to: &log}
+	for _, b := range []byte("ceph-authtool --add-key " + cephx + "\n{\"dmcrypt_key\": \"" + luks + "\"} failed") {
+		_, _ = w.Write([]byte{b})
+	}
+	w.flush()
+	if want := "ceph-authtool --add-key REDACTED\n{\"dmcrypt_key\": \"REDACTED\"} failed\n"; log.String() != want {
+		t.Errorf("got %q, want %q", log.String(), want)
+	}
+}

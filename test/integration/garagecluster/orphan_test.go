@@ -5,6 +5,7 @@ package garagecluster
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -108,6 +110,40 @@ func TestOrphanDeletionKeepsData(t *testing.T) {
 			if c.background != (kept == 0) || c.background != (kept < 2) || c.background != (err != nil) {
 				t.Errorf("%d PVCs remain, and reading the StatefulSet returns %v", kept, err)
 			}
+		})
+	}
+}
+
+// With whenDeleted: Retain, deleting the cluster does not release a PVC that was deleted by mistake.
+func TestClusterDeletionKeepsDeletedPVCUntilConfirmed(t *testing.T) {
+	t.Parallel()
+	for _, consent := range []string{"annotation", "namespace"} {
+		t.Run(consent, func(t *testing.T) {
+			t.Parallel()
+			l := newFixture(t)
+			l.startController(controllerOptions{})
+			cluster, name := l.deletingCluster(), render.MetadataPVCName(onlyNode)
+			l.Expect(l.mergePatch(cluster, "spec: {storage: {pvcRetentionPolicy: null}}")).To(gomega.Succeed())
+			l.Expect(l.client.Status().Patch(t.Context(), new(l.nodes()[onlyNode]),
+				client.RawPatch(types.MergePatchType, []byte(`{"status": {"everInLayout": true}}`)))).To(gomega.Succeed())
+			l.Expect(l.client.Delete(t.Context(), new(l.pvcs()[name]))).To(gomega.Succeed())
+			pvc := l.pvcs()[name]
+			l.Eventually(time.Now).Should(gomega.BeTemporally(">", pvc.DeletionTimestamp.Add(time.Second)))
+			l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
+			get := func() error { return l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster) }
+			annotation := v1beta2.AnnotationAllowMissingData + "=" + string(pvc.UID)
+			l.Eventually(func() ([]metav1.Condition, error) { err := get(); return cluster.Status.Conditions, err }).
+				Should(gomega.ContainElement(gomega.HaveField("Message", gomega.HaveSuffix(annotation))))
+			l.Expect(l.pvcs()[name].Finalizers).To(gomega.ContainElement(v1beta2.FinalizerClaim))
+
+			if consent == "namespace" {
+				namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}}
+				l.Expect(l.client.Delete(t.Context(), namespace)).To(gomega.Succeed())
+				annotation = "example.com/reconcile=now"
+			}
+			l.Expect(l.annotate(&v1beta1.GarageNode{}, onlyNode, annotation)).To(gomega.Succeed())
+			l.Eventually(get).Should(gomega.Satisfy(apierrors.IsNotFound))
+			l.Expect(l.pvcs()[name].Finalizers).NotTo(gomega.ContainElement(v1beta2.FinalizerClaim))
 		})
 	}
 }

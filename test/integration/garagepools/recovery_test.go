@@ -74,3 +74,25 @@ func (f *fixture) identityChecks() []corev1.Pod {
 		return pod.Annotations[v1beta2.AnnotationDiskTask] != render.TaskCheckIdentity
 	})
 }
+
+// A declaration that finds the node running does not apply to its next outage, even if the cluster was suspended.
+func TestStaleDeclarationOfLossIsRefused(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.bootstrap()
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = new(true) })
+	edit(f, new(f.members()[2]), func(node *v1beta1.GarageNode) {
+		metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationDrain, "true")
+		node.Annotations[v1beta2.AnnotationAcknowledgeLostSource] = f.garage.ID(2)
+	})
+	f.rounds(2)
+	f.garage.Stop(2)
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = nil })
+	f.rounds(3)
+	f.Expect(f.cluster.Status.LostNodes).To(gomega.BeEmpty())
+
+	edit(f, new(f.members()[2]), func(node *v1beta1.GarageNode) {
+		delete(node.Annotations, v1beta2.AnnotationLostSourceRefused)
+	})
+	f.until("the acceptance", func() bool { return len(f.cluster.Status.LostNodes) == 1 })
+}

@@ -121,6 +121,9 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 	warning := credentials.Preview(t.Context(), f.client, f.cluster, true).Warning // only a ready cluster reports it
 	f.Expect(warning).To(gomega.ContainSubstring("cannot be rotated"))
 	output.WriteString(warning)
+	f.round()
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Admin.TraceSink = "http://collector/?u=a@b&t=" + canary })
+	reconcileAll("spec.admin.traceSink", clusterName)
 
 	for len(recorder.Events) > 0 {
 		output.WriteString(<-recorder.Events)

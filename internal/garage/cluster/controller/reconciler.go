@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
@@ -86,6 +87,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		out.report.Monitoring = monitoring.Sync(stepCtx, env, cluster)
 		steps.run(stepCtx)
 	}
+	out.proceed(recovery.RefuseRunning(stepCtx, env, steps.snap))
 	if errors.Is(stepCtx.Err(), context.DeadlineExceeded) {
 		out.timedOut()
 	}

@@ -76,6 +76,15 @@ func AllowsMissingData(node *v1beta1.GarageNode) bool {
 	return value != "" && strings.EqualFold(value, LossTarget(node))
 }
 
+// UIDsOf returns the value of the allow-missing-data annotation that names the node's PVCs.
+func (n Node) UIDsOf(pvcs []string) string {
+	var uids []string
+	for _, name := range pvcs {
+		uids = append(uids, string(n.PVC(name).UID))
+	}
+	return strings.Join(uids, ",")
+}
+
 // ReplicasOf returns what a cluster loses with a node that was not drained. Garage cannot count that for a node that is
 // down, or tell which replicas were the last ones.
 func ReplicasOf(node string) loss.Loss {

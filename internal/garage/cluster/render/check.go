@@ -35,7 +35,7 @@ var (
 
 // check validates the cluster-wide settings and returns the first error.
 func (p *Plan) check() error {
-	for _, err := range []error{p.checkName(), p.checkSecrets(), p.checkNetwork(), p.checkService()} {
+	for _, err := range []error{p.checkName(), p.checkSecrets(), p.checkNetwork(), p.checkService(), p.checkTraceSink()} {
 		if err != nil {
 			return err
 		}
@@ -96,6 +96,16 @@ func (p *Plan) checkNetwork() error {
 		if err := checkAddress(fmt.Sprintf("spec.network.bootstrapPeers[%d]", i), address); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// ambiguousURL matches a URL in which a path or query cannot be told from a password.
+var ambiguousURL = regexp.MustCompile(`://.*[/?#].*@`)
+
+func (p *Plan) checkTraceSink() error {
+	if ambiguousURL.MatchString(deref(p.cluster.Spec.Admin).TraceSink) {
+		return refuse("spec.admin.traceSink", "must not have credentials or a query; use http://host:port")
 	}
 	return nil
 }

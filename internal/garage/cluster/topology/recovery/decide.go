@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -41,9 +40,7 @@ type Kind string
 const (
 	// Accept records a node as lost. It cannot be undone.
 	Accept Kind = "Accept"
-	// Refuse marks the acknowledgement for a node that is running, so that it does not apply to a later outage.
-	Refuse Kind = "Refuse"
-	// ClearRefusal removes that mark once the acknowledgement is withdrawn.
+	// ClearRefusal removes the mark of RefuseRunning once the acknowledgement is withdrawn.
 	ClearRefusal Kind = "ClearRefusal"
 	// Fence stops a lost node's workload.
 	Fence Kind = "Fence"
@@ -161,10 +158,6 @@ func (d *decision) isTracked(id adminapi.NodeID) bool {
 
 func (d *decision) planAcceptance(node observe.Node) {
 	why := cmp.Or(invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node))
-	_, running := d.Processes.Verified(node).Get()
-	if running && !isRefused(node) && node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
-		d.do(Refuse, node)
-	}
 	switch {
 	case why != "":
 	case isRefused(node):
@@ -180,6 +173,16 @@ func (d *decision) planAcceptance(node observe.Node) {
 	}
 	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("%s is not accepted as lost: %s. To withdraw the "+
 		"request, remove its acknowledge-lost-source and drain annotations.", node.Name(), why))
+}
+
+// mustRefuse reports whether the node is declared lost, but responds or is seen by any member. The operator never
+// queries an external node.
+func mustRefuse(snap observe.Snapshot, node observe.Node) bool {
+	if !node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || isRefused(node) || snap.IsLost(node) {
+		return false
+	}
+	_, responds := snap.Processes.Verified(node).Get()
+	return responds || snap.Processes.SeenByPeer(node) || snap.SiteViews().SeenByPeer(node)
 }
 
 func isRefused(node observe.Node) bool {
@@ -281,6 +284,10 @@ func (d *decision) planDataVolume(node observe.Node) {
 			node.Name()+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+", and repair the node on its host.")
 	case d.metadataProblem(node) != "":
 		d.diagnose(node)
+	case len(deleted) > 0 && node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "":
+		d.report(node, v1beta2.ReasonRecoveryBlocked, "Releasing PVC "+msgfmt.Names(deleted)+" would also lose the "+
+			"EmptyDir of Pod "+node.Pod.Name+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+
+			", delete the Pod, and replace "+node.Name()+" as a lost node.")
 	case len(deleted) > 0:
 		d.planRelease(node, deleted)
 	case !responds || node.Pod.DeletionTimestamp != nil:
@@ -298,11 +305,7 @@ func (d *decision) planDataVolume(node observe.Node) {
 // planRelease lets the user accept the loss of a last replica only by PVC UID. The node ID outlives the volume, so it
 // would also cover the next one.
 func (d *decision) planRelease(node observe.Node, pvcs []string) {
-	var uids []string
-	for _, name := range pvcs {
-		uids = append(uids, string(node.PVC(name).UID))
-	}
-	why, target := d.mayHaveLastReplica(node), strings.Join(uids, ",")
+	why, target := d.mayHaveLastReplica(node), node.UIDsOf(pvcs)
 	accepted := node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData]
 	if why == "" || accepted != "" && accepted == target {
 		d.do(ReleasePVCs, node)

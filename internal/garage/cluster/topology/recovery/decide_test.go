@@ -164,7 +164,7 @@ func TestDecide(t *testing.T) {
 
 		"accept":                 {all(acknowledged, down), `\[Accept\] \[\]`},
 		"accept with a new disk": {all(acknowledged, down, runsAs(7)), `\[Accept\] \[\]`},
-		"only partitioned":       {all(acknowledged, unseenFor(600)), `\[Refuse\] \[\] RecoveryBlocked: .*it is running.*`},
+		"only partitioned":       {all(acknowledged, unseenFor(600)), blocked + "it is running.*"},
 		"already refused":        {all(acknowledged, refused), blocked + "it is running.*"},
 		"down after it ran":      {all(acknowledged, refused, down), blocked + "was running after.*"},
 		"refusal is cleared":     {refused, `\[ClearRefusal\] \[\]`},
@@ -222,6 +222,11 @@ func TestDecide(t *testing.T) {
 		"release with any loss accepted": {
 			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "true")), blocked,
 		},
+		"release with an EmptyDir": {all(release, func(in *Input) {
+			in.Nodes[2].Pod.Spec.Volumes = []corev1.Volume{
+				{Name: "metadata", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			}
+		}), blocked + "EmptyDir.*as a lost node.*"},
 		"release without metadata": {all(release, deletedPVC("metadata")), `\[\] \[\] MetadataVolumeLost: .*`},
 		"release for another ID": {
 			all(release, annotated(2, v1beta2.AnnotationAcknowledgeLostData, "true")), blocked + "not its node ID.*",
@@ -348,7 +353,8 @@ func TestPreview(t *testing.T) {
 	for name, c := range map[string]decideCase{
 		"healthy":          {all(), ""},
 		"lost":             {all(acknowledged, down), node},
-		"not yet down":     {all(acknowledged, silent("n2")), node + ", Wait"},
+		"not yet down":     {all(acknowledged, silent("n2")), "Blocked"},
+		"no witness":       {all(acknowledged, down, silent("n0"), silent("n1")), node + ", Wait"},
 		"running":          {acknowledged, "Blocked"},
 		"already accepted": {all(acknowledged, accepted), ""},
 		"data PVC":         {release, "Discard an unknown number of block replicas of PVC data-n2-0"},
@@ -361,6 +367,28 @@ func TestPreview(t *testing.T) {
 		}
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestDeclarationForANodeThatIsUpIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		change change
+		want   bool
+	}{
+		"not declared":       {all(), false},
+		"running":            {acknowledged, true},
+		"only partitioned":   {all(acknowledged, unseenFor(600)), true},
+		"only seen by peers": {all(acknowledged, silent("n2")), true},
+		"down":               {all(acknowledged, down), false},
+		"new disk":           {all(acknowledged, down, runsAs(7)), false},
+		"already refused":    {all(acknowledged, refused), false},
+		"already accepted":   {all(acknowledged, recorded(2, v1beta2.RecoveryFencing)), false},
+	} {
+		in := healthy()
+		c.change(in)
+		if got := mustRefuse(in.Snapshot, in.Nodes[2]); got != c.want {
+			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}
 }

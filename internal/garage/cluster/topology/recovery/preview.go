@@ -24,14 +24,13 @@ func discards(kind Kind, node observe.Node) (lost loss.Loss, consent string) {
 }
 
 // Preview returns what the acknowledgements would discard, and which of them are blocked. One that only waits, for
-// example until Garage reports the node as down, discards later without another confirmation.
+// example until another member responds, discards later without another confirmation.
 func Preview(in Input) (steps preview.Steps) {
 	plan := Decide(in)
 	for _, node := range in.WithoutLost().WithoutGateways().Nodes {
 		var kind Kind
-		_, running := in.Processes.Verified(node).Get()
 		switch {
-		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && !running && !isRefused(node):
+		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && !mustRefuse(in.Snapshot, node) && !isRefused(node):
 			kind = Accept
 		case node.Confirms(v1beta2.AnnotationAcknowledgeLostData):
 			kind = ReleasePVCs

@@ -57,6 +57,24 @@ func Run(
 	return &plan, step.Outcome{Incomplete: snap.Recovering() != ""}
 }
 
+// RefuseRunning marks the nodes that are declared lost but still run, so that the declaration does not apply to a later
+// outage. It must also run while the cluster is suspended, blocked or migrating.
+func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+	for _, node := range snap.Nodes {
+		if !mustRefuse(snap, node) {
+			continue
+		}
+		if err := apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+			node.Annotations[v1beta2.AnnotationLostSourceRefused] = "true"
+		}, client.FieldOwner(env.Applier.Owner+"-recovery")); err != nil {
+			return step.Fail(snap.Cluster, err)
+		}
+		env.Events.Warning(node.GarageNode, nil, eventReason, "Refuse",
+			"The node is declared lost, but Garage reports it as up. The declaration does not apply to a later outage")
+	}
+	return step.Outcome{}
+}
+
 // prepare marks the PVCs of lost nodes, before any plan can allow their deletion, and deletes obsolete task Pods.
 func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	var errs []error
@@ -121,11 +139,6 @@ func act(ctx context.Context, env step.Env, kind Kind, node observe.Node) (err e
 	var note string
 	lost, consent := discards(kind, node)
 	switch kind {
-	case Refuse:
-		note = "Refused to treat the running node as lost, now or in a later outage"
-		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
-			node.Annotations[v1beta2.AnnotationLostSourceRefused] = "true"
-		}, client.FieldOwner(env.Applier.Owner+"-recovery"))
 	case ClearRefusal:
 		note = "The declaration of a loss was withdrawn"
 		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {

@@ -3,6 +3,7 @@ package removal
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -74,7 +75,7 @@ func Decide(in Input) Plan {
 			plan.Action = cmp.Or(plan.Action, releaseGatewayPVC(node))
 		}
 	}
-	if plan.Action == nil && len(plan.Waits) == 0 && in.teardownComplete() {
+	if plan.Action == nil && len(plan.Waits)+len(plan.Blocked) == 0 && in.teardownComplete() {
 		plan.Action = &Action{Kind: FinalizeCluster}
 	}
 	return plan
@@ -233,6 +234,8 @@ func (in Input) Discards(action Action) (lost loss.Loss, consent string) {
 	case action.Kind == DeletePVC:
 		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")},
 			"spec.storage.pvcRetentionPolicy is Delete"
+	case action.Kind == FinalizePVC && !node.DeletePVCs && node.isDeleting(action.PVC):
+		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")}, "the PVC or its namespace was deleted"
 	case action.Kind == Stop && node.Ephemeral && node.EverInLayout:
 		return observe.ReplicasOf(node.Name), "the node was deleted, and stores them on an EmptyDir"
 	case action.Kind == FinalizeNode && node.Recovery == "" && in.leavesAsLost(node):
@@ -256,8 +259,11 @@ func (in Input) teardownComplete() bool {
 
 // blocker explains why a deleted node cannot be finalized, or returns "" if that loses no data.
 func (in Input) blocker(node Node) string {
-	if in.clusterDeleted(node) || !node.Guarded || node.Recovery.AllowsDeletion() {
+	if !node.Guarded || node.Recovery.AllowsDeletion() {
 		return ""
+	}
+	if in.clusterDeleted(node) {
+		return in.pvcBlocker(node)
 	}
 	if node.Gateway {
 		return node.RolePending
@@ -266,6 +272,19 @@ func (in Input) blocker(node Node) string {
 		return "the node is lost, and its replicas are not restored yet. See condition StorageRecoveryReady"
 	}
 	return in.dataBlocker(node)
+}
+
+// pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs,
+// or returns "". Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
+func (in Input) pvcBlocker(node Node) string {
+	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || in.Cluster.Orphaning ||
+		in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
+		return ""
+	}
+	return fmt.Sprintf("PVC %s was deleted earlier, and its volume would be released now. To keep the data, first set "+
+		"persistentVolumeReclaimPolicy of its PersistentVolume to Retain. To continue, run: "+
+		"kubectl annotate garagenode %s -n %s --overwrite %s=%s", msgfmt.Names(node.Unconfirmed), node.Name,
+		node.Namespace, v1beta2.AnnotationAllowMissingData, node.PVCTarget)
 }
 
 // dataBlocker explains why the node may still store needed data, or returns "".
@@ -338,6 +357,9 @@ func (in Input) mayOwnRole(node Node) bool {
 
 // Waiting describes what the deletion of the GarageCluster is waiting for.
 func (p Plan) Waiting() string {
+	if len(p.Blocked) > 0 {
+		return p.Blocked[slices.Min(slices.Collect(maps.Keys(p.Blocked)))]
+	}
 	if len(p.Waits) == 0 {
 		return "its GarageNodes are being deleted"
 	}

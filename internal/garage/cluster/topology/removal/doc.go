@@ -31,6 +31,9 @@
 // never deletes a PVC, and user-supplied PVCs are never deleted. A gateway's PVC is released as soon as the user
 // deletes it, because the gateway can start again with an empty volume.
 //
+// An undrained PVC that the user deleted before the GarageCluster blocks the deletion of the cluster until the loss is
+// confirmed, unless the retention policy or the deletion of the namespace covers it.
+//
 // A retained PVC that was not drained keeps an annotation with the cluster's UID. A recreated cluster uses it to adopt
 // the node ID, and to restore a role that an unfinished drain removed.
 //

@@ -1,6 +1,8 @@
 package removal
 
 import (
+	"slices"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -66,12 +68,20 @@ type Node struct {
 	Ephemeral bool
 	// PVCs are the operator-created PVCs, sorted by name.
 	PVCs []PVC
+	// Unconfirmed names the PVCs that the user deleted before the GarageCluster, without accepting the loss of their
+	// data. PVCTarget is the value of the allow-missing-data annotation that does so.
+	Unconfirmed []string
+	PVCTarget   string
 	// DeletePVCs is true if the retention policy deletes the PVCs with the node.
 	DeletePVCs bool
 }
 
 // Proved reports whether a drain has verified that the node's data is on the other nodes.
 func (n Node) Proved() bool { return n.ID != "" && n.Proof == n.ID }
+
+func (n Node) isDeleting(pvc string) bool {
+	return slices.ContainsFunc(n.PVCs, func(claim PVC) bool { return claim.Name == pvc && claim.Deleting })
+}
 
 // abandoned reports whether the user has allowed the deletion of a node that was not drained.
 func (n Node) abandoned() bool { return n.LossAccepted && !n.Proved() }

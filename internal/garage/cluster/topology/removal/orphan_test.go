@@ -64,10 +64,13 @@ func TestDiscards(t *testing.T) {
 		action Action
 		want   string
 	}{
-		"undrained PVC":    {func(*Node) {}, deletePVC, pvc},
-		"drained PVC":      {func(b *Node) { b.Proof = b.ID }, deletePVC, ""},
-		"unused PVC":       {func(b *Node) { b.EverInLayout = false }, deletePVC, ""},
-		"retained PVC":     {func(*Node) {}, Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}, ""},
+		"undrained PVC": {func(*Node) {}, deletePVC, pvc},
+		"drained PVC":   {func(b *Node) { b.Proof = b.ID }, deletePVC, ""},
+		"unused PVC":    {func(b *Node) { b.EverInLayout = false }, deletePVC, ""},
+		"retained PVC":  {func(*Node) {}, Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}, ""},
+		"deleted PVC": {
+			func(b *Node) { b.PVCs[0].Deleting = true }, Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}, pvc,
+		},
 		"stop":             {func(*Node) {}, Action{Kind: Stop, Node: "b"}, ""},
 		"stop an EmptyDir": {func(b *Node) { b.Ephemeral = true }, Action{Kind: Stop, Node: "b"}, node},
 		"abandoned node":   {func(b *Node) { b.LossAccepted = true }, Action{Kind: FinalizeNode, Node: "b"}, node},
@@ -76,6 +79,31 @@ func TestDiscards(t *testing.T) {
 		lost, _ := deletingB(func(_ *Input, b *Node) { c.change(b) }).Discards(c.action)
 		if got := strings.Join(lost.Phrases(), ", "); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestEarlierPVCDeletionBlocksTheClusterDeletion(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(b *Node)
+		blocked bool
+	}{
+		"retained":         {func(*Node) {}, true},
+		"stopped":          {func(b *Node) { b.Owned, b.HasWorkload, b.HasPod = false, false, false }, true},
+		"confirmed":        {func(b *Node) { b.Unconfirmed = nil }, false},
+		"policy is Delete": {func(b *Node) { b.DeletePVCs = true }, false},
+		"drained":          {func(b *Node) { b.Proof = b.ID }, false},
+		"never used":       {func(b *Node) { b.EverInLayout = false }, false},
+		"lost":             {func(b *Node) { b.Recovery = "Resyncing" }, false},
+	} {
+		plan := Decide(twoMembers(func(in *Input) {
+			in.Cluster.Deleting, in.Nodes = true, in.Nodes[1:]
+			b := &in.Nodes[0]
+			b.PVCs[0].Deleting, b.Unconfirmed, b.PVCTarget = true, []string{"data-b"}, "uid"
+			c.change(b)
+		}))
+		if (plan.Action == nil) != c.blocked || strings.HasSuffix(plan.Waiting(), "allow-missing-data=uid") != c.blocked {
+			t.Errorf("%s: %+v, waiting for %q", name, plan.Action, plan.Waiting())
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -183,6 +184,10 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		if built.Orphaning, err = isOrphaningNode(ctx, env, nodes[i]); err != nil {
 			return observed{}, err
 		}
+		if built.Unconfirmed, err = unconfirmedPVCs(ctx, env.Live, snap.Cluster, nodes[i]); err != nil {
+			return observed{}, err
+		}
+		built.PVCTarget = nodes[i].UIDsOf(deletedPVCs(snap.Cluster, nodes[i]))
 		built.Unreachable = snap.Processes.Unreachable(built.ID, env.Clock.Now())
 		if nodes[i].Gateway() {
 			built.Gateway, built.DeletePVCs, built.RolePending = true, true, pendingGatewayRole(snap, nodes[i])
@@ -190,6 +195,35 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		in.Nodes = append(in.Nodes, built)
 	}
 	return observed{in, Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
+}
+
+// deletedPVCs returns the node's PVCs that were deleted before the GarageCluster, and that the finalizer still keeps.
+func deletedPVCs(cluster *v1beta2.GarageCluster, node observe.Node) (names []string) {
+	for _, pvc := range node.ManagedPVCs() {
+		if cluster != nil && pvc.DeletionTimestamp.Before(cluster.DeletionTimestamp) &&
+			slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
+			names = append(names, pvc.Name)
+		}
+	}
+	return names
+}
+
+// unconfirmedPVCs returns Node.Unconfirmed. The deletion of a namespace is consent to delete all PVCs in it.
+func unconfirmedPVCs(
+	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, node observe.Node,
+) ([]string, error) {
+	names := slices.DeleteFunc(deletedPVCs(cluster, node), func(name string) bool {
+		return strings.Contains(node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData], string(node.PVC(name).UID))
+	})
+	if len(names) == 0 {
+		return nil, nil
+	}
+	var namespace corev1.Namespace
+	err := live.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace)
+	if err != nil || namespace.DeletionTimestamp != nil {
+		return nil, err
+	}
+	return names, nil
 }
 
 // pendingGatewayRole explains why the layout still needs a deleted gateway, or returns "". A running gateway stays
