@@ -9,7 +9,7 @@
 //	Stalled(...)            Ready=False    after Env.ResyncPeriod, and Stalled=True
 //	Skip(...), a conflict   no write       after the given delay
 //	a brief API outage      no write       with backoff
-//	any other error         Ready=False    with backoff
+//	any other error         Ready=False    with backoff; observedGeneration does not advance
 //
 // The status is written only if it changed, so a steady state writes nothing. docs/architecture.md has an example.
 package resource
@@ -18,11 +18,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -41,6 +43,13 @@ const (
 	ConditionStalled = "Stalled"
 )
 
+const (
+	// briefOutage is how long a transient error of the API server leaves the status unchanged.
+	briefOutage = time.Minute
+	// resyncJitter spreads the resyncs of objects that were reconciled together, as a fraction of the period.
+	resyncJitter = 0.1
+)
+
 // Env has the dependencies that the kinds of one operator share.
 type Env struct {
 	// Client reads from the cache, and Live from the API server.
@@ -49,7 +58,7 @@ type Env struct {
 	Events  events.Recorder
 	Metrics *metrics.Recorder
 	Clock   clock.PassiveClock
-	// ResyncPeriod is the longest interval between two reconciles of an object.
+	// ResyncPeriod is the longest interval between two reconciles of an object, not counting up to 10% of jitter.
 	ResyncPeriod time.Duration
 	// RetryPeriod is the interval while an object is waiting. It defaults to ResyncPeriod.
 	RetryPeriod time.Duration
@@ -119,6 +128,8 @@ func (e Env) defaultEventRules(_, next []metav1.Condition) events.Rules {
 type reconciler[T client.Object] struct {
 	env  Env
 	kind Kind[T]
+	// failingSince maps each object whose latest reconciles failed with a transient error to the time of the first.
+	failingSince sync.Map
 }
 
 // Reconcile syncs or finalizes one object and reports the result.
@@ -126,6 +137,7 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 	object := r.kind.Object.DeepCopyObject().(T)
 	if err := r.env.Client.Get(ctx, request.NamespacedName, object); apierrors.IsNotFound(err) {
 		r.env.Metrics.Forget(r.kind.Name, request.NamespacedName)
+		r.failingSince.Delete(request.NamespacedName)
 		if r.kind.Forget != nil {
 			r.kind.Forget(request.NamespacedName)
 		}
@@ -135,7 +147,7 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 	}
 	s := &Session{
 		Env: r.env, finalizer: r.kind.Finalizer, eventRules: r.kind.EventRules,
-		object: object, saved: object.DeepCopyObject().(T), requeueAfter: r.env.ResyncPeriod,
+		object: object, saved: object.DeepCopyObject().(T), requeueAfter: wait.Jitter(r.env.ResyncPeriod, resyncJitter),
 	}
 	defer func() { r.env.Metrics.Conditions(r.kind.Name, request.NamespacedName, *conditionsOf(s.saved)) }()
 	h := r.kind.Start(s, object)
@@ -171,6 +183,10 @@ func (r *reconciler[T]) finish(ctx context.Context, s *Session, h Handler, err e
 	if problem == nil && err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
+	// After an unexplained failure, nothing is known about this generation.
+	if problem == nil || problem.Cause == nil || ReasonOf(err) != "" {
+		setObservedGeneration(s.object)
+	}
 	r.setConditions(s, problem)
 	if h.Report != nil {
 		h.Report(problem)
@@ -178,6 +194,10 @@ func (r *reconciler[T]) finish(ctx context.Context, s *Session, h Handler, err e
 	if err := s.SaveStatus(ctx); client.IgnoreNotFound(err) != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
+	return r.schedule(s, problem)
+}
+
+func (r *reconciler[T]) schedule(s *Session, problem *Problem) (reconcile.Result, error) {
 	if problem != nil {
 		if problem.Cause != nil {
 			return outcome.Result(outcome.Failed(problem.Cause))
@@ -190,23 +210,33 @@ func (r *reconciler[T]) finish(ctx context.Context, s *Session, h Handler, err e
 
 // classify returns the problem to report for err, or nil if there is no error or only a transient one.
 func (r *reconciler[T]) classify(object client.Object, err error) *Problem {
+	key := client.ObjectKeyFromObject(object)
 	if problem, found := errors.AsType[*Problem](err); found || err == nil {
+		r.failingSince.Delete(key)
 		return problem
 	}
 	kind, _ := r.env.Client.GroupVersionKindFor(object) // the object was read, so the scheme has its kind
 	message, out := apply.ClassifyError(err, *metav1.NewControllerRef(object, kind), r.env.ResyncPeriod)
-	if message == "" {
+	if message == "" && !r.hasLasted(key, err) {
 		return nil
 	}
-	problem := &Problem{Reason: r.env.FailureReason, Message: message}
+	problem := &Problem{Reason: r.env.FailureReason, Message: cmp.Or(message, err.Error())}
 	if out.Kind() == outcome.KindFailed {
 		problem.Cause = err
 	}
 	return problem
 }
 
+// hasLasted records a transient error, and reports whether such errors have lasted too long to be called brief.
+func (r *reconciler[T]) hasLasted(key client.ObjectKey, err error) bool {
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		return false
+	}
+	since, _ := r.failingSince.LoadOrStore(key, r.env.Clock.Now())
+	return r.env.Clock.Since(since.(time.Time)) >= briefOutage
+}
+
 func (r *reconciler[T]) setConditions(s *Session, problem *Problem) {
-	setObservedGeneration(s.object)
 	if problem != nil {
 		s.SetCondition(ConditionReady, false, problem.Reason, problem.Message)
 	} else if r.kind.ReadyReason != "" {

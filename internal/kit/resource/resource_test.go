@@ -68,7 +68,7 @@ func (f *fixture) reconcile(err error) (reconcile.Result, error) {
 }
 
 func (f *fixture) again() (reconcile.Result, error) {
-	f.clock.Step(time.Hour)
+	f.clock.Step(40 * time.Second)
 	return f.loop.Reconcile(f.Context(), reconcile.Request{NamespacedName: key})
 }
 
@@ -114,12 +114,16 @@ func TestErrorBecomesConditionsEventAndRequeue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			result, err := f.reconcile(c.err)
-			if got := f.conditions(); got != c.conditions || result.RequeueAfter != c.after || (err != nil) != c.backoff {
+			onTime := result.RequeueAfter >= c.after && result.RequeueAfter <= c.after+c.after/10
+			if got := f.conditions(); got != c.conditions || !onTime || (err != nil) != c.backoff {
 				t.Errorf("got conditions %q, a requeue after %s and error %v", got, result.RequeueAfter, err)
 			}
 			first := f.get()
-			if c.event != "" && (!strings.HasPrefix(<-f.sent.Events, c.event) || first.Status.ObservedGeneration != 3) {
-				t.Errorf("expected a %s event and the observed generation: %+v", c.event, first.Status)
+			if c.event != "" && !strings.HasPrefix(<-f.sent.Events, c.event) {
+				t.Errorf("expected a %s event", c.event)
+			}
+			if observed := first.Status.ObservedGeneration == 3; observed != (c.event != "" && name != "failure") {
+				t.Errorf("observedGeneration is %d", first.Status.ObservedGeneration)
 			}
 			_, _ = f.again()
 			if f.get().ResourceVersion != first.ResourceVersion || len(f.sent.Events) > 0 {
@@ -135,6 +139,24 @@ func TestStalledIsRemovedWhenTheProblemEnds(t *testing.T) {
 	_, _ = f.reconcile(resource.Waiting("Missing", "m"))
 	if got := f.conditions(); got != "Ready=False/Missing" {
 		t.Error(got)
+	}
+}
+
+func TestLastingOutageIsReported(t *testing.T) {
+	f, outage := newFixture(t), apierrors.NewServiceUnavailable("etcd")
+	for i, step := range []struct {
+		err  error
+		want string
+	}{
+		{outage, ""},
+		{nil, "Ready=True/Synced"},
+		{outage, "Ready=True/Synced"},
+		{outage, "Ready=True/Synced"},
+		{outage, "Ready=False/Failed"},
+	} {
+		if _, _ = f.reconcile(step.err); f.conditions() != step.want {
+			t.Errorf("reconcile %d reported %q", i, f.conditions())
+		}
 	}
 }
 
