@@ -247,8 +247,9 @@ spec:
                     is still valid, or that may have streams.
                   properties:
                     expires:
-                      description: expires is when the last JWT expires and this entry
-                        is removed. If it is unset, the entry is permanent.
+                      description: |-
+                        expires is when every JWT of the account has expired and this entry is removed. If it is unset, the entry is
+                        permanent.
                       format: date-time
                       type: string
                     publicKey:

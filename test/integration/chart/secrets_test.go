@@ -9,6 +9,7 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -55,6 +56,11 @@ func checkTokenSecrets(t *testing.T, c chart) {
 
 	existing := secret(corev1.SecretTypeServiceAccountToken)
 	in.must(as("gitops", "system:masters").Create(t.Context(), existing))
+	// The garbage collector may also update every status, and makes this kind of edit.
+	orphan := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["orphan"]}}`))
+	in.must(controller.Patch(t.Context(), existing.DeepCopy(), orphan, client.DryRunAll))
+	replace := client.RawPatch(types.MergePatchType, []byte(`{"stringData":{"token":"x"}}`))
+	in.Expect(controller.Patch(t.Context(), existing.DeepCopy(), replace)).To(refused)
 	retarget := client.MergeFrom(existing.DeepCopy())
 	existing.Annotations[corev1.ServiceAccountNameKey] = "admin"
 	in.Expect(controller.Patch(t.Context(), existing, retarget)).To(refused)

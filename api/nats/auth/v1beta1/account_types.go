@@ -79,6 +79,10 @@ type AccountStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	JWTHash string `json:"jwtHash,omitempty"`
+	// earlierJWTExpiry is when the last earlier JWT expires, if that is after the current one. A server that was away may
+	// have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
+	// +optional
+	EarlierJWTExpiry *metav1.Time `json:"earlierJWTExpiry,omitempty"`
 	// distribution reports which servers have the current JWT. It is unset until a server has the account.
 	// +optional
 	Distribution *Distribution `json:"distribution,omitempty"`

@@ -125,7 +125,8 @@ type DeletedAccount struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=56
 	PublicKey string `json:"publicKey,omitempty"`
-	// expires is when the last JWT expires and this entry is removed. If it is unset, the entry is permanent.
+	// expires is when every JWT of the account has expired and this entry is removed. If it is unset, the entry is
+	// permanent.
 	// +optional
 	Expires *metav1.Time `json:"expires,omitempty"`
 	// state is Disabled if the account may have streams. The servers then keep it, with a JWT that allows no connections.

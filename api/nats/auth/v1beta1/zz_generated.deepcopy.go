@@ -121,6 +121,10 @@ func (in *AccountStatus) DeepCopyInto(out *AccountStatus) {
 		copy(*out, *in)
 	}
 	in.SeedSecrets.DeepCopyInto(&out.SeedSecrets)
+	if in.EarlierJWTExpiry != nil {
+		in, out := &in.EarlierJWTExpiry, &out.EarlierJWTExpiry
+		*out = (*in).DeepCopy()
+	}
 	if in.Distribution != nil {
 		in, out := &in.Distribution, &out.Distribution
 		*out = new(Distribution)

@@ -20,6 +20,11 @@ spec:
       has(object.type) && object.type in ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token']
   - name: service-account
     expression: request.userInfo.username.startsWith('system:serviceaccount:')
+  # The garbage collector has the same permissions, and must be able to remove finalizers and owner references.
+  - name: content
+    expression: |-
+      oldObject == null || object.?data.orValue({}) != oldObject.?data.orValue({}) ||
+        object.metadata.?annotations.orValue({}) != oldObject.metadata.?annotations.orValue({})
   variables:
   - name: isAuthController
     expression: |-

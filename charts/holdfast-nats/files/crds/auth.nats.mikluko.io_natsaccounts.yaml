@@ -629,6 +629,12 @@ spec:
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
+              earlierJWTExpiry:
+                description: |-
+                  earlierJWTExpiry is when the last earlier JWT expires, if that is after the current one. A server that was away may
+                  have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
+                format: date-time
+                type: string
               imports:
                 description: imports lists the imports in the JWT.
                 items:

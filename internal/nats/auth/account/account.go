@@ -141,12 +141,17 @@ func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (k
 
 // Sign returns the current JWT if it is up to date, and otherwise one that is strictly newer than every known JWT.
 // Servers order JWTs by their second of issue. Signing at most once per second also batches revocations.
-func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, now time.Time) (string, error) {
+// Unless mayExtend is true, a new JWT has at most the lifetime of the current one.
+func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool, now time.Time) (string, error) {
 	ttl, err := time.ParseDuration(cmp.Or(s.Spec.JWTTTL, "0s"))
 	if err != nil {
 		return "", resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
 	}
 	ttl, current := ttl.Truncate(time.Second), ptr.Deref(s.Current, jwt.AccountClaims{})
+	lifetime := time.Duration(current.Expires-current.IssuedAt) * time.Second
+	if !mayExtend && current.Expires != 0 && (ttl == 0 || ttl > lifetime+time.Second) {
+		ttl = lifetime
+	}
 	reusable, newest := s.JWT, current.IssuedAt
 	for _, other := range s.Others {
 		if other.IssuedAt >= newest {

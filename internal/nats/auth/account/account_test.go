@@ -70,7 +70,7 @@ func TestSignOrdersJWTs(t *testing.T) {
 	} {
 		s := newState(t, "a")
 		tc.change(s)
-		token, err := s.Sign(new(*s.Current), operator, time.Now())
+		token, err := s.Sign(new(*s.Current), operator, true, time.Now())
 		got := map[bool]string{true: "reused", false: "new"}[token == s.JWT]
 		if err != nil {
 			got = resource.ReasonOf(err)
@@ -202,11 +202,11 @@ func TestUnknownStreamsBlockLikeExistingOnes(t *testing.T) {
 
 func TestRemoval(t *testing.T) {
 	s := newState(t, "a")
-	s.Current.Expires = 5
-	if entry := s.Removal(false); entry.State != v1beta1.DeletedAccountDisabled || entry.Expires != nil {
+	s.Current.IssuedAt, s.Current.Expires = 1, 5
+	if entry := s.Removal(false, time.Unix(1, 0)); entry.State != v1beta1.DeletedAccountDisabled || entry.Expires != nil {
 		t.Errorf("an account that may have streams: %+v", entry)
 	}
-	if entry := s.Removal(true); entry.State != "" || entry.Expires.Unix() != 5 {
+	if entry := s.Removal(true, time.Unix(1, 0)); entry.State != "" || entry.Expires.Unix() != 5 {
 		t.Errorf("an empty account: %+v", entry)
 	}
 	s.with(v1beta1.ConditionRevocationsUnrecovered, metav1.ConditionTrue, "")
@@ -216,6 +216,52 @@ func TestRemoval(t *testing.T) {
 	s.Object.(*v1beta1.NatsAccount).Spec.PublicKey = s.Status.PublicKey
 	if s.OwnsServerAccount() {
 		t.Error("an incomplete adoption must leave the servers alone")
+	}
+}
+
+func TestRemovalOutlivesEveryJWT(t *testing.T) {
+	issued := func(at, expires int64) *jwt.AccountClaims {
+		return &jwt.AccountClaims{ClaimsData: jwt.ClaimsData{IssuedAt: at, Expires: expires}}
+	}
+	// Each case signs a JWT at 10 that expires at 15, and deletes the account at 12. Zero means never.
+	for name, tc := range map[string]struct {
+		current  *jwt.AccountClaims
+		others   []*jwt.AccountClaims
+		removals []v1beta1.DeletedAccount
+		want     int64
+	}{
+		"the same lifetime":    {current: issued(7, 12), want: 17},
+		"a longer lifetime":    {current: issued(1, 101), want: 110},
+		"no expiry":            {current: issued(1, 0)},
+		"adopted":              {others: []*jwt.AccountClaims{issued(1, 500)}, want: 500},
+		"recreated":            {removals: []v1beta1.DeletedAccount{{Expires: new(metav1.Unix(300, 0))}}, want: 300},
+		"recreated, no expiry": {removals: []v1beta1.DeletedAccount{{}}},
+	} {
+		s := newState(t, "a")
+		s.Current, s.Others = tc.current, tc.others
+		s.KeepExpiry(issued(10, 15), tc.removals...)
+		s.Current, s.Others = issued(10, 15), nil
+		s.KeepExpiry(issued(10, 15))
+		if got := s.Removal(true, time.Unix(12, 0)).Expires; (got == nil) != (tc.want == 0) ||
+			got != nil && got.Unix() != tc.want {
+			t.Errorf("%s: got %v, want %d", name, got, tc.want)
+		}
+	}
+
+	s := newState(t, "a")
+	s.Spec.JWTTTL, s.Current.IssuedAt, s.Current.Expires = "0s", 1, 61
+	wanted, now := new(*s.Current), time.Now()
+	if _, err := s.Sign(wanted, operator, false, now); err != nil || wanted.Expires != now.Unix()+60 {
+		t.Errorf("a JWT that may not be stored must keep the lifetime: %v, %d", err, wanted.Expires)
+	}
+}
+
+func TestJWTThatWasNeverPushedDoesNotProveAnAccountEmpty(t *testing.T) {
+	s := newState(t, "a")
+	s.Current.Limits.DiskStorage = 0
+	s.with(v1beta1.ConditionRevocationsUnrecovered, metav1.ConditionTrue, "")
+	if s.CheckDeletion(func(bool) ([]claims.Stream, error) { return nil, errors.New("no reply") }, time.Now()) == nil {
+		t.Error("the account counts as empty")
 	}
 }
 

@@ -1,6 +1,7 @@
 package account
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -96,14 +97,53 @@ func (s *State) OwnsServerAccount() bool {
 	return s.Status.PublicKey != "" && (s.Status.Distribution != nil || s.JWT != "" && !adopting)
 }
 
+// CheckDeletion is like CheckEmpty for the current JWT, which proves nothing until it was compared with the servers'.
+func (s *State) CheckDeletion(list Lister, now time.Time) error {
+	if s.IsRecovering() {
+		return s.CheckEmpty(nil, list, now)
+	}
+	return s.CheckEmpty(s.Current, list, now)
+}
+
 // Removal returns the entry that makes the NatsOperator delete an account that is known to be empty, and disable any
 // other.
-func (s *State) Removal(empty bool) v1beta1.DeletedAccount {
+func (s *State) Removal(empty bool, now time.Time) v1beta1.DeletedAccount {
 	entry := v1beta1.DeletedAccount{PublicKey: s.Status.PublicKey}
 	if !empty {
 		entry.State = v1beta1.DeletedAccountDisabled
-	} else if s.Current != nil && s.Current.Expires != 0 {
-		entry.Expires = new(metav1.Unix(s.Current.Expires, 0))
+	} else if last := s.lastExpiry(now.Unix()); s.Current != nil && last < never {
+		entry.Expires = new(metav1.Unix(last, 0))
 	}
 	return entry
+}
+
+// never is the expiry of a JWT that has none: the start of the year 9999, in Unix seconds.
+const never = 253370764800
+
+// lastExpiry returns when every JWT that a server may have has expired. That includes one that was issued just now
+// with the current lifetime, and pushed without being stored.
+func (s *State) lastExpiry(now int64) (last int64) {
+	if earlier := s.Status.EarlierJWTExpiry; earlier != nil {
+		last = earlier.Unix()
+	}
+	if s.Current != nil {
+		last = max(last, cmp.Or(s.Current.Expires, never)+max(0, now-s.Current.IssuedAt))
+	}
+	for _, other := range s.Others {
+		last = max(last, cmp.Or(other.Expires, never))
+	}
+	return min(last, never)
+}
+
+// KeepExpiry records the expiry of the JWTs that next replaces, if they outlive it. A tenant could otherwise shorten
+// spec.jwtTTL to make the deletion of its account expire. removals are the account's entries in the NatsOperator.
+func (s *State) KeepExpiry(next *jwt.AccountClaims, removals ...v1beta1.DeletedAccount) {
+	last := s.lastExpiry(next.IssuedAt)
+	for _, entry := range removals {
+		last = max(last, ptr.Deref(entry.Expires, metav1.Unix(never, 0)).Unix())
+	}
+	// A lifetime can be off by a second.
+	if s.Status.EarlierJWTExpiry = nil; next.Expires != 0 && last > next.Expires+1 {
+		s.Status.EarlierJWTExpiry = new(metav1.Unix(last, 0))
+	}
 }

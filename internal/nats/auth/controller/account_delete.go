@@ -40,7 +40,11 @@ func (a *accountRun) finalize(ctx context.Context) error {
 	}
 	// In a terminating namespace, a tenant that issues its own users could otherwise keep them by keeping a stream.
 	id, namespace := a.ID(), &corev1.Namespace{}
-	if err := a.Live.Get(ctx, client.ObjectKey{Name: id.Namespace}, namespace); err != nil {
+	err := a.Live.Get(ctx, client.ObjectKey{Name: id.Namespace}, namespace)
+	if apierrors.IsForbidden(err) && apierrors.IsForbidden(a.CheckCurrent(ctx)) {
+		// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
+		return cmp.Or(a.remove(ctx, false), err)
+	} else if err != nil {
 		log.FromContext(ctx).Error(err, "Cannot check whether the namespace is being deleted")
 	}
 	disable, state := isDeleting(namespace) || a.JWT != "" && len(a.Status.SigningKeys) == 0, remains.Error()+", or"
@@ -65,7 +69,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil || a.removalIndex() >= 0 {
 		return false, resource.IgnoreProblem(err)
 	}
-	err = a.CheckEmpty(a.Current, a.listStreams(ctx), a.Clock.Now())
+	err = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
 	return err == nil, err
 }
 
@@ -78,12 +82,10 @@ func (r *shared) isConnected(ctx context.Context) bool {
 func (a *accountRun) listStreams(ctx context.Context) account.Lister {
 	return func(withConsumers bool) ([]claims.Stream, error) {
 		servers, err := a.roster.Servers(ctx)
-		if err == nil {
-			return servers.Streams(ctx, a.Status.PublicKey, withConsumers)
-		} else if errors.Is(err, resolver.ErrNotConfigured) && a.Status.Distribution == nil {
-			return nil, nil
+		if err != nil {
+			return nil, err
 		}
-		return nil, err
+		return servers.Streams(ctx, a.Status.PublicKey, withConsumers)
 	}
 }
 
@@ -110,7 +112,8 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	if err := a.Client.Get(ctx, id.ObjectKey, &a.operator); client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	entry := a.Removal(empty || a.removalIndex() < 0 && a.CheckEmpty(a.Current, a.listStreams(ctx), a.Clock.Now()) == nil)
+	empty = empty || a.removalIndex() < 0 && a.CheckDeletion(a.listStreams(ctx), a.Clock.Now()) == nil
+	entry := a.Removal(empty, a.Clock.Now())
 	defer lock(a.deletions, id.String())()
 	if err := a.Live.Get(ctx, id.ObjectKey, &a.operator); apierrors.IsNotFound(err) {
 		return a.reportValid(ctx, id.String()+" does not exist.")
@@ -197,11 +200,11 @@ func (r *shared) recordUnrevoked(ctx context.Context, id refs.ID, key string, pa
 }
 
 func (a *accountRun) archiveRevocations(ctx context.Context) error {
-	archive, err := a.keys.ReadArchive(ctx, a.ID().Namespace, a.Status.SeedSecrets)
-	if err := cmp.Or(err, a.listUsers(ctx)); err != nil {
+	if err := a.listUsers(ctx); err != nil {
 		return err
 	}
-	merged := a.Revocations(a.Status.SigningKeys, archive.Revocations...)
-	archive.Revocations, _ = revocation.Compact(merged, revocation.Limit, a.Clock.Now())
-	return a.keys.WriteArchive(ctx, archive)
+	return a.keys.Archive(ctx, a.ID(), func(archived []v1beta1.Revocation) []v1beta1.Revocation {
+		merged, _ := revocation.Compact(a.Revocations(a.Status.SigningKeys, archived...), revocation.Limit, a.Clock.Now())
+		return merged
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nats-io/jwt/v2"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -18,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
@@ -44,18 +44,22 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 		return err
 	}
 	hash, urgent := a.Status.JWTHash, disable || a.RemovesAccess(wanted)
-	token, err := a.sign(ctx, wanted)
+	token, err := a.sign(ctx, wanted, false)
 	if err != nil {
 		return err
 	}
-	// The account's owner can make the write fail, for example by updating the object continuously. The push then needs
-	// only the proof that the cache is not behind.
-	err, live := a.store(ctx, token, false), refs.EmptyAccount(a.ID().Kind)
-	if err == nil || urgent && a.removalIndex() < 0 &&
-		a.Live.Get(ctx, a.ID().ObjectKey, live) == nil && refs.View(live).Status.JWTHash == hash {
+	// The account's owner can make the write fail, for example by updating the object continuously.
+	if err = a.store(ctx, token, false); err == nil || urgent && a.removalIndex() < 0 && a.isLatest(ctx, hash) {
 		a.push(ctx)
 	}
 	return err
+}
+
+// isLatest reports whether no JWT was stored after the one with the given hash, so that a push cannot undo anything.
+func (a *accountRun) isLatest(ctx context.Context, hash string) bool {
+	live := refs.EmptyAccount(a.ID().Kind)
+	err := a.Live.Get(ctx, a.ID().ObjectKey, live)
+	return apierrors.IsForbidden(err) || err == nil && refs.View(live).Status.JWTHash == hash
 }
 
 // publish signs wanted if necessary, and pushes the JWT after storing it. retained is the reason why the previous
@@ -74,7 +78,7 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	if a.link.IsConfigured() || a.Status.Distribution != nil {
 		retained = a.RetainJetStream(wanted, a.listStreams(ctx), a.Clock.Now())
 	}
-	token, err := a.sign(ctx, wanted)
+	token, err := a.sign(ctx, wanted, true)
 	if err != nil {
 		return nil, err
 	}
@@ -129,22 +133,22 @@ func (a *accountRun) hold(err error) error {
 }
 
 // sign returns the JWT for wanted and the revocations from every source, which it also records.
-func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims) (string, error) {
+func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) (string, error) {
 	signer, err := a.ChooseSigner(a.link.Signers, a.link.Accepted, a.operator.Status.SigningKeys)
-	var archive keys.Archive
+	var archived []v1beta1.Revocation
 	if retryIf(a.Session, signer.Retiring); err == nil && a.Current == nil {
-		archive, err = a.keys.ReadArchive(ctx, a.ID().Namespace, a.Status.SeedSecrets)
+		archived, err = a.keys.ReadArchive(ctx, a.ID())
 	}
 	if err != nil {
 		return "", a.hold(err)
 	}
-	revocations, lost := a.AddRevocations(wanted, archive.Revocations, a.Clock.Now())
-	token, err := a.Sign(wanted, signer, a.Clock.Now())
+	revocations, lost := a.AddRevocations(wanted, archived, a.Clock.Now())
+	token, err := a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 	if errors.Is(err, claims.ErrSameSecond) && a.signed {
 		// restrict has used this second. After a requeue, a steady stream of revocations could take every second.
 		select {
 		case <-time.After(untilNextSecond(a.Session)):
-			token, err = a.Sign(wanted, signer, a.Clock.Now())
+			token, err = a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 		case <-ctx.Done():
 		}
 	}
@@ -156,6 +160,11 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims) (strin
 		a.Events.Warning(a.Object, nil, "RevocationListFilling", "Revoke", fmt.Sprintf(
 			"The account has %d of %d revocations. Rotate its signing key, or a full list will revoke every user.",
 			len(revocations), capacity))
+	}
+	if i := a.removalIndex(); token != a.JWT && i >= 0 {
+		a.KeepExpiry(wanted, a.operator.Status.DeletedAccounts[i])
+	} else if token != a.JWT {
+		a.KeepExpiry(wanted)
 	}
 	a.Status.Revocations = revocations
 	return token, nil
@@ -187,7 +196,7 @@ func (a *accountRun) store(ctx context.Context, token string, force bool) error 
 		a.operator.Status.SystemAccount.JWT = token
 		err = a.Client.Status().Update(ctx, &a.operator)
 	}
-	if err != nil {
+	if err != nil || a.link.Err != nil { // a removal stays recorded until the JWT can replace it
 		return err
 	}
 	return a.cancelRemoval(ctx)

@@ -50,6 +50,9 @@ func (u *userRun) finalize(ctx context.Context) error {
 		}
 	case revocation.Done:
 	}
+	if err == nil && u.Account.Object == nil && len(u.User.Status.ReplacedKeys) > 0 {
+		err = u.keys.Archive(ctx, u.accountID, u.AddToArchive)
+	}
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
 // Credentials are a user's key and current JWT. Both can be empty.
@@ -116,35 +117,56 @@ func (s *Store) DeleteCredentials(ctx context.Context, user *v1beta1.NatsUser, n
 	return nil
 }
 
-// archiveKey is the data key under which a generated seed Secret keeps the revocations of a deleted account.
+// archiveKey is the data key under which a generated seed Secret keeps the revocations of a deleted account. An account
+// that is recreated with the same keys would otherwise accept its deleted users again.
 const archiveKey = "revocations"
 
-// An Archive contains the revocations that an earlier account with the same generated keys left next to its seed.
-// The new account would otherwise accept the deleted users again.
-type Archive struct {
-	Revocations []v1beta1.Revocation
-	secret      *corev1.Secret
-}
-
-// ReadArchive reads the archive of an account. Malformed content counts as absent.
-func (s *Store) ReadArchive(ctx context.Context, namespace string, seeds v1beta1.SeedSecrets) (a Archive, err error) {
-	a.secret, err = s.get(ctx, namespace, cmp.Or(seeds.Identity, cmp.Or(seeds.Signing...)))
-	var found []v1beta1.Revocation
-	if a.secret != nil && json.Unmarshal(a.secret.Data[archiveKey], &found) == nil {
-		a.Revocations = slices.DeleteFunc(found, func(entry v1beta1.Revocation) bool {
-			return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) ||
-				slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
-		})
+// archiveOf returns the Secret with an account's generated identity, else that with its generated signing key, or nil.
+func (s *Store) archiveOf(ctx context.Context, account refs.ID) (*corev1.Secret, error) {
+	object := refs.EmptyAccount(account.Kind)
+	object.SetName(account.Name)
+	owner := OwnerOf(object)
+	for _, name := range []string{owner.Generated().Identity, owner.Generated().Signing[0]} {
+		secret, err := s.get(ctx, account.Namespace, name)
+		if err != nil || secret != nil && secret.Annotations[v1beta1.AnnotationGeneratedFor] == owner.marker() {
+			return secret, err
+		}
 	}
-	return a, err
+	return nil, nil
 }
 
-// WriteArchive stores an archive that ReadArchive returned, unless its Secret is missing or immutable.
-func (s *Store) WriteArchive(ctx context.Context, a Archive) error {
-	content, err := json.Marshal(a.Revocations)
-	if err != nil || len(a.Revocations) == 0 || a.secret == nil || len(a.secret.Data) == 0 ||
-		ptr.Deref(a.secret.Immutable, false) {
+// ReadArchive returns the archived revocations of an account. Malformed content counts as absent.
+func (s *Store) ReadArchive(ctx context.Context, account refs.ID) ([]v1beta1.Revocation, error) {
+	secret, err := s.archiveOf(ctx, account)
+	if secret == nil {
+		return nil, err
+	}
+	return decodeArchive(secret.Data[archiveKey]), nil
+}
+
+// Archive updates the archived revocations of an account, which does not have to exist, if it has a mutable generated
+// Secret.
+func (s *Store) Archive(
+	ctx context.Context, account refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
+) error {
+	secret, err := s.archiveOf(ctx, account)
+	if secret == nil || len(secret.Data) == 0 || ptr.Deref(secret.Immutable, false) {
 		return err
 	}
-	return apply.Edit(ctx, s.writer, a.secret, func(next *corev1.Secret) { next.Data[archiveKey] = content })
+	revocations := update(decodeArchive(secret.Data[archiveKey]))
+	content, err := json.Marshal(revocations)
+	if err != nil || len(revocations) == 0 {
+		return err
+	}
+	return apply.Edit(ctx, s.writer, secret, func(next *corev1.Secret) { next.Data[archiveKey] = content })
+}
+
+func decodeArchive(content []byte) (found []v1beta1.Revocation) {
+	if json.Unmarshal(content, &found) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(found, func(entry v1beta1.Revocation) bool {
+		return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) ||
+			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
+	})
 }

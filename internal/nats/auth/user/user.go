@@ -148,6 +148,15 @@ func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers key
 	return token, signer, err
 }
 
+// AddToArchive adds the journalled keys to the revocations of a deleted account, which may be recreated with its seeds.
+func (s *State) AddToArchive(archived []v1beta1.Revocation) []v1beta1.Revocation {
+	for _, key := range s.User.Status.ReplacedKeys {
+		archived = append(archived, v1beta1.Revocation{RevokedKey: key})
+	}
+	archived, _ = revocation.Compact(revocation.Merge(revocation.Sources{Recorded: archived}), revocation.Limit, s.Now)
+	return archived
+}
+
 // Phase returns the next step of the revocation of the journalled keys. Account must be the zero value only if it does
 // not exist. pushes is true if the controller has a name for its system connection, and connected if that exists.
 func (s *State) Phase(pushes, connected bool) revocation.Phase {

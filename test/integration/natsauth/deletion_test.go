@@ -1,0 +1,100 @@
+//go:build integration
+
+package natsauth
+
+import (
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// A server that was away may have any earlier JWT of the account.
+func TestShorterLifetimeDoesNotShortenADeletion(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.addAccount("tenant", "jwtTTL: 0s")
+	key := l.account("tenant").PublicKey
+	l.edit(accountKind, "tenant", "jwtTTL: 1h")
+	l.awaitDistributed("tenant")
+	l.removeAndWait(accountKind, "tenant")
+	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(v1beta1.DeletedAccount{PublicKey: key}))
+
+	l.addAccount("tenant", "jwtTTL: 1h")
+	l.removeAndWait(accountKind, "tenant")
+	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(v1beta1.DeletedAccount{PublicKey: key}))
+}
+
+// With watchNamespaces, the controller's RoleBinding is deleted together with the namespace.
+func TestAccountIsDisabledWhenItsNamespaceLosesTheRoleBinding(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 2, 1)
+	team := l.tenant(1)
+	l.grant("accounts", team, accountKind, operatorKind)
+	l.grant("users", team, userKind, accountKind)
+	team.create(userKind, "guest", l.accountRef("orders"))
+	team.addAccount("data", withJetStream)
+	owner, guest := team.addUser("owner", "data"), team.credentials("guest")
+	conn, guestConn := l.connect(0, owner), l.connect(0, guest)
+	l.addStream(conn, jetstream.FileStorage)
+
+	team.terminate()
+	l.must(l.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(team.namespace)))
+	controller, err := client.New(l.config, client.Options{})
+	l.must(err)
+	l.Eventually(func() error { return controller.Get(t.Context(), team.key("data"), team.object(accountKind, "data")) }).
+		Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
+	team.remove(accountKind, "data")
+	team.remove(userKind, "guest")
+	l.awaitLockedOut(conn, owner)
+	l.awaitLockedOut(guestConn, guest)
+	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))
+}
+
+func TestAccountIsNotEmptyWithoutASystemConnection(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 2, 1)
+	team := l.tenant(1)
+	l.grant("accounts", team, accountKind, operatorKind)
+	team.addAccount("data", withJetStream)
+	owner := team.addUser("owner", "data")
+	conn := l.connect(0, owner)
+	l.addStream(conn, jetstream.MemoryStorage)
+	l.remove(grantKind, "accounts")
+	l.awaitLockedOut(conn, owner)
+	team.awaitReady(accountKind, "data", v1beta1.ReasonReferenceNotPermitted)
+
+	connection := l.build("NatsConnection", "auth-controller")
+	connection.Object["spec"] = get(l, "auth-controller", l.object("NatsConnection", "auth-controller")).Object["spec"]
+	l.remove("NatsConnection", "auth-controller")
+	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	team.edit(accountKind, "data", "limits: null")
+	l.grant("accounts", team, accountKind, operatorKind)
+	team.awaitReady(accountKind, "data", v1beta1.ReasonSigned)
+	team.removeAndWait(accountKind, "data")
+	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))
+
+	l.must(l.env.Client.Create(t.Context(), connection))
+	team.addAccount("data", withJetStream)
+	l.awaitStream(l.connect(0, owner))
+}
+
+func TestUserDeletedAfterItsAccountStaysRevoked(t *testing.T) {
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	deleted, kept := l.credentials("shop"), l.credentials("orders-admin")
+	l.removeAndWait(accountKind, "orders")
+	l.removeAndWait(userKind, "shop")
+	l.addAccount("orders")
+	l.connect(0, kept)
+	l.must(l.checkRejected(deleted))
+}
