@@ -199,7 +199,11 @@ func TestRevocationSurvivesACrashAtEachWrite(t *testing.T) {
 
 	credentials = l.credentials("orders-admin")
 	l.edit(userKind, "orders-admin", "permissions: {publish: {deny: [a]}}")
-	l.crashUntil("narrowing permissions", 4, func() bool { return l.checkRejected(credentials) == nil })
+	l.crashUntil("narrowing permissions", 4, func() bool {
+		user := get(l, "orders-admin", &v1beta1.NatsUser{})
+		reissued := user.Status.ObservedGeneration == user.Generation && len(user.Status.ReplacedKeys) == 0
+		return reissued && l.checkRejected(credentials) == nil
+	})
 
 	credentials = l.credentials("orders-admin")
 	l.connect(0, credentials)

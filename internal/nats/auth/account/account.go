@@ -143,14 +143,10 @@ func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (k
 // Servers order JWTs by their second of issue. Signing at most once per second also batches revocations.
 // Unless mayExtend is true, a new JWT has at most the lifetime of the current one.
 func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool, now time.Time) (string, error) {
-	ttl, err := time.ParseDuration(cmp.Or(s.Spec.JWTTTL, "0s"))
+	current := ptr.Deref(s.Current, jwt.AccountClaims{})
+	ttl, err := lifetime(s.Spec.JWTTTL, current.ClaimsData, mayExtend)
 	if err != nil {
-		return "", resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
-	}
-	ttl, current := ttl.Truncate(time.Second), ptr.Deref(s.Current, jwt.AccountClaims{})
-	lifetime := time.Duration(current.Expires-current.IssuedAt) * time.Second
-	if !mayExtend && current.Expires != 0 && (ttl == 0 || ttl > lifetime+time.Second) {
-		ttl = lifetime
+		return "", err
 	}
 	reusable, newest := s.JWT, current.IssuedAt
 	for _, other := range s.Others {
@@ -176,4 +172,17 @@ func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool,
 	return "", resource.Waiting(v1beta1.ReasonPending,
 		"The newest JWT of this account was issued in the future, at %s. Signing resumes then. Check the clocks.",
 		time.Unix(newest, 0).UTC().Format(time.RFC3339))
+}
+
+// lifetime returns the lifetime of the JWT that replaces current. Zero means that it never expires.
+func lifetime(spec string, current jwt.ClaimsData, mayExtend bool) (time.Duration, error) {
+	ttl, err := time.ParseDuration(cmp.Or(spec, "0s"))
+	if err != nil {
+		return 0, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
+	}
+	ttl, previous := ttl.Truncate(time.Second), time.Duration(current.Expires-current.IssuedAt)*time.Second
+	if !mayExtend && current.Expires != 0 && (ttl == 0 || ttl > previous+time.Second) {
+		return previous, nil
+	}
+	return ttl, nil
 }

@@ -48,7 +48,8 @@ func newState(t *testing.T, name string) *State {
 }
 
 func (s *State) with(conditionType string, status metav1.ConditionStatus, reason string) {
-	s.Status.Conditions = append(s.Status.Conditions, metav1.Condition{Type: conditionType, Status: status, Reason: reason})
+	s.Status.Conditions = append(s.Status.Conditions,
+		metav1.Condition{Type: conditionType, Status: status, Reason: reason})
 }
 
 func TestSignOrdersJWTs(t *testing.T) {
@@ -230,15 +231,16 @@ func TestRemovalOutlivesEveryJWT(t *testing.T) {
 		removals []v1beta1.DeletedAccount
 		want     int64
 	}{
-		"the same lifetime":    {current: issued(7, 12), want: 17},
-		"a longer lifetime":    {current: issued(1, 101), want: 110},
-		"no expiry":            {current: issued(1, 0)},
-		"adopted":              {others: []*jwt.AccountClaims{issued(1, 500)}, want: 500},
-		"recreated":            {removals: []v1beta1.DeletedAccount{{Expires: new(metav1.Unix(300, 0))}}, want: 300},
-		"recreated, no expiry": {removals: []v1beta1.DeletedAccount{{}}},
+		"the same lifetime":         {current: issued(7, 12), want: 17},
+		"a longer lifetime":         {current: issued(1, 101), want: 110},
+		"no expiry":                 {current: issued(1, 0)},
+		"adopted":                   {others: []*jwt.AccountClaims{issued(1, 500)}, want: 500},
+		"another account's removal": {removals: []v1beta1.DeletedAccount{{PublicKey: "b"}}, want: 17},
+		"recreated":                 {removals: []v1beta1.DeletedAccount{{Expires: new(metav1.Unix(300, 0))}}, want: 300},
+		"recreated, no expiry":      {removals: []v1beta1.DeletedAccount{{}}},
 	} {
 		s := newState(t, "a")
-		s.Current, s.Others = tc.current, tc.others
+		s.Current, s.Others, s.Status.PublicKey = tc.current, tc.others, ""
 		s.KeepExpiry(issued(10, 15), tc.removals...)
 		s.Current, s.Others = issued(10, 15), nil
 		s.KeepExpiry(issued(10, 15))
@@ -273,7 +275,8 @@ func TestResolveImports(t *testing.T) {
 	}
 	private := func(importer string) func(*State) {
 		return func(e *State) {
-			e.Spec.Exports[0].Access, e.Spec.Exports[0].Importers = v1beta1.AccessPrivate, []v1beta1.AccountReference{ref(importer)}
+			e.Spec.Exports[0].Access = v1beta1.AccessPrivate
+			e.Spec.Exports[0].Importers = []v1beta1.AccountReference{ref(importer)}
 		}
 	}
 	usable := keys.Signers{accountSigner}

@@ -59,12 +59,7 @@ func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 }
 
 func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporter refs.Account, from Exporters) error {
-	previous := &jwt.Import{}
-	for _, imported := range ptr.Deref(s.Current, jwt.AccountClaims{}).Imports {
-		if imported.Name == name {
-			previous = imported
-		}
-	}
+	previous := s.previousImport(name)
 	export, err := s.findExport(exporter, spec.Export)
 	if err != nil {
 		return err
@@ -90,6 +85,15 @@ func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporte
 		to.Allowed.Add(imported)
 	}
 	return err
+}
+
+func (s *State) previousImport(name string) jwt.Import {
+	for _, imported := range ptr.Deref(s.Current, jwt.AccountClaims{}).Imports {
+		if imported.Name == name {
+			return *imported
+		}
+	}
+	return jwt.Import{}
 }
 
 func (s *State) findExport(exporter refs.Account, name string) (none v1beta1.Export, err error) {

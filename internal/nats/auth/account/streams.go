@@ -136,11 +136,13 @@ func (s *State) lastExpiry(now int64) (last int64) {
 }
 
 // KeepExpiry records the expiry of the JWTs that next replaces, if they outlive it. A tenant could otherwise shorten
-// spec.jwtTTL to make the deletion of its account expire. removals are the account's entries in the NatsOperator.
+// spec.jwtTTL to make the deletion of its account expire. removals are the NatsOperator's deleted accounts.
 func (s *State) KeepExpiry(next *jwt.AccountClaims, removals ...v1beta1.DeletedAccount) {
 	last := s.lastExpiry(next.IssuedAt)
 	for _, entry := range removals {
-		last = max(last, ptr.Deref(entry.Expires, metav1.Unix(never, 0)).Unix())
+		if entry.PublicKey == s.Status.PublicKey {
+			last = max(last, ptr.Deref(entry.Expires, metav1.Unix(never, 0)).Unix())
+		}
 	}
 	// A lifetime can be off by a second.
 	if s.Status.EarlierJWTExpiry = nil; next.Expires != 0 && last > next.Expires+1 {

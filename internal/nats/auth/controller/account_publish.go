@@ -49,14 +49,18 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 		return err
 	}
 	// The account's owner can make the write fail, for example by updating the object continuously.
-	if err = a.store(ctx, token, false); err == nil || urgent && a.removalIndex() < 0 && a.isLatest(ctx, hash) {
+	if err = a.store(ctx, token, false); err == nil || urgent && a.isLatest(ctx, hash) {
 		a.push(ctx)
 	}
 	return err
 }
 
-// isLatest reports whether no JWT was stored after the one with the given hash, so that a push cannot undo anything.
+// isLatest reports whether no JWT was stored after the one with the given hash, and no removal was recorded, so
+// that a push cannot undo anything.
 func (a *accountRun) isLatest(ctx context.Context, hash string) bool {
+	if a.removalIndex() >= 0 {
+		return false
+	}
 	live := refs.EmptyAccount(a.ID().Kind)
 	err := a.Live.Get(ctx, a.ID().ObjectKey, live)
 	return apierrors.IsForbidden(err) || err == nil && refs.View(live).Status.JWTHash == hash
@@ -156,15 +160,14 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 		return "", a.hold(err)
 	}
 	a.Events.Discard(a.Object, nil, "its revocation list is full, and the remaining NatsUsers are issued again", lost)
-	if capacity := revocation.Capacity(wanted, a.MaxSize); len(revocations) > max(len(a.Status.Revocations), capacity*3/4) {
+	capacity := revocation.Capacity(wanted, a.MaxSize)
+	if len(revocations) > max(len(a.Status.Revocations), capacity*3/4) {
 		a.Events.Warning(a.Object, nil, "RevocationListFilling", "Revoke", fmt.Sprintf(
 			"The account has %d of %d revocations. Rotate its signing key, or a full list will revoke every user.",
 			len(revocations), capacity))
 	}
-	if i := a.removalIndex(); token != a.JWT && i >= 0 {
-		a.KeepExpiry(wanted, a.operator.Status.DeletedAccounts[i])
-	} else if token != a.JWT {
-		a.KeepExpiry(wanted)
+	if token != a.JWT {
+		a.KeepExpiry(wanted, a.operator.Status.DeletedAccounts...)
 	}
 	a.Status.Revocations = revocations
 	return token, nil
@@ -173,33 +176,39 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 // store makes token the account's JWT, and writes it to the API server if it is new or force is true.
 func (a *accountRun) store(ctx context.Context, token string, force bool) error {
 	changed := token != a.JWT
-	a.signed = a.signed || changed
 	if a.SetJWT(token); a.Current.Expires != 0 {
 		a.RequeueAfter(claims.RenewalTime(a.Current.ClaimsData).Sub(a.Clock.Now()))
 	}
-	if changed && a.Status.Distribution != nil {
-		a.Status.Distribution.Current = new(int32(0))
-	}
-	if changed && a.Condition(v1beta1.ConditionDistributed).Status != metav1.ConditionFalse {
-		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
-	}
 	var err error
-	if changed || force {
+	if changed {
+		err = a.storeNew(ctx)
+	} else if force {
 		err = a.SaveStatus(ctx)
-	}
-	if err == nil && changed {
-		log.FromContext(ctx).Info("Signed the account JWT",
-			"issuer", a.Current.Issuer, "revocations", len(a.Status.Revocations))
-	}
-	if err == nil && changed && a.IsSystem {
-		// This write comes second, so that a crash cannot leave a JWT without its RevocationsUnrecovered condition.
-		a.operator.Status.SystemAccount.JWT = token
-		err = a.Client.Status().Update(ctx, &a.operator)
 	}
 	if err != nil || a.link.Err != nil { // a removal stays recorded until the JWT can replace it
 		return err
 	}
 	return a.cancelRemoval(ctx)
+}
+
+func (a *accountRun) storeNew(ctx context.Context) error {
+	if a.signed = true; a.Status.Distribution != nil {
+		a.Status.Distribution.Current = new(int32(0))
+	}
+	if a.Condition(v1beta1.ConditionDistributed).Status != metav1.ConditionFalse {
+		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
+	}
+	if err := a.SaveStatus(ctx); err != nil {
+		return err
+	}
+	log.FromContext(ctx).Info("Signed the account JWT",
+		"issuer", a.Current.Issuer, "revocations", len(a.Status.Revocations))
+	if !a.IsSystem {
+		return nil
+	}
+	// This write comes second, so that a crash cannot leave a JWT without its RevocationsUnrecovered condition.
+	a.operator.Status.SystemAccount.JWT = a.JWT
+	return a.Client.Status().Update(ctx, &a.operator)
 }
 
 // push distributes the current JWT, unless this reconcile already has, and sets the Distributed condition.

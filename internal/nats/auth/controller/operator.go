@@ -105,7 +105,8 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	o.Events.Discard(o.operator, nil, discard.CauseSigningKeys, discard.SigningKeys(status.SigningKeys, signed.SigningKeys))
+	lost := discard.SigningKeys(status.SigningKeys, signed.SigningKeys)
+	o.Events.Discard(o.operator, nil, discard.CauseSigningKeys, lost)
 	status.JWT, status.SigningKeys = token, signed.SigningKeys
 	if status.SystemAccount.PublicKey != systemKey {
 		status.SystemAccount = v1beta1.SystemAccount{PublicKey: systemKey}

@@ -104,20 +104,27 @@ func (u *userRun) setAccount(ctx context.Context, object client.Object) (err err
 	return err
 }
 
-// issue signs the user. The finalizer is added before any credentials exist.
-func (u *userRun) issue(ctx context.Context, creds keys.Credentials) (err error) {
+// selectKey returns creds with the key to sign for, unless another user has it.
+func (u *userRun) selectKey(ctx context.Context, creds keys.Credentials) (_ keys.Credentials, err error) {
 	if u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
 		if creds.Key, err = keys.Generate(nkeys.PrefixByteUser); err != nil {
-			return err
+			return creds, err
 		}
 	}
-	key, status := creds.Key.Public, &u.User.Status
-	if err := u.checkKey(ctx, key); err != nil {
-		if resource.ReasonOf(err) != "" && status.PublicKey == key {
-			u.Record("", "", "") // deleting this user must not revoke the key
-		}
+	err = u.checkKey(ctx, creds.Key.Public)
+	if resource.ReasonOf(err) != "" && u.User.Status.PublicKey == creds.Key.Public {
+		u.Record("", "", "") // deleting this user must not revoke the key
+	}
+	return creds, err
+}
+
+// issue signs the user. The finalizer is added before any credentials exist.
+func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
+	creds, err := u.selectKey(ctx, creds)
+	if err != nil {
 		return err
 	}
+	key, status := creds.Key.Public, &u.User.Status
 	wanted, invalid := claims.User(u.User.Name, key, u.Claims.Subject, u.User.Spec)
 	signers, err := u.keys.Listed(ctx, u.Account.Object, u.Claims.SigningKeys.Keys())
 	if err := cmp.Or(invalid, err); err != nil {

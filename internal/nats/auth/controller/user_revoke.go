@@ -28,9 +28,19 @@ func (u *userRun) finalize(ctx context.Context) error {
 	if !journalled || len(u.User.Status.ReplacedKeys) == 0 {
 		err = errors.Join(err, u.revokeAll(ctx))
 	}
+	if err == nil {
+		err = u.awaitRevocation(ctx)
+	}
+	if err == nil && u.Account.Object == nil && len(u.User.Status.ReplacedKeys) > 0 {
+		err = u.keys.Archive(ctx, u.accountID, u.AddToArchive)
+	}
 	if err != nil {
 		return err
 	}
+	return u.deleteSecrets(ctx)
+}
+
+func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	switch u.phase(ctx) {
 	case revocation.Revoking:
 		err = resource.Waiting(v1beta1.ReasonRevoking,
@@ -50,13 +60,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 		}
 	case revocation.Done:
 	}
-	if err == nil && u.Account.Object == nil && len(u.User.Status.ReplacedKeys) > 0 {
-		err = u.keys.Archive(ctx, u.accountID, u.AddToArchive)
-	}
-	if err != nil {
-		return err
-	}
-	return u.deleteSecrets(ctx)
+	return err
 }
 
 // withdraw revokes a user that lost its grant, and deletes its Secret after journalling the key.

@@ -51,7 +51,7 @@ func Claims(paths []string) loss.Loss {
 
 // Preview predicts what the controller would discard for an edited object, which includes its live status.
 func Preview(ctx context.Context, reader client.Reader, object client.Object) (steps preview.Steps, err error) {
-	live, _ := reflect.New(reflect.TypeOf(object).Elem()).Interface().(client.Object)
+	live, _ := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(object).Elem()))
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
@@ -76,9 +76,7 @@ func Preview(ctx context.Context, reader client.Reader, object client.Object) (s
 		}
 		listed = o.Status.SigningKeys
 	}
-	if live.GetGeneration() == object.GetGeneration() || len(listed) == 0 ||
-		keys.OwnerOf(object).Role != keys.Operator &&
-			reflect.DeepEqual(keys.OwnerOf(live).Keys.Signing, keys.OwnerOf(object).Keys.Signing) {
+	if len(listed) == 0 || !editsSigningKeys(live, object) {
 		return steps, nil
 	}
 	// A Secret that does not exist yet is assumed to get a new key.
@@ -87,6 +85,12 @@ func Preview(ctx context.Context, reader client.Reader, object client.Object) (s
 		steps.Discard(CauseSigningKeys, SigningKeys(listed, signers.Public()))
 	}
 	return steps, err
+}
+
+func editsSigningKeys(live, edited client.Object) bool {
+	before, after := keys.OwnerOf(live), keys.OwnerOf(edited)
+	return live.GetGeneration() != edited.GetGeneration() &&
+		(after.Role == keys.Operator || !reflect.DeepEqual(before.Keys.Signing, after.Keys.Signing))
 }
 
 func previewUser(live, edited *v1beta1.NatsUser) (steps preview.Steps) {

@@ -71,7 +71,7 @@ func (s *State) isSigner(key string) bool {
 	return s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key)
 }
 
-// RevokeOutdated journals the recorded key if the spec no longer matches it, whether or not a replacement can be issued.
+// RevokeOutdated journals the recorded key if the spec no longer matches it, even if no replacement can be issued.
 func (s *State) RevokeOutdated() {
 	if key, cause := revocation.Outdated(s.User.Spec, s.User.Status, s.Now); cause != "" {
 		s.discard(key.PublicKey, key.At.Time, cause)
@@ -105,9 +105,10 @@ func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 func (s *State) KeepsKey(creds keys.Credentials) bool {
 	key, status := creds.Key.Public, s.User.Status
 	_, revoked := s.Claims.Revocations[key]
+	journalled := slices.ContainsFunc(status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key })
 	switch {
 	case key == "":
-	case revoked || slices.ContainsFunc(status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }):
+	case revoked || journalled:
 		if !s.isRevoked(key, claims.Header(status.IssuedJWT).IssuedAt) { // the last JWT is newer than the revocation
 			s.journal(key, s.lastIssue(""))
 		}
