@@ -1,19 +1,26 @@
 package operate
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 )
 
-func (r *Request) replaceServer(member *status.Member, o Options) (*Request, error) {
+func (r *Request) replaceServer(
+	ctx context.Context, reader client.Reader, member *status.Member, o Options,
+) (*Request, error) {
 	cluster, name := r.Cluster.Object.(*v1beta1.NatsCluster), member.Name
-	volume, annotations := volumeOf(cluster, name), fields{v1beta1.AnnotationReplaceServer: name}
+	volume, annotations := observe.LastSeen(cluster, name).VolumeUID, fields{v1beta1.AnnotationReplaceServer: name}
 	r.Effect = "The operator moves the server's streams away, deletes its PVC, and recreates it with an empty volume. " +
 		"This takes at least five minutes."
 	switch why := removal.Unsupported(cluster, name); {
@@ -30,14 +37,17 @@ func (r *Request) replaceServer(member *status.Member, o Options) (*Request, err
 	case o.Lost:
 		r.Confirmation, r.Loss = name, removal.Loss(cluster, name)
 		r.Danger = "If the server cannot start, streams that exist only there lose their messages."
-		annotations[v1beta1.AnnotationAcceptDataLoss] = removal.Acknowledgement(cluster, name)
+		// If the PVC cannot be read, the status supplies its UID.
+		key := client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}
+		pvc, _ := fact.Object[corev1.PersistentVolumeClaim](ctx, reader, key).Get()
+		annotations[v1beta1.AnnotationAcceptDataLoss] = removal.Acknowledgement(cluster, observe.Server{Name: name, PVC: pvc})
 	}
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
 		if isRequested(now, name) || now.Status.SpareServer != "" || !c.Idle() {
 			return false, nil
 		}
-		if volumeOf(now, name) == volume {
+		if observe.LastSeen(now, name).VolumeUID == volume {
 			return false, fmt.Errorf("%w: the request was cancelled, and %s keeps its volume", ErrRefused, name)
 		}
 		return true, nil
@@ -64,15 +74,6 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 func isRequested(cluster *v1beta1.NatsCluster, name string) bool {
 	return metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationReplaceServer) ||
 		removal.Find(cluster.Status.Removals, name) != nil
-}
-
-func volumeOf(cluster *v1beta1.NatsCluster, name string) string {
-	for _, server := range cluster.Status.Servers {
-		if server.Name == name {
-			return server.VolumeUID
-		}
-	}
-	return ""
 }
 
 // unreplicated returns the single-replica streams of the named servers, or of all servers.

@@ -134,5 +134,5 @@ func Replace(ctx context.Context, s *kube.Session, ref string, o Options) (*Requ
 	case *appsv1.Deployment:
 		return r.replaceOSD(member.Name, object, o)
 	}
-	return r.replaceServer(member, o)
+	return r.replaceServer(ctx, s, member, o)
 }

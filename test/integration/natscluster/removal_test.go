@@ -23,7 +23,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
@@ -226,7 +225,8 @@ func TestDeadServerIsReplacedUnderLoad(t *testing.T) {
 	load.During("replacement", func() {
 		p.strand(dead)
 		p.annotate(v1beta1.AnnotationReplaceServer, dead)
-		p.annotate(v1beta1.AnnotationAcceptDataLoss, removal.Acknowledgement(p.cluster("demo"), dead))
+		p.annotate(v1beta1.AnnotationAcceptDataLoss,
+			dead+":"+string(get(p.lab, "data-"+dead+"-0", &corev1.PersistentVolumeClaim{}).UID))
 		p.untilProgress("(Rejoining)")
 		p.kubelet.MarkSchedulable(dead + "-0")
 		entry := p.cluster("demo").Status.Removals[0]

@@ -36,9 +36,8 @@ const (
 	// An empty value cancels the requests that have not begun. The controller removes the annotation.
 	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
 	// AnnotationAcceptDataLoss on a NatsCluster gives up the data of a server that does not respond, so that its pending
-	// replacement or removal can proceed. The value is SERVER:UID, with the server's volumeUID from the status, or the
-	// NatsCluster's UID if there is none. It therefore never applies to a later volume. The controller removes the
-	// annotation.
+	// replacement or removal can proceed. The value is SERVER:UID, with the UID of the server's PVC. Without a PVC, it has
+	// the server's volumeUID from the status, or else the NatsCluster's UID. The controller removes the annotation.
 	AnnotationAcceptDataLoss = "cluster.nats.mikluko.io/accept-data-loss"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.
@@ -64,6 +63,9 @@ const (
 	// AnnotationStandalone marks the PVC of a standalone server. A clustered server would delete the streams on that
 	// PVC, so the controller refuses to start one on it.
 	AnnotationStandalone = "cluster.nats.mikluko.io/standalone"
+	// AnnotationDowngradedFrom records on a PVC the newer minor version that wrote to it. An older server does not report
+	// streams that need that version, so it never counts as empty. Removing the annotation gives those streams up.
+	AnnotationDowngradedFrom = "cluster.nats.mikluko.io/downgraded-from"
 	// AnnotationSystemAccount records the system account's public key on a server's PVC. A server with a different
 	// system account would delete the streams on that PVC, so the controller refuses to start it.
 	AnnotationSystemAccount = "cluster.nats.mikluko.io/system-account"

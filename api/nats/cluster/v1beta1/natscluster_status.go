@@ -221,6 +221,11 @@ type RemovalStatus struct {
 	// cannot start, the server is removed without evacuation. The field is cleared when the server returns.
 	// +optional
 	AcceptDataLoss *bool `json:"acceptDataLoss,omitempty"`
+	// volumeUID identifies the volume whose loss was accepted. acceptDataLoss is cleared if the server gets another PVC.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	VolumeUID string `json:"volumeUID,omitempty"`
 	// lostStreams lists up to 50 streams that existed only on a server that could not be evacuated, as account/stream.
 	// +optional
 	// +listType=atomic

@@ -107,6 +107,11 @@ func (in Input) checkServers() Plan {
 	if plan := in.checkStreams(); plan.Reason != "" {
 		return plan
 	}
+	for _, server := range servers {
+		if why := server.Downgraded(); why != "" {
+			return in.notObserved(why)
+		}
+	}
 	return in.checkQuorum(servers)
 }
 

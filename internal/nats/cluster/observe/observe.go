@@ -82,6 +82,16 @@ func (s Servers) Existing() Servers {
 	return slices.DeleteFunc(slices.Clone(s), func(server Server) bool { return server.StatefulSet == nil })
 }
 
+// LastSeen returns what the status records about the named server.
+func LastSeen(cluster *v1beta1.NatsCluster, server string) v1beta1.ServerStatus {
+	for _, status := range cluster.Status.Servers {
+		if status.Name == server {
+			return status
+		}
+	}
+	return v1beta1.ServerStatus{}
+}
+
 // Read lists the servers' objects by label. It omits StatefulSets and ConfigMaps that the cluster does not control.
 func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster) fact.Fact[Servers] {
 	var (
@@ -282,6 +292,23 @@ func Minor(of string) string {
 		return of
 	}
 	return fmt.Sprintf("%d.%d", parsed.Major(), parsed.Minor())
+}
+
+// NewerMinor reports whether version a has a higher major or minor version than b. It is false if either is unparsable.
+func NewerMinor(a, b string) bool {
+	first, errA := version.ParseGeneric(Minor(a))
+	second, errB := version.ParseGeneric(Minor(b))
+	return errA == nil && errB == nil && first.GreaterThan(second)
+}
+
+// Downgraded explains that the server may store streams that its version cannot load, or returns "".
+func (s Server) Downgraded() string {
+	if s.PVC == nil || !NewerMinor(s.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], s.ImageTag()) {
+		return ""
+	}
+	return fmt.Sprintf("%s may store streams that only nats-server %s can load. Upgrade again, or give such streams up: "+
+		"kubectl annotate pvc %s -n %s %s-", s.Name, s.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], s.PVC.Name,
+		s.PVC.Namespace, v1beta1.AnnotationDowngradedFrom)
 }
 
 // NotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or

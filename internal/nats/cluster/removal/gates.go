@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -121,9 +122,8 @@ func (v *view) unsafe() string {
 		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
-	case v.Placement.Unlisted[v.server.Name] != "":
-		return v.Placement.Unlisted[v.server.Name] + ". If this lasts, restore the account with its JetStream limits, " +
-			"or purge it, and then delete the Pod and keep its PVC"
+	case v.unlisted() != "":
+		return v.unlisted()
 	case !slices.Contains(v.Placement.Complete, v.server.Name):
 		return v.unreachable()
 	}
@@ -152,6 +152,20 @@ func (v *view) losesQuorum() string {
 		"offline servers, or remove them from the meta group: %s", online, others, msgfmt.Names(v.Settled.MetaOffline))
 }
 
+// unlisted blocks while a responding server may store streams that it does not report.
+func (v *view) unlisted() string {
+	if why := v.Placement.Unlisted[v.server.Name]; why != "" {
+		return why + `. If this lasts, follow "Replace a server that has not loaded its streams" in the maintenance guide`
+	}
+	return v.server.Downgraded()
+}
+
+// needsUser reports whether waiting is a reason that concerns the server's own data and does not pass by itself.
+func (v *view) needsUser(waiting string) bool {
+	return waiting == v.unreachable() && v.cannotRun(v.server.Name) || waiting != "" && waiting == v.unlisted() &&
+		(v.Settled.Servers[v.server.Name].Health.AccountMissing || waiting == v.server.Downgraded())
+}
+
 // unreachable explains how to proceed with a server that cannot be evacuated.
 func (v *view) unreachable() string {
 	name := v.server.Name
@@ -160,13 +174,13 @@ func (v *view) unreachable() string {
 			"If its Kubernetes node is lost for good, delete the Node"
 	}
 	streams := "any stream that was created there since it last responded"
-	if known := lastSeen(v.Cluster, name).UnreplicatedStreams; len(known) > 0 {
+	if known := observe.LastSeen(v.Cluster, name).UnreplicatedStreams; len(known) > 0 {
 		streams = msgfmt.Within(known, maxStreamListBytes) + ", and of " + streams
 	}
 	return fmt.Sprintf("waiting for it to respond with JetStream up, so that its streams can move. Let its Pod start, "+
 		"for example by uncordoning its Node. If its volume is lost for good, run kubectl annotate natscluster %s -n %s "+
 		"%s=%s. That loses the messages of %s", v.Cluster.Name, v.Cluster.Namespace, v1beta1.AnnotationAcceptDataLoss,
-		Acknowledgement(v.Cluster, name), streams)
+		Acknowledgement(v.Cluster, v.server), streams)
 }
 
 // maxStreamListBytes keeps the message within the limit of a condition.

@@ -122,22 +122,18 @@ func Decide(in Input, now metav1.Time) Plan {
 	v.Outdated = slices.DeleteFunc(slices.Clone(in.Outdated), func(name string) bool {
 		return name == render.SpareName(in.Cluster)
 	})
-	for i, entry := range v.journal {
-		if entry.AcceptDataLoss != nil && entry.Phase != v1beta1.RemovalRejoining &&
-			slices.Contains(in.Placement.Complete, entry.Name) && in.Placement.Meta.Includes(entry.Name) {
-			// It is back, so a later outage needs a new request.
-			v.journal[i].AcceptDataLoss, v.journal[i].LostStreams = nil, nil
-			return Plan{Journal: v.journal, Spare: v.spare, Server: entry.Name}
-		}
-	}
+	withdrawn := v.withdrawConsent()
 	var plan Plan
 	if name := v.choose(); name != "" {
 		v.server = in.Servers.Get(name)
 		plan = v.step()
-		plan.Blocked = plan.Blocked || plan.Waiting == v.unreachable() && v.cannotRun(name)
+		plan.Blocked = plan.Blocked || v.needsUser(plan.Waiting)
 		plan.Server = name
 	} else {
 		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
+	}
+	if withdrawn { // the journal changes
+		plan.Action = ""
 	}
 	plan.Journal, plan.Spare = v.journal, v.spare
 	return plan
@@ -207,7 +203,7 @@ func (v *view) enter(phase v1beta1.RemovalPhase) Plan {
 		entry.RejoinAfter = new(metav1.NewTime(v.now.Add(tombstone)))
 	}
 	if phase == v1beta1.RemovalRemoved && v.isLost(entry.Name) {
-		entry.LostStreams = lastSeen(v.Cluster, entry.Name).UnreplicatedStreams
+		entry.LostStreams = observe.LastSeen(v.Cluster, entry.Name).UnreplicatedStreams
 	}
 	return Plan{}
 }

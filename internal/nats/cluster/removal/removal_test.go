@@ -44,6 +44,7 @@ func given(changes ...change) Input {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 			{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 		}
+		pvc.UID = "vol"
 		pvc.Labels = map[string]string{v1beta1.LabelCluster: "q", v1beta1.LabelServer: name}
 		in.Servers = append(in.Servers, observe.Server{
 			Name: name, StatefulSet: &appsv1.StatefulSet{}, ConfigMap: &corev1.ConfigMap{}, Pod: pod, PVC: pvc,
@@ -82,7 +83,7 @@ func requested(server string) change { return annotated(v1beta1.AnnotationReplac
 func acknowledged(server string) change {
 	return func(in *Input) {
 		requested(server)(in)
-		annotated(v1beta1.AnnotationAcceptDataLoss, Acknowledgement(in.Cluster, server))(in)
+		annotated(v1beta1.AnnotationAcceptDataLoss, Acknowledgement(in.Cluster, in.Servers.Get(server)))(in)
 	}
 }
 
@@ -411,4 +412,32 @@ func TestServerWithUnloadedStreamsIsNotEmpty(t *testing.T) {
 		"looks evacuated":    {given(phase(v1beta1.RemovalEvacuating), unlisted), "q-3 Evacuating", "lacks an account"},
 		"before the removal": {given(phase(v1beta1.RemovalRemoved), unlisted), "q-3 Removed", "lacks an account"},
 	})
+}
+
+func TestConsentCoversOneOutageOfOneVolume(t *testing.T) {
+	for name, later := range map[string]change{
+		"responds without its account": func(in *Input) { in.Settled.Servers["q-3"] = settled.ServerFacts{} },
+		"PVC is restored":              func(in *Input) { in.Servers[3].PVC.UID = "restored" },
+		"inferred by an older version": func(in *Input) { in.Cluster.Status.Removals[0].VolumeUID = "" },
+	} {
+		for _, at := range []v1beta1.RemovalPhase{v1beta1.RemovalRequested, v1beta1.RemovalRemoved} {
+			plan := Decide(given(phase(at), lost(3), later), now)
+			if entry := plan.Journal[0]; entry.AcceptDataLoss != nil || entry.Phase != at || plan.Action != "" {
+				t.Errorf("%s in phase %s: %+v", name, at, plan)
+			}
+		}
+	}
+}
+
+func TestDowngradedServerIsNotEmpty(t *testing.T) {
+	for tag, want := range map[string]Action{"2.15.3": "", "2.16.0": RemovePeer} {
+		in := given(phase(v1beta1.RemovalRemoved))
+		in.Servers[3].PVC.Annotations = map[string]string{v1beta1.AnnotationDowngradedFrom: "2.16"}
+		in.Servers[3].StatefulSet.Spec.Template.Spec.Containers = []corev1.Container{
+			{Name: observe.Container, Image: "nats:" + tag},
+		}
+		if plan := Decide(in, now); plan.Action != want || plan.Blocked != (want == "") {
+			t.Errorf("%s: %+v", tag, plan)
+		}
+	}
 }

@@ -68,13 +68,13 @@ func request(journal []v1beta1.RemovalStatus, server string, now metav1.Time) []
 
 // acknowledge records the consent in the journal, or returns why the value gives none.
 func (r *Requests) acknowledge(in Input, value string, now metav1.Time) string {
-	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool { return Acknowledgement(in.Cluster, s.Name) == value })
+	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool { return Acknowledgement(in.Cluster, s) == value })
 	if i < 0 {
 		return "its value does not name the current volume of a server; copy it from the Progressing condition"
 	}
 	name := in.Servers[i].Name
 	if _, answers := in.Settled.Servers[name]; answers {
-		return name + " responds, so its streams can be moved"
+		return name + " responds, and only the data of a stopped server can be given up"
 	}
 	entry := Find(r.Journal, name)
 	if (entry == nil || entry.Phase == v1beta1.RemovalRejoining) &&
@@ -82,23 +82,38 @@ func (r *Requests) acknowledge(in Input, value string, now metav1.Time) string {
 		return "no replacement or removal of " + name + " is pending"
 	}
 	r.Server, r.Journal = name, request(r.Journal, name, now)
-	Find(r.Journal, name).AcceptDataLoss = new(true)
+	entry = Find(r.Journal, name)
+	entry.AcceptDataLoss, entry.VolumeUID = new(true), volumeUID(in.Cluster, in.Servers[i])
 	return ""
 }
 
-// lastSeen returns what the status records about the server.
-func lastSeen(cluster *v1beta1.NatsCluster, server string) v1beta1.ServerStatus {
-	for _, status := range cluster.Status.Servers {
-		if status.Name == server {
-			return status
-		}
-	}
-	return v1beta1.ServerStatus{}
+// Acknowledgement returns the value of the accept-data-loss annotation that gives up the server's current volume.
+func Acknowledgement(cluster *v1beta1.NatsCluster, server observe.Server) string {
+	return server.Name + ":" + volumeUID(cluster, server)
 }
 
-// Acknowledgement returns the value of the accept-data-loss annotation that gives up the server's current volume.
-func Acknowledgement(cluster *v1beta1.NatsCluster, server string) string {
-	return server + ":" + cmp.Or(lastSeen(cluster, server).VolumeUID, string(cluster.UID))
+func volumeUID(cluster *v1beta1.NatsCluster, server observe.Server) string {
+	if server.PVC != nil {
+		return string(server.PVC.UID)
+	}
+	return cmp.Or(observe.LastSeen(cluster, server.Name).VolumeUID, string(cluster.UID))
+}
+
+// withdrawConsent clears the acknowledgements of servers that respond again or have another PVC, so that a later outage
+// needs a new one. It keeps those of servers that have already been removed, and reports whether it cleared any.
+func (v *view) withdrawConsent() (cleared bool) {
+	for i, entry := range v.journal {
+		_, answers := v.Settled.Servers[entry.Name]
+		pvc := v.Servers.Get(entry.Name).PVC
+		outside := v.Placement.MetaLeader != "" && !v.Placement.Meta.Includes(entry.Name)
+		removed := entry.Phase == v1beta1.RemovalRejoining || entry.Phase == v1beta1.RemovalRemoved && outside ||
+			entry.Phase == v1beta1.RemovalDeleting && !v.Placement.Meta.Includes(entry.Name)
+		if entry.AcceptDataLoss != nil && !removed && (answers || pvc != nil && string(pvc.UID) != entry.VolumeUID) {
+			v.journal[i].AcceptDataLoss, v.journal[i].VolumeUID, v.journal[i].LostStreams = nil, "", nil
+			cleared = true
+		}
+	}
+	return cleared
 }
 
 // CauseAcknowledged is the cause of a Loss.
@@ -108,7 +123,7 @@ const CauseAcknowledged = "the loss was acknowledged with " + v1beta1.Annotation
 // and may have received further streams since it last responded, so the result always includes its volume.
 func Loss(cluster *v1beta1.NatsCluster, server string) loss.Loss {
 	lost := loss.Loss{loss.Whole("the volume of server", server)}
-	for _, stream := range lastSeen(cluster, server).UnreplicatedStreams {
+	for _, stream := range observe.LastSeen(cluster, server).UnreplicatedStreams {
 		lost = append(lost, loss.Unknown("stream", stream, "message"))
 	}
 	return lost

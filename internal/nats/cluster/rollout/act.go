@@ -66,6 +66,9 @@ func (a *Actor) restart(
 	if err := a.Applier.Try(ctx, cluster, wanted.StatefulSet); err != nil {
 		return err
 	}
+	if err := markDowngrade(ctx, a.Applier, cluster, server); err != nil {
+		return err
+	}
 	config, set := apply.Precondition{}, apply.Precondition{}
 	if server.ConfigMap != nil {
 		config = apply.At(server.ConfigMap)
@@ -86,6 +89,19 @@ func (a *Actor) restart(
 		return err
 	}
 	return client.IgnoreNotFound(a.Applier.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}))
+}
+
+// markDowngrade records on the PVC that the server last ran a newer minor version than the one that it is about to get.
+func markDowngrade(ctx context.Context, a *apply.Applier, cluster *v1beta1.NatsCluster, server observe.Server) error {
+	ran := observe.LastSeen(cluster, server.Name).Version
+	if server.PVC == nil || !observe.NewerMinor(ran, cluster.Spec.Version) ||
+		observe.NewerMinor(server.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], cluster.Spec.Version) {
+		return nil
+	}
+	_, err := apply.Patch(ctx, a.Client, server.PVC, func(pvc *corev1.PersistentVolumeClaim) {
+		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta1.AnnotationDowngradedFrom, observe.Minor(ran))
+	})
+	return err
 }
 
 // podToDelete returns the server's Pod if it is certain to need a restart, and nil otherwise. If the Pod turns out to

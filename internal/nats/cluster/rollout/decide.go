@@ -111,9 +111,13 @@ func (v view) canSkipGates(name string) bool {
 	}
 	current := v.current()
 	switch {
-	case !v.EverUp[name] && v.historyReliable(), current == name && v.stepPerformed(server):
+	case !v.EverUp[name] && v.historyReliable():
 		return true
-	case !server.Stuck(), v.mayHoldEphemeralData(server):
+	case v.mayHoldEphemeralData(server):
+		return false
+	case current == name && v.stepPerformed(server):
+		return true
+	case !server.Stuck():
 		return false
 	case current == "":
 		return true

@@ -997,6 +997,10 @@ func TestEvacuated(t *testing.T) {
 			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
 				unknown...), false,
 		},
+		"crashing with ephemeral data after its own step": {
+			newInput(ephemeral, crashed, journalled(v1beta1.RolloutStatus{Current: "demo-2", TargetRevision: revisionOld})),
+			unknown, false,
+		},
 		"crashing with a PVC":                 {newInput(crashed), nil, true},
 		"crashing since the template changed": {newInput(unserved, crashed), nil, true},
 		"crashing with unknown history": {
