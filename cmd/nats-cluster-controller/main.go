@@ -13,7 +13,6 @@ import (
 	"os"
 	"time"
 
-	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a NatsCluster may have a public certificate
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/clock"
@@ -26,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -52,7 +52,7 @@ func run(ctx context.Context, args []string) error {
 			Live:   mgr.GetAPIReader(),
 			// Connect to Pod IPs directly, ignoring any proxy in the environment.
 			Monitor:    &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}}},
-			System:     clustercontroller.Pooled(pool),
+			System:     observe.Pooled(pool),
 			Disconnect: pool.Forget,
 			Events:     events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},
 			Metrics:    kitmetrics.New(metrics.Registry, "nats_operator"),

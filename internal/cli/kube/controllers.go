@@ -20,6 +20,7 @@ import (
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -89,7 +90,7 @@ func (s *Session) NATSReconciler(
 		},
 	}
 	return &natscontroller.Reconciler{
-		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, System: natscontroller.Pooled(pool),
+		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, System: observe.Pooled(pool),
 		Monitor: monitorapi.Client{HTTP: &http.Client{Transport: dialer.Transport()}},
 	}, dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
 }

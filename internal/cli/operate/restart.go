@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
@@ -61,8 +62,8 @@ func restartLoss(ctx context.Context, s *kube.Session, cluster *status.Cluster, 
 		return nil
 	}
 	if reconciler, err := s.NATSReconciler(ctx, s.DryRun(), nats); err == nil {
-		if lost, err := reconciler.RestartLoss(ctx, nats, names); err == nil {
-			return lost
+		if snap := reconciler.Observer(nats).Snapshot(ctx, reconciler.Live); snap.Servers.Why() == "" {
+			return rollout.TotalLoss(snap, false, names...)
 		}
 	}
 	return loss.Loss{loss.Unknown("NATS cluster", nats.Name, "memory stream")}

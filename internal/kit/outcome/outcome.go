@@ -34,6 +34,8 @@ type Outcome struct {
 	text  string
 	after time.Duration
 	err   error
+
+	reason, message string
 }
 
 // Continue lets the next step run.
@@ -59,6 +61,15 @@ func Stale(why string) Outcome { return Retry(afterStale, why) }
 func Failed(err error) Outcome {
 	return Outcome{kind: KindFailed, text: "failed: " + err.Error(), err: err}
 }
+
+// Reporting returns o with the condition reason and message that explain why the step stopped.
+func (o Outcome) Reporting(reason, message string) Outcome {
+	o.reason, o.message = reason, message
+	return o
+}
+
+// Problem returns the values of Reporting, or empty strings.
+func (o Outcome) Problem() (reason, message string) { return o.reason, o.message }
 
 // Kind returns the kind of the outcome.
 func (o Outcome) Kind() Kind { return o.kind }

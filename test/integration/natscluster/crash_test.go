@@ -15,7 +15,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
@@ -56,7 +56,7 @@ func victimOf(v *crashinject.Victim) *victim { return &victim{Victim: v, ids: ma
 
 // crashingSystem passes system account requests through the crash injector.
 type crashingSystem struct {
-	clustercontroller.System
+	observe.System
 	*victim
 }
 
@@ -81,19 +81,19 @@ func (a crashingSystem) Reload(ctx context.Context, id string) error {
 }
 
 func (a crashingSystem) Evacuate(ctx context.Context, server string) error {
-	return a.Do("EVACUATE", server, func() error { return a.System.(clustercontroller.Membership).Evacuate(ctx, server) })
+	return a.Do("EVACUATE", server, func() error { return a.System.(observe.Membership).Evacuate(ctx, server) })
 }
 
 func (a crashingSystem) Remove(ctx context.Context, server string) error {
-	return a.Do("REMOVE", server, func() error { return a.System.(clustercontroller.Membership).Remove(ctx, server) })
+	return a.Do("REMOVE", server, func() error { return a.System.(observe.Membership).Remove(ctx, server) })
 }
 
 func (a crashingSystem) StepDown(ctx context.Context) error {
-	return a.Do("STEPDOWN", "meta", func() error { return a.System.(clustercontroller.Membership).StepDown(ctx) })
+	return a.Do("STEPDOWN", "meta", func() error { return a.System.(observe.Membership).StepDown(ctx) })
 }
 
-func (v *victim) system(accounts clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
-	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
+func (v *victim) system(accounts observe.SystemAccounts) observe.SystemAccounts {
+	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (observe.System, error) {
 		if v.IsDead() {
 			return nil, crashinject.ErrDead
 		}
@@ -107,7 +107,7 @@ func (v *victim) start(l *lab, with fault) (stop func()) {
 	return l.startController(controllerOptions{
 		monitor: closed{}, api: with.api,
 		transport: v.Through,
-		system: func(accounts clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+		system: func(accounts observe.SystemAccounts) observe.SystemAccounts {
 			return v.system(with.accounts(accounts))
 		},
 	})

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -101,7 +102,7 @@ type controllerOptions struct {
 	clock     clock.PassiveClock
 	transport func(http.RoundTripper) http.RoundTripper
 	// system wraps the connections to system accounts.
-	system func(clustercontroller.SystemAccounts) clustercontroller.SystemAccounts
+	system func(observe.SystemAccounts) observe.SystemAccounts
 	// api wraps the clients of the API server.
 	api func(client.Client, client.Reader) (client.Client, client.Reader)
 }
@@ -146,7 +147,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 	pool := l.systemPool()
 	reconciler := &clustercontroller.Reconciler{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: o.monitor, Clock: o.clock,
-		System: clustercontroller.Pooled(pool), Disconnect: pool.Forget,
+		System: observe.Pooled(pool), Disconnect: pool.Forget,
 		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: l.log.logger()},
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,

@@ -22,7 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -54,10 +54,10 @@ func (r rebound) Varz(ctx context.Context, server string) (monitorapi.Varz, erro
 
 // wrapSystem returns a controllerOptions.system that wraps each connection.
 func wrapSystem(
-	wrap func(*sysapi.Client) clustercontroller.System,
-) func(clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
-	return func(dial clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
-		return func(ctx context.Context, key string, o sysapi.Options, ca []byte) (clustercontroller.System, error) {
+	wrap func(*sysapi.Client) observe.System,
+) func(observe.SystemAccounts) observe.SystemAccounts {
+	return func(dial observe.SystemAccounts) observe.SystemAccounts {
+		return func(ctx context.Context, key string, o sysapi.Options, ca []byte) (observe.System, error) {
 			system, err := dial(ctx, key, o, ca)
 			if err != nil {
 				return nil, err
@@ -81,7 +81,7 @@ func startLinked(t *testing.T) *linked {
 	l := &linked{lab: newLab(t), operator: testjwt.NewOperator("main")}
 	l.app, l.other = l.operator.Account("APP", testjwt.WithJetStream()), l.env.Namespace(t)
 	l.startKubelet()
-	wrap := wrapSystem(func(c *sysapi.Client) clustercontroller.System { return rebound{c, l.lab} })
+	wrap := wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l.lab} })
 	l.startController(controllerOptions{also: l.other, system: wrap})
 	l.create(trust(l.operator), credentials(l.operator), &natsv1beta1.NatsAccountTrust{
 		ObjectMeta: metav1.ObjectMeta{Name: "app"},

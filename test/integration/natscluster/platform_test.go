@@ -33,7 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
-	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	jscontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -285,7 +285,7 @@ func (s site) userWith(names ...string) *rest.Config {
 }
 
 func (s site) startClusterController() {
-	wrap := wrapSystem(func(c *sysapi.Client) clustercontroller.System { return rebound{c, s.lab} })
+	wrap := wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, s.lab} })
 	s.stopControllers = s.startController(controllerOptions{system: wrap})
 }
 

@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
@@ -272,7 +272,7 @@ func TestNoStreamIsPlacedOnALeavingServer(t *testing.T) {
 			release := sync.OnceFunc(func() { close(resume) })
 			defer release()
 			p.stopControllers()
-			p.startController(controllerOptions{system: wrapSystem(func(c *sysapi.Client) clustercontroller.System {
+			p.startController(controllerOptions{system: wrapSystem(func(c *sysapi.Client) observe.System {
 				return beforeRemove{c, reached, resume}
 			})})
 			if change == "scale-down" {

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -29,11 +29,11 @@ type fault struct {
 }
 
 // accounts wraps the system account connections with the fault.
-func (f fault) accounts(original clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+func (f fault) accounts(original observe.SystemAccounts) observe.SystemAccounts {
 	if f.memory == nil {
 		return original
 	}
-	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
+	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (observe.System, error) {
 		system, err := original(ctx, key, options, trust)
 		return remembered{f.memory.Of(system), system}, err
 	}
@@ -41,7 +41,7 @@ func (f fault) accounts(original clustercontroller.SystemAccounts) clustercontro
 
 type remembered struct {
 	settled.MonitorAPI
-	system clustercontroller.System
+	system observe.System
 }
 
 func (r remembered) Reload(ctx context.Context, id string) error { return r.system.Reload(ctx, id) }
@@ -100,7 +100,7 @@ func lateWrite(l *lab, with fault) []string {
 
 // unresponsive is a system account connection on which one server never replies.
 type unresponsive struct {
-	clustercontroller.System
+	observe.System
 	silent string
 }
 
@@ -135,10 +135,10 @@ func silentServer(l *lab, with fault) []string {
 		return server == r.Part() || server == cluster.Status.JetStream.MetaLeader
 	})[0]
 	l.startController(controllerOptions{
-		monitor: closed{}, system: func(original clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+		monitor: closed{}, system: func(original observe.SystemAccounts) observe.SystemAccounts {
 			return with.accounts(func(
 				ctx context.Context, key string, options sysapi.Options, trust []byte,
-			) (clustercontroller.System, error) {
+			) (observe.System, error) {
 				system, err := original(ctx, key, options, trust)
 				return unresponsive{system, silent}, err
 			})

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -51,7 +52,7 @@ func (f *fixture) startNATS(replicas int, more string) string {
 	f.runController("holdfast-nats", options, func(mgr ctrlmanager.Manager, o controller.Options) error {
 		return (&natscontroller.Reconciler{
 			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Namespace: f.namespace,
-			Monitor: monitorapi.Client{}, System: natscontroller.Pooled(pool),
+			Monitor: monitorapi.Client{}, System: observe.Pooled(pool),
 			Events:   events.Recorder{Events: mgr.GetEventRecorder(natscontroller.Owner)},
 			Metrics:  metrics.New(prometheus.NewRegistry(), "nats"),
 			Exporter: render.ExporterDefaults{Repository: "exporter", Tag: "custom"},

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
@@ -27,7 +28,7 @@ type Clients struct {
 	Client  client.Client
 	Live    client.Reader
 	Monitor settled.MonitorAPI
-	System  controller.System
+	System  observe.System
 }
 
 // A History is one simulation run: a model, its controller instances and a Checker.
@@ -93,7 +94,7 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	}
 	reconciler := (&controller.Reconciler{
 		Client: with.Client, Live: with.Live, Monitor: with.Monitor, Clock: clock.RealClock{}, Namespace: "holdfast",
-		System: func(context.Context, string, sysapi.Options, []byte) (controller.System, error) {
+		System: func(context.Context, string, sysapi.Options, []byte) (observe.System, error) {
 			return with.System, nil
 		},
 		Events:  events.Recorder{Events: &k8sevents.FakeRecorder{}},

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -146,7 +146,7 @@ func remembered(memory func() *seeded.Memory) func(Clients) Clients {
 
 type overMemory struct {
 	settled.MonitorAPI
-	system controller.System
+	system observe.System
 }
 
 func (o overMemory) Reload(ctx context.Context, id string) error { return o.system.Reload(ctx, id) }
@@ -159,7 +159,7 @@ func withRefusedReloads(c Clients) Clients {
 	return c
 }
 
-type refusingSystem struct{ controller.System }
+type refusingSystem struct{ observe.System }
 
 func (d refusingSystem) Reload(ctx context.Context, id string) error {
 	if err := d.System.Reload(ctx, id); err != nil {
@@ -175,7 +175,7 @@ func withAssumedConfig(c Clients) Clients {
 }
 
 type assumingSystem struct {
-	controller.System
+	observe.System
 	live client.Reader
 }
 

@@ -38,10 +38,10 @@ func (s System) Reload(_ context.Context, id string) error {
 	return s.Instance.Do(call, func() (func(), error) { return nil, s.Model.reload(s.Instance.Name, id) })
 }
 
-// Denied implements controller.System.
+// Denied implements observe.System.
 func (s System) Denied() string { return "" }
 
-// MarkSuspect implements controller.System: there is one connection for all.
+// MarkSuspect implements observe.System: there is one connection for all.
 func (s System) MarkSuspect() {}
 
 // onSystem returns the server's Pod if it is reachable over the system account. A clustered server needs its routes for

@@ -14,11 +14,16 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 const (
@@ -31,6 +36,53 @@ const (
 	// certificate.
 	maxSteps = 4
 )
+
+// Run returns the certificates to mount. A name conflict does not stop the reconcile, because package workload reports
+// all foreign objects together.
+func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (Result, outcome.Outcome) {
+	if env.DryRun {
+		plan := Decide(readInput(ctx, env.Live, env.Live, cluster), env.Clock.Now())
+		if err := apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign); len(plan.Foreign) > 0 {
+			return plan.Result, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
+		}
+		if plan.Action != nil {
+			plan.wait(v1beta1.ReasonRouteCertificateNotReady, "")
+		}
+		return plan.Result, outcome.Continue()
+	}
+	certs, err := Ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+	if len(apply.Foreign(err)) > 0 {
+		certs.Conflict = err
+		certs.Waiting = append(certs.Waiting, Wait{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: err.Error()})
+	} else if err != nil {
+		return Result{}, step.Fail(cluster, err)
+	}
+	return certs, outcome.Continue()
+}
+
+// RenewIfStopped renews and reloads the mounted certificates if the reconcile ended, with out, before it could. A
+// cluster can stay blocked for longer than they are valid.
+func RenewIfStopped(ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome) {
+	servers := snap.Known()
+	reason, message := out.Problem()
+	if env.DryRun || len(servers.Existing()) == 0 || message == "" && len(certs.Waiting) == 0 {
+		return
+	}
+	if reason != "" && reason != v1beta1.ReasonReconcileFailed {
+		cluster := snap.Cluster.DeepCopy()
+		if render.RoutesSecretOf(servers.Existing()[0].StatefulSet) != render.RoutesSecret(cluster) {
+			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
+		}
+		var err error
+		if certs, err = Ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now()); err != nil {
+			log.FromContext(ctx).Error(err, "Cannot renew the route certificate")
+		}
+	}
+	reload.Actor{Reloader: env.NATS.Reloader(len(servers))}.Renew(ctx, reload.Input{
+		Rendered: render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
+		Servers:  servers, Processes: snap.Settled.Servers, Credentials: true,
+	})
+}
 
 // Ensure creates or renews the self-signed route certificate and returns the certificates to mount. It returns an
 // *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if another

@@ -24,6 +24,8 @@ type Result struct {
 	Listeners map[string]*render.Certificate
 	// Waiting lists the certificates that are not ready, the client certificate first.
 	Waiting []Wait
+	// Conflict names the Secrets that the cluster does not control. Only Run sets it.
+	Conflict error
 }
 
 // Wait explains why a certificate is not ready.

@@ -2,7 +2,6 @@ package certificates
 
 import (
 	"context"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -93,9 +92,4 @@ func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1
 		Servers: observe.Read(ctx, cached, cluster),
 	}
 	return in
-}
-
-// Preview returns the next decision of Ensure without acting on it.
-func Preview(ctx context.Context, live client.Reader, cluster *v1beta1.NatsCluster, now time.Time) Plan {
-	return Decide(readInput(ctx, live, live, cluster), now)
 }

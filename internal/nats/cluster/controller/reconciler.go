@@ -12,49 +12,20 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 // Owner is the controller's field owner and user agent.
 const Owner = "nats-cluster-controller"
-
-// Polling intervals. Changes inside the servers and in referenced Secrets trigger no watch event.
-const (
-	defaultResyncPeriod = time.Minute
-	unsettledInterval   = 10 * time.Second
-	busyInterval        = 2 * time.Second
-)
-
-// System queries the servers of one cluster through its system account. sysapi.Client implements it.
-type System interface {
-	settled.MonitorAPI
-	reload.Reloader
-	// Denied returns the last permissions violation that a server reported, or "".
-	Denied() string
-	// MarkSuspect requests a new connection, because the connected server may be partitioned from the others.
-	MarkSuspect()
-}
-
-// SystemAccounts returns the connection cached under key, dialing if needed. trust is the CA bundle of options.TLS.
-type SystemAccounts func(ctx context.Context, key string, options sysapi.Options, trust []byte) (System, error)
-
-// Pooled returns a SystemAccounts that reuses the pool's connection to each cluster's NATS system account.
-func Pooled(pool *sysapi.Pool) SystemAccounts {
-	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (System, error) {
-		client, err := pool.Get(ctx, key, options, trust)
-		if err != nil {
-			return nil, err
-		}
-		return client, nil
-	}
-}
 
 // A Reconciler reconciles NatsClusters.
 type Reconciler struct {
@@ -65,7 +36,7 @@ type Reconciler struct {
 	// Monitor queries the HTTP monitoring ports of clusters without spec.auth.systemCredentials.
 	Monitor settled.MonitorAPI
 	// System connects to clusters with spec.auth.systemCredentials.
-	System SystemAccounts
+	System observe.SystemAccounts
 	// Disconnect, if set, closes the System connections of a deleted cluster. Their keys start with keyPrefix.
 	Disconnect func(keyPrefix string)
 	// Events and Metrics report actions and conditions.
@@ -88,43 +59,33 @@ type Reconciler struct {
 
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster) (reconcile.Result, error) {
+	// Slow servers must not prevent the status write. A one-minute deadline reserves 10 seconds for that, and gives
+	// reloads 10 and each observation 20. A rollout step needs two observations.
+	var sixth time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		sixth = time.Until(deadline) / 6
+	}
 	rc := newReconciliation(r, cluster)
-	rc.timeouts = timeoutsFor(ctx)
-	stepsCtx, cancel := withTimeout(ctx, rc.timeouts.steps)
+	rc.env.NATS.QueryTime, rc.env.NATS.ReloadTime = 2*sixth, sixth
+	stepsCtx, cancel := observe.WithTimeout(ctx, 5*sixth)
 	defer cancel()
-	steps := []func(context.Context) outcome.Outcome{
-		rc.withdrawGrants, // first, so that no other step can delay it
-		rc.readDeleting,
-		rc.syncFinalizer, // before any server is created
-		rc.readServers,
-		rc.syncBudget,
-		rc.recordEncryptionKeys,
-		rc.observeLinks,
-		rc.readTrust,
-		rc.resolveLinks,
-		rc.readExtraConfig,
-		rc.readEncryptionKeys,
-		rc.validate,
-		rc.ensureCertificates,
-		rc.render,
-		rc.ensureWorkloads,
-		rc.expandVolumes,
-		rc.reload,
-		rc.consumeReplaceRequest,
-		rc.advanceRemoval,
-		rc.advanceRollout,
-	}
-	out := outcome.RunSteps(stepsCtx, steps...)
-	rc.renewWhileBlocked(stepsCtx)
-	if discarded := rc.discardForceStep(ctx, out); discarded.Stops() {
-		return outcome.Result(discarded)
-	}
-	if rc.released {
-		return reconcile.Result{}, nil // owned objects are garbage collected; PVCs remain
-	}
-	return outcome.Finish(out, rc.report.Failure.Text, func() error { return rc.writeStatus(ctx) }, rc.requeueAfter)
+	return rc.finish(ctx, rc.run(stepsCtx))
 }
 
-func (r *Reconciler) applier() *apply.Applier {
-	return &apply.Applier{Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest}
+// Preview returns what reconciling the cluster would do. r.Client must be a dry-run client.
+func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
+	rc := newReconciliation(r, cluster.DeepCopy())
+	rc.env.DryRun = true
+	out := rc.explain(rc.run(ctx))
+	return status.Preview(rc.report, out.Kind() == outcome.KindFailed)
+}
+
+// Replicas queries the servers and returns the placement and health of every Raft group. It writes nothing.
+func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta1.NatsCluster) ([]redundancy.Group, error) {
+	return availability.Groups(ctx, r.Observer(cluster))
+}
+
+// Observer returns a new observer of the cluster's servers.
+func (r *Reconciler) Observer(cluster *v1beta1.NatsCluster) *observe.Observer {
+	return &observe.Observer{Cluster: cluster, Live: r.Live, Monitor: r.Monitor, Accounts: r.System}
 }

@@ -26,6 +26,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -139,13 +140,13 @@ func TestDeletedClusterIsDisconnected(t *testing.T) {
 		SecretKeyRef: natsv1beta1.CredentialsSecretKey{Name: "system", Key: "creds"},
 	}}
 	var keys []string
-	r.System = func(_ context.Context, key string, _ sysapi.Options, _ []byte) (System, error) {
+	r.System = func(_ context.Context, key string, _ sysapi.Options, _ []byte) (observe.System, error) {
 		keys = append(keys, key)
-		return stubSystem{}, nil
+		return nil, nil
 	}
 	for _, name := range []string{"old", "older"} {
 		cluster.Name = name
-		if _, err := newReconciliation(r, cluster).connect(t.Context(), nil); err != nil {
+		if _, err := r.Observer(cluster).Groups(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

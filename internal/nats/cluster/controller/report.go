@@ -8,15 +8,16 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
@@ -42,63 +43,60 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 	},
 }
 
-func (rc *reconciliation) block(blocker workload.Blocker) outcome.Outcome {
-	rc.report.Blocker = &blocker
-	return outcome.Retry(rc.requeueAfter(), blocker.Reason)
-}
-
-// failed records a non-transient error for the status and stops the reconcile.
-func (rc *reconciliation) failed(err error) outcome.Outcome {
-	why, out := apply.ClassifyError(err,
-		*metav1.NewControllerRef(rc.cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster)), unsettledInterval)
-	rc.report.Failure.Text = cmp.Or(why, rc.report.Failure.Text)
-	return out
-}
-
-// requeueAfter returns the delay until the next poll.
-func (rc *reconciliation) requeueAfter() time.Duration {
-	switch {
-	case rc.report.Withdrawal.Open != "":
-		return busyInterval
-	case rc.report.Removal != nil:
-		return rc.removalInterval()
-	case len(rc.report.Workload.Create) > 0 || len(rc.report.Reload.Pending()) > 0 || rc.budgetStale:
-		return busyInterval
-	case rc.report.Rollout != nil && rc.report.Rollout.Journal != nil:
-		return rc.rolloutInterval()
-	case rc.steady():
-		return cmp.Or(rc.ResyncPeriod, defaultResyncPeriod)
+func (rc *reconciliation) setRemoval(plan *removal.Plan) {
+	if rc.report.Removal = plan; plan != nil && plan.ForeignPVC {
+		rc.report.Failure.Text = plan.Waiting
 	}
-	return unsettledInterval
 }
 
-// steady reports whether the cluster is healthy and nothing is blocked.
-func (rc *reconciliation) steady() bool {
-	return rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil &&
-		rc.report.Deletion.Reason == "" && len(rc.report.Expansion.Refused) == 0 && !rc.linksDown()
-}
-
-// removalInterval returns the polling interval during a scale-down or replacement.
-func (rc *reconciliation) removalInterval() time.Duration {
-	plan := rc.report.Removal
-	active := removal.Active(plan.Journal)
-	if plan.Waiting == "" || active != nil && active.Phase != v1beta1.RemovalRejoining &&
-		rc.Clock.Since(active.Since.Time) < fastPollWindow {
-		return busyInterval
+func (rc *reconciliation) setRollout(result rollout.Result) {
+	rc.report.Rollout, rc.report.Restarts = result.Plan, result.Restarts
+	if result.Plan != nil && result.Plan.Next != nil {
+		rc.report.RestartReason = result.Restarts[result.Plan.Next.Server]
 	}
-	return unsettledInterval
+	if result.Skipped {
+		rc.report.Failure.KeepPrevious()
+	}
 }
 
-// fastPollWindow limits how long a closed gate is polled rapidly, because each poll reads every stream's state.
-const fastPollWindow = 10 * time.Minute
-
-// rolloutInterval returns the polling interval during a rollout.
-func (rc *reconciliation) rolloutInterval() time.Duration {
-	gate := rc.report.Rollout.Journal.Gate
-	if rc.report.Rollout.Paused || gate != nil && rc.Clock.Since(gate.Since.Time) >= fastPollWindow {
-		return unsettledInterval
+func (rc *reconciliation) journalRemoval(ctx context.Context, plan *removal.Plan) error {
+	if rc.setRemoval(plan); rc.env.DryRun {
+		rc.cluster.Status.Removals = plan.Journal
+		return nil
 	}
-	return busyInterval
+	return rc.writeStatus(ctx)
+}
+
+func (rc *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
+	rc.setRollout(result)
+	return rc.report.Failure.Journal(ctx, rc.writeStatus)
+}
+
+// explain reports the problem that ended the steps. For a blocked cluster it returns outcome.Continue, which leaves the
+// polling interval to the report.
+func (rc *reconciliation) explain(out outcome.Outcome) outcome.Outcome {
+	reason, message := out.Problem()
+	if reason == "" || reason == v1beta1.ReasonReconcileFailed {
+		rc.report.Failure.Text = cmp.Or(message, rc.report.Failure.Text)
+		return out
+	}
+	rc.report.Blocker = &workload.Blocker{Reason: reason, Message: message}
+	return outcome.Continue()
+}
+
+// finish writes the status and schedules the next reconcile.
+func (rc *reconciliation) finish(ctx context.Context, out outcome.Outcome) (reconcile.Result, error) {
+	if out.Kind() == outcome.KindWait {
+		return reconcile.Result{}, nil // the cluster is released: owned objects are garbage collected, and PVCs remain
+	}
+	if rc.report.Rollout == nil && out.Kind() != outcome.KindFailed {
+		if discarded := rollout.ConsumeForceStep(ctx, rc.env, rc.cluster, false); discarded.Stops() {
+			return outcome.Result(discarded)
+		}
+	}
+	out = rc.explain(out)
+	return outcome.Finish(out, rc.report.Failure.Text, func() error { return rc.writeStatus(ctx) },
+		func() time.Duration { return status.NextPoll(rc.report, rc.ResyncPeriod, rc.Clock.Now()) })
 }
 
 // writeStatus writes the status if it changed, updates the metrics, and reports changes to the closed gates.
@@ -122,7 +120,7 @@ func (rc *reconciliation) writeStatus(ctx context.Context) error {
 	if err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next); err != nil {
 		return err
 	}
-	rc.recordRemovals(removals)
+	removal.Record(rc.Events, rc.cluster, removals)
 	if len(emptied) > 0 {
 		rc.Events.Warning(rc.cluster, nil, "VolumeReplaced", "Observe", msgfmt.Names(emptied)+" started on a new volume. "+
 			"Replicated streams are copied from other servers. Messages stored only on the old volume are lost.")

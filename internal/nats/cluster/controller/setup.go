@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
@@ -72,7 +73,7 @@ func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (recon
 	r.Metrics.Forget(v1beta1.KindNatsCluster, request.NamespacedName)
 	r.debouncers.Delete(request.NamespacedName)
 	if r.Disconnect != nil {
-		r.Disconnect(connectionPrefix(request.NamespacedName))
+		r.Disconnect(observe.ConnectionPrefix(request.NamespacedName))
 	}
 	return reconcile.Result{}, nil
 }
@@ -107,4 +108,9 @@ func refersTo(cluster *v1beta1.NatsCluster, namespace string) bool {
 	return slices.ContainsFunc(refs, func(ref natsv1beta1.ObjectReference) bool {
 		return ref.NamespaceFrom(cluster.Namespace) == namespace
 	})
+}
+
+func isBudget(object client.Object) bool {
+	_, is := object.(*policyv1.PodDisruptionBudget)
+	return is
 }

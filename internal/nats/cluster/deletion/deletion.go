@@ -24,6 +24,8 @@ import (
 	"maps"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -32,8 +34,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -75,6 +79,8 @@ type Plan struct {
 	Action Action
 	// Reason and Message fill the Deleting condition. They are empty unless deletion is blocked.
 	Reason, Message string
+	// Loss is what a forced deletion discards. Only Run sets it.
+	Loss loss.Loss
 }
 
 // Decide returns whether to add, keep or remove the finalizer.
@@ -191,34 +197,84 @@ func (in Input) neverUp(servers observe.Servers) bool {
 	})
 }
 
-// Loss returns what a forced deletion discards: every stream that is not on a PVC.
-func Loss(cluster *v1beta1.NatsCluster, servers observe.Servers, verdict settled.Verdict) loss.Loss {
-	var lost loss.Loss
-	for _, server := range servers.Running() {
-		lost = append(lost, rollout.Loss(cluster, server, verdict, true)...)
-	}
-	if len(servers.Running()) < 2 {
+// forcedLoss returns every stream that is not on a PVC.
+func forcedLoss(snap observe.Snapshot) loss.Loss {
+	lost, servers := rollout.TotalLoss(snap, true), snap.Known().Running()
+	switch { // the observation counts only the streams with one replica
+	case len(servers) < 2:
 		return lost
+	case slices.ContainsFunc(servers, observe.Server.Ephemeral):
+		return append(lost, loss.Unknown("NATS cluster", snap.Cluster.Name, "replicated stream"))
 	}
-	// The observation counts only the streams with one replica.
-	if slices.ContainsFunc(servers.Running(), observe.Server.Ephemeral) {
-		return append(lost, loss.Unknown("NATS cluster", cluster.Name, "replicated stream"))
-	}
-	return append(lost, loss.Unknown("NATS cluster", cluster.Name, "replicated memory stream"))
+	return append(lost, loss.Unknown("NATS cluster", snap.Cluster.Name, "replicated memory stream"))
 }
 
-// Act adds or removes the finalizer with a resourceVersion precondition and updates cluster in place.
-func Act(ctx context.Context, writer client.Client, cluster *v1beta1.NatsCluster, action Action) error {
-	err := apply.Edit(ctx, writer, cluster, func(cluster *v1beta1.NatsCluster) {
-		switch action {
-		case AddFinalizer:
-			controllerutil.AddFinalizer(cluster, v1beta1.FinalizerJetStreamData)
-		case RemoveFinalizer:
-			controllerutil.RemoveFinalizer(cluster, v1beta1.FinalizerJetStreamData)
-		}
-	})
-	if err != nil {
-		return fmt.Errorf("%s on %s: %w", action, cluster.Name, err)
+// CauseForced is the cause of Plan.Loss.
+const CauseForced = "the deletion is forced"
+
+// Run adds or removes the finalizer. Its outcome is outcome.Wait once nothing blocks the deletion. A blocked cluster is
+// still reconciled, because moving streams can take weeks and certificates may expire meanwhile.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcome.Outcome) {
+	cluster, in := snap.Cluster, newInput(ctx, env, snap)
+	plan := Decide(in)
+	if plan.Action == RemoveFinalizer && in.Deleting && in.Forced {
+		plan.Loss = forcedLoss(snap)
 	}
+	if plan.Action != "" && !env.DryRun {
+		if err := act(ctx, env, cluster, plan, in.Forced); err != nil {
+			return plan, outcome.Failed(err)
+		}
+	}
+	switch {
+	case in.Deleting && plan.Reason == "":
+		return plan, outcome.Wait("deletion")
+	case in.Deleting && dependentsReleased(snap): // continuing would recreate objects, or report them as foreign
+		return plan, outcome.Retry(step.WhenUnsettled, plan.Message)
+	}
+	return plan, outcome.Continue()
+}
+
+func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
+	cluster := snap.Cluster
+	in := Input{
+		Cluster: cluster.Name, Namespace: cluster.Namespace, JetStream: cluster.Spec.JetStream != nil,
+		Servers: snap.Servers, EverUp: snap.EverUp(), NeverReady: ptr.Deref(cluster.Status.NeverReady, false),
+		HasFinalizer: controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData),
+		Deleting:     !cluster.DeletionTimestamp.IsZero(),
+		Forced:       metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationForceDelete),
+	}
+	if in.Deleting && in.HasFinalizer && !in.Forced {
+		observed, err := env.NATS.Groups(ctx, snap.Known())
+		if in.Streams, in.Settled = observed.Streams(), settled.Judge(observed); err != nil {
+			in.Streams = fact.Unknown[[]string](err.Error())
+		}
+	}
+	return in
+}
+
+// dependentsReleased reports whether the garbage collector is deleting or orphaning the cluster's objects.
+func dependentsReleased(snap observe.Snapshot) bool {
+	return slices.Contains(snap.Cluster.Finalizers, metav1.FinalizerDeleteDependents) ||
+		slices.Contains(snap.Cluster.Finalizers, metav1.FinalizerOrphanDependents) ||
+		slices.ContainsFunc(snap.Known(), func(s observe.Server) bool { return s.Pod != nil && s.StatefulSet == nil })
+}
+
+// act changes the finalizer with a resourceVersion precondition and updates cluster in place.
+func act(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, plan Plan, forced bool) error {
+	change := controllerutil.RemoveFinalizer
+	reason, note := "FinalizerRemoved", "Removed the finalizer: no server is serving streams"
+	if plan.Action == AddFinalizer {
+		change = controllerutil.AddFinalizer
+		reason, note = "FinalizerAdded", "Added the finalizer that blocks deletion while streams exist"
+	} else if forced {
+		reason = "DeletionForced"
+		note = "Removed the finalizer without checking for streams, as requested by " + v1beta1.AnnotationForceDelete
+	}
+	err := apply.Edit(ctx, env.Client, cluster, func(c *v1beta1.NatsCluster) { change(c, v1beta1.FinalizerJetStreamData) })
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("%s on %s: %w", plan.Action, cluster.Name, err)
+	}
+	env.Events.Discard(cluster, nil, CauseForced, plan.Loss)
+	env.Events.Action(cluster, nil, reason, string(plan.Action), note)
 	return nil
 }

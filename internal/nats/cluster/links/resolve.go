@@ -21,8 +21,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
@@ -62,6 +64,17 @@ var (
 
 func block(reason, format string, args ...any) *workload.Blocker {
 	return &workload.Blocker{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// Run checks the gateway, and resolves the leaf remotes and preloaded accounts.
+func (r Resolver) Run(ctx context.Context, allowGatewayWithoutTLS bool) (Resolved, outcome.Outcome) {
+	if g := r.Cluster.Spec.Gateway; g != nil && g.TLS == (v1beta1.CertificateSource{}) && !allowGatewayWithoutTLS {
+		return Resolved{}, step.Block(v1beta1.ReasonGatewayWithoutTLS,
+			"Without TLS, any host that reaches the gateway port can join the supercluster. "+
+				"Set spec.gateway.tls, or run the controller with --allow-gateway-without-tls.")
+	}
+	resolved, blocker := r.Resolve(ctx)
+	return resolved, blocker.Outcome()
 }
 
 // Resolve returns the remotes and preloads, or the first problem.

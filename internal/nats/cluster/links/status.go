@@ -13,10 +13,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 // API lists a server's connections. at is settled.Target.At.
@@ -33,16 +36,26 @@ type Observation struct {
 	Members map[string]workload.Member
 }
 
-// Observe queries the targets for the kinds of connection that the spec has.
-func Observe(ctx context.Context, api API, spec v1beta1.NatsClusterSpec, targets []settled.Target) Observation {
-	var o Observation
-	if spec.Gateway != nil {
-		o.Gateways = queryAll(ctx, targets, api.Gatewayz)
-		o.Members = observeMembers(ctx, api, spec, len(targets))
+var _, _ API = monitorapi.Client{}, (*sysapi.Client)(nil)
+
+// Observe queries the responding servers for the kinds of connection that the spec has. After an error, the connections
+// are reported as unknown.
+func Observe(ctx context.Context, env step.Env, snap observe.Snapshot) (o Observation) {
+	spec := snap.Cluster.Spec
+	if spec.Gateway == nil && len(spec.LeafRemotes) == 0 || !snap.Settled.Known {
+		return o
 	}
-	if len(spec.LeafRemotes) > 0 {
-		o.Leafs = queryAll(ctx, targets, api.Leafz)
-	}
+	_ = env.NATS.Query(ctx, snap.Known(), func(ctx context.Context, monitor settled.MonitorAPI, all []settled.Target) {
+		api, is := observe.Direct(monitor).(API)
+		targets := slices.DeleteFunc(all, func(t settled.Target) bool { return slices.Contains(snap.Settled.Silent, t.Name) })
+		if is && spec.Gateway != nil {
+			o.Gateways = queryAll(ctx, targets, api.Gatewayz)
+			o.Members = observeMembers(ctx, api, spec, len(targets))
+		}
+		if is && len(spec.LeafRemotes) > 0 {
+			o.Leafs = queryAll(ctx, targets, api.Leafz)
+		}
+	})
 	return o
 }
 

@@ -1,5 +1,5 @@
-// Package observe reads the Kubernetes objects of a NatsCluster's servers. All reconcile steps share this snapshot and
-// its definition of readiness.
+// Package observe reads the Kubernetes objects of a NatsCluster's servers and queries their processes. All reconcile
+// steps share this snapshot and its definition of readiness.
 package observe
 
 import (

@@ -12,37 +12,34 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// Reloader requests configuration reloads. sysapi.Client implements it.
-type Reloader interface {
-	// Reload reloads the process with the given server ID. It returns sysapi.ErrRefused if the server rejects it.
-	Reload(ctx context.Context, id string) error
-}
-
 // Actor updates ConfigMaps and requests reloads.
 type Actor struct {
-	// Applier writes the ConfigMaps.
-	Applier *apply.Applier
+	step.Env
 	// Reloader is nil without system credentials, and no reload is requested then.
-	Reloader Reloader
-	// Events reports each ConfigMap write.
-	Events events.Recorder
+	Reloader observe.Reloader
 }
 
-// Act applies every change in the plan except restarts. It continues after an error on one server.
-func (a Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, plan Plan, now time.Time) error {
-	var errs []error
-	for _, change := range plan.Changes {
-		errs = append(errs, a.applyChange(ctx, cluster, in, change, now))
+// Run applies the changes that need no restart. It continues after an error on one server.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output) (Plan, outcome.Outcome) {
+	in, now := NewInput(env, snap, rendered), env.Clock.Now()
+	plan := Decide(in, now)
+	if env.DryRun {
+		return plan, outcome.Continue()
 	}
-	return errors.Join(errs...)
+	var errs []error
+	actor := Actor{env, env.NATS.Reloader(len(plan.Changes))}
+	for _, change := range plan.Changes {
+		errs = append(errs, actor.applyChange(ctx, snap.Cluster, in, change, now))
+	}
+	return plan, step.Fail(snap.Cluster, errors.Join(errs...))
 }
 
 // Renew reloads the servers whose mounted certificates were renewed, and writes no object. in.Rendered needs only the
@@ -102,11 +99,7 @@ func (a Actor) applyChange(
 func (a Actor) put(
 	ctx context.Context, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server,
 ) error {
-	at := apply.Precondition{}
-	if server.ConfigMap != nil {
-		at = apply.At(server.ConfigMap)
-	}
-	return a.Applier.ApplyAt(ctx, cluster, desired, at)
+	return a.Applier.ApplyAt(ctx, cluster, desired, step.AsRead(server.ConfigMap))
 }
 
 // requestReload reloads the server if it is reachable. It logs at debug level, because the request is repeated on every
@@ -116,7 +109,7 @@ func (a Actor) requestReload(ctx context.Context, in Input, server string) error
 	if a.Reloader == nil || !answers {
 		return nil
 	}
-	err := withoutValues(a.Reloader.Reload(ctx, process.ID), in.Servers.Get(server))
+	err := withoutValues(a.Reloader(ctx, process.ID), in.Servers.Get(server))
 	log.FromContext(ctx).V(1).Info("Sent reload request", "server", server, "error", err)
 	return err
 }

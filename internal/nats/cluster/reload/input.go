@@ -4,6 +4,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -20,6 +21,27 @@ type Input struct {
 	Processes map[string]settled.ServerFacts
 	// Credentials is true if spec.auth.systemCredentials is set.
 	Credentials bool
+}
+
+// NewInput compares each server with its rendered objects, without API requests. A failed comparison counts as a
+// difference; the following write reports the error.
+func NewInput(env step.Env, snap observe.Snapshot, rendered render.Output) Input {
+	in := Input{
+		Rendered: rendered, Servers: snap.Known(), Processes: snap.Settled.Servers, Credentials: env.NATS.HasSystemUser(),
+		Pods: map[string]bool{}, Configs: map[string]bool{},
+	}
+	for _, wanted := range rendered.Servers {
+		server := in.Servers.Get(wanted.Name)
+		if set := server.StatefulSet; set != nil {
+			same, err := env.Applier.Matches(snap.Cluster, wanted.StatefulSetLike(set), set)
+			in.Pods[server.Name] = same && err == nil
+		}
+		if config := server.ConfigMap; config != nil {
+			same, err := env.Applier.Matches(snap.Cluster, WithApplyState(wanted.ConfigMap, config), config)
+			in.Configs[server.Name] = same && err == nil
+		}
+	}
+	return in
 }
 
 // Need is the kind of update that a server requires.

@@ -34,6 +34,11 @@ func Unsupported(cluster *v1beta1.NatsCluster, server string) string {
 	return ""
 }
 
+// CannotReplace returns why the cluster's servers cannot be replaced, or "".
+func CannotReplace(cluster *v1beta1.NatsCluster) string {
+	return Unsupported(cluster, render.ServerName(cluster.Name, 0))
+}
+
 func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Cluster), v.server.Name) }
 
 // isLost reports whether the user has given up the server's data, and Kubernetes confirms that it cannot start.

@@ -1,5 +1,4 @@
-// Package removal decides how to take a JetStream server out of its cluster, for a scale-down or a replacement. It does
-// no I/O.
+// Package removal decides how to take a JetStream server out of its cluster, for a scale-down or a replacement.
 //
 // One server at a time passes through the phases in status.removals. Its Raft groups are evacuated, it gives up the
 // meta leadership, it is removed from the meta group, and its StatefulSet, PVC and ConfigMap are deleted. If the spec
@@ -18,7 +17,7 @@
 // The phase alone never justifies an action: the servers must confirm the evacuation again before the removal, and
 // both before every deletion.
 //
-// Stale cache or two leaders: the journal is written with a resourceVersion precondition. Before an action, the caller
+// Stale cache or two leaders: the journal is written with a resourceVersion precondition. Before an action, the Actor
 // decides again from uncached reads and checks that the NatsCluster is unchanged. Deletions have UID preconditions.
 //
 // NATS has no conditional removal, and would recreate a single-replica stream empty if it was placed on the server

@@ -12,53 +12,140 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// Actor performs rollout steps.
+// An Actor advances a rollout.
 type Actor struct {
-	// Applier writes the servers' objects.
-	Applier *apply.Applier
-	// Reread builds a new Input from the API server and a new observation of the servers.
-	Reread func(ctx context.Context) Input
+	step.Env
+	Rendered render.Output
+	// Outdated lists the servers that wait for a new volume, and Removal is the result of the removal step.
+	Outdated []string
+	Removal  *removal.Plan
+	// Reread takes a snapshot from the API server.
+	Reread func(context.Context) observe.Snapshot
+	// Journal writes the result to the cluster's status.
+	Journal func(context.Context, Result) error
 }
 
-// Act re-reads the state and performs step if Decide still chooses it. Otherwise it returns an outcome that requeues.
-// The caller must journal the step first. The error reports a failed write other than a conflict.
-func (a *Actor) Act(
-	ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, step Step,
-) (outcome.Outcome, error) {
-	in := a.Reread(ctx)
-	again := Decide(in, metav1.Time{})
-	if again.Step == nil || *again.Step != step {
-		return outcome.Stale(fmt.Sprintf("the cluster state changed before %s of %s", step.Kind, step.Server)), nil
+// Result is the decision of Actor.Run.
+type Result struct {
+	// Plan is nil if the journal must stay as it is.
+	Plan *Plan
+	// Restarts maps each server with a pending restart to the reason.
+	Restarts map[string]string
+	// Skipped is true if the state changed before the step could be performed.
+	Skipped bool
+}
+
+// Due reports whether a server can be restarted now. changes is the result of the reload step.
+func (a Actor) Due(snap observe.Snapshot, changes reload.Plan) bool {
+	return Decide(a.input(snap, changes), metav1.Time{}).Step != nil
+}
+
+// Run decides the next step, journals it, and then performs it. changes is the result of the reload step.
+func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Plan) (Result, outcome.Outcome) {
+	cluster, in := snap.Cluster, a.input(snap, changes)
+	plan := Decide(in, metav1.NewTime(a.Clock.Now()))
+	result := Result{Plan: &plan, Restarts: in.pendingRestarts()}
+	if a.DryRun {
+		return result, outcome.Continue()
 	}
-	servers, _ := in.Servers.Get() // known, or Decide would return no step
-	var err error
-	switch step.Kind {
-	case Restart:
-		err = a.restart(ctx, cluster, out, in, servers.Get(step.Server))
-	case Remove:
-		err = a.remove(ctx, servers.Get(step.Server))
+	if err := a.fence(ctx, cluster, plan.Fence); err != nil {
+		return Result{}, outcome.Failed(err)
 	}
-	switch {
-	case apierrors.IsConflict(err):
-		return outcome.Stale(fmt.Sprintf("%s was modified concurrently", step.Server)), nil
-	case err != nil:
-		return outcome.Continue(), fmt.Errorf("%s of %s: %w", step.Kind, step.Server, err)
+	if plan.Step != nil {
+		if err := a.Journal(ctx, result); err != nil {
+			return result, outcome.Failed(err)
+		}
 	}
-	return outcome.Continue(), nil
+	if out := ConsumeForceStep(ctx, a.Env, cluster, plan.Forced); out.Stops() || plan.Step == nil {
+		return result, out
+	}
+	stale, err := a.perform(ctx, in.Journal, *plan.Step)
+	if err != nil {
+		return result, step.Fail(cluster, fmt.Errorf("%s of %s: %w", plan.Step.Kind, plan.Step.Server, err))
+	}
+	if result.Skipped = stale; stale {
+		if plan.Forced {
+			a.Events.Warning(cluster, nil, "ForceStepFailed", "ForceStep", fmt.Sprintf(
+				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.",
+				plan.Step.Server, v1beta1.AnnotationForceStep))
+		}
+		return result, outcome.Stale("the cluster state changed before the step for " + plan.Step.Server)
+	}
+	a.record(snap, plan, result.Restarts[plan.Step.Server])
+	return result, outcome.Retry(step.WhenBusy, "step taken")
+}
+
+// perform re-reads the state and performs next if Decide still chooses it. It decides with the journal from before the
+// step, because the updated one would exempt the step's server from gates that must still apply.
+func (a Actor) perform(ctx context.Context, journal *v1beta1.RolloutStatus, next Step) (stale bool, err error) {
+	fresh := a.Reread(ctx)
+	in := a.input(fresh, reload.Decide(reload.NewInput(a.Env, fresh, a.Rendered), a.Clock.Now()))
+	in.Journal = journal
+	if again := Decide(in, metav1.Time{}); again.Step == nil || *again.Step != next {
+		return true, nil
+	}
+	switch server := fresh.Known().Get(next.Server); {
+	case next.Kind == Restart:
+		err = a.restart(ctx, fresh.Cluster, in, server)
+	case server.StatefulSet != nil:
+		err = a.Applier.Delete(ctx, server.StatefulSet, apply.At(server.StatefulSet))
+	default:
+		err = a.Applier.Delete(ctx, server.ConfigMap, apply.At(server.ConfigMap))
+	}
+	if apierrors.IsConflict(err) {
+		return true, nil
+	}
+	return false, err
+}
+
+func (a Actor) record(snap observe.Snapshot, plan Plan, reason string) {
+	server := snap.Known().Get(plan.Step.Server)
+	note := "Removing server " + server.Name
+	if plan.Step.Kind == Restart {
+		note = msgfmt.Because("Restarting server "+server.Name, reason)
+	}
+	if plan.Forced {
+		note += " (forced by " + v1beta1.AnnotationForceStep + ")"
+	}
+	a.Events.Action(snap.Cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
+	a.Events.Discard(snap.Cluster, server.Pod, "server "+server.Name+" restarts",
+		Loss(snap.Cluster, server, snap.Settled, plan.Forced))
+}
+
+// ConsumeForceStep removes the force-step annotation, whatever its value, and warns unless it was used. Call it also if
+// the reconcile stops before the rollout, or the stale request could force a later restart.
+func ConsumeForceStep(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, used bool) outcome.Outcome {
+	server, requested := cluster.Annotations[v1beta1.AnnotationForceStep]
+	if !requested {
+		return outcome.Continue()
+	}
+	without, err := apply.Patch(ctx, env.Client, cluster, func(cluster *v1beta1.NatsCluster) {
+		delete(cluster.Annotations, v1beta1.AnnotationForceStep)
+	})
+	if err != nil {
+		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep, cluster.Name, err))
+	}
+	cluster.ResourceVersion = without.ResourceVersion
+	if !used {
+		env.Events.Warning(cluster, nil, "ForceStepIgnored", "ForceStep", fmt.Sprintf(
+			"Ignored and removed %s: no restart of server %q is pending.", v1beta1.AnnotationForceStep, server))
+	}
+	return outcome.Continue()
 }
 
 // restart marks the Pod, writes the ConfigMap and the Pod template, and deletes the Pod. It leaves the Pod running if
 // it only reverts a manual edit that the server never used.
-func (a *Actor) restart(
-	ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, in Input, server observe.Server,
-) error {
-	wanted, planned := out.Server(server.Name)
+func (a Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, server observe.Server) error {
+	wanted, planned := a.Rendered.Server(server.Name)
 	if !planned {
 		return fmt.Errorf("%s is not rendered", server.Name)
 	}
@@ -69,10 +156,7 @@ func (a *Actor) restart(
 	if err := markDowngrade(ctx, a.Applier, cluster, server); err != nil {
 		return err
 	}
-	config, set := apply.Precondition{}, apply.Precondition{}
-	if server.ConfigMap != nil {
-		config = apply.At(server.ConfigMap)
-	}
+	var set apply.Precondition
 	pod, err := a.podToDelete(cluster, in, server, wanted)
 	if err != nil {
 		return err
@@ -82,7 +166,7 @@ func (a *Actor) restart(
 			return err
 		}
 	}
-	if err := a.Applier.ApplyAt(ctx, cluster, wanted.ConfigMap, config); err != nil {
+	if err := a.Applier.ApplyAt(ctx, cluster, wanted.ConfigMap, step.AsRead(server.ConfigMap)); err != nil {
 		return err
 	}
 	if err := a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set); err != nil || pod == nil {
@@ -106,7 +190,7 @@ func markDowngrade(ctx context.Context, a *apply.Applier, cluster *v1beta1.NatsC
 
 // podToDelete returns the server's Pod if it is certain to need a restart, and nil otherwise. If the Pod turns out to
 // be outdated once its StatefulSet is restored, a second step deletes it.
-func (a *Actor) podToDelete(
+func (a Actor) podToDelete(
 	cluster *v1beta1.NatsCluster, in Input, server observe.Server, wanted render.Server,
 ) (*corev1.Pod, error) {
 	if server.StatefulSet == nil || server.Pod == nil || server.Pod.DeletionTimestamp != nil {
@@ -130,31 +214,29 @@ func (in Input) drifted(server observe.Server, wanted render.Server) bool {
 	return process.ConfigRevision != in.Target || had != has && process.ConfigDigest == reload.Digest(had)
 }
 
-// remove deletes the StatefulSet or, once that is gone, the ConfigMap.
-func (a *Actor) remove(ctx context.Context, server observe.Server) error {
-	if server.StatefulSet != nil {
-		return a.Applier.Delete(ctx, server.StatefulSet, apply.At(server.StatefulSet))
+// fence changes the resourceVersion of the named server's StatefulSet, if any, so that in-flight writes from an earlier
+// leader fail their precondition.
+func (a Actor) fence(ctx context.Context, cluster *v1beta1.NatsCluster, server string) error {
+	if server == "" {
+		return nil
 	}
-	return a.Applier.Delete(ctx, server.ConfigMap, apply.At(server.ConfigMap))
-}
-
-// Fence changes the resourceVersion of the server's StatefulSet, so that in-flight writes from an earlier leader fail
-// their precondition.
-func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server string) error {
 	servers, known := a.Reread(ctx).Servers.Get()
 	if !known {
 		return fmt.Errorf("fencing StatefulSet %s: the servers' objects could not be read", server)
 	}
-	if live := servers.Get(server); live.StatefulSet != nil {
-		_, err := a.annotateFence(ctx, cluster, live, nil)
-		return err
+	if live := servers.Get(server); live.StatefulSet != nil { // a write for a StatefulSet that is gone fails anyway
+		if _, err := a.annotateFence(ctx, cluster, live, nil); err != nil {
+			return err
+		}
 	}
-	return nil // a write for a StatefulSet that is gone fails anyway
+	a.Events.Action(cluster, nil, "RolloutStepCancelled", "Fence",
+		"Cancelled the pending step for server "+server+" and invalidated its in-flight writes")
+	return nil
 }
 
 // annotateFence sets the fence annotation on the StatefulSet, marks restart for deletion unless it is nil, and returns
 // the new precondition. It uses a separate field owner because the annotations are not rendered.
-func (a *Actor) annotateFence(
+func (a Actor) annotateFence(
 	ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart *corev1.Pod,
 ) (apply.Precondition, error) {
 	fenced, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {

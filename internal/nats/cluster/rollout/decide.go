@@ -25,7 +25,7 @@ type Plan struct {
 	Paused bool
 	// Forced is true if the force-step annotation overrides the gates.
 	Forced bool
-	// Fence names a server whose journalled step is being abandoned. Call Actor.Fence before writing Journal, because a
+	// Fence names a server whose journalled step is being abandoned. It is fenced before Journal is written, because a
 	// write for that step may still be in flight.
 	Fence string
 	// Journal must be written to status.rollout before Step is performed. It is nil outside a rollout.

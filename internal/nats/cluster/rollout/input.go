@@ -1,11 +1,17 @@
 package rollout
 
 import (
+	"slices"
 	"time"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -41,6 +47,51 @@ type Input struct {
 	Force string
 	// Journal is status.rollout; nil outside a rollout.
 	Journal *v1beta1.RolloutStatus
+}
+
+func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
+	cluster, js := snap.Cluster, snap.Cluster.Spec.JetStream
+	in := Input{
+		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Settled: snap.Settled,
+		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
+		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
+		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: cluster.Annotations[v1beta1.AnnotationForceStep],
+		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)),
+	}
+	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
+		in.Removing = a.Removal.Server
+	}
+	for _, wanted := range a.Rendered.Servers {
+		in.Planned = append(in.Planned, wanted.Name)
+	}
+	for _, server := range snap.Known() {
+		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name).ConfigRevision)
+		if server.Unfinished(a.Applier, in.Target) { // finishing a creation needs no restart
+			delete(in.Restarts, server.Name)
+		}
+		// Servers keep their ephemeral storage until they are replaced.
+		in.Ephemeral = in.Ephemeral || slices.Contains(a.Outdated, server.Name) && server.StatefulSet != nil &&
+			len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0
+	}
+	return in
+}
+
+// served reports whether the revision that the server last reported matches its Pod or ConfigMap.
+func served(server observe.Server, revision string) bool {
+	const key = v1beta1.AnnotationConfigRevision
+	return revision != "" && (server.Pod != nil && server.Pod.Annotations[key] == revision ||
+		server.ConfigMap != nil && server.ConfigMap.Annotations[key] == revision)
+}
+
+func (in Input) pendingRestarts() map[string]string {
+	found := map[string]string{}
+	servers, _ := in.Servers.Get()
+	for _, name := range in.Planned {
+		if in.needsRestart(servers.Get(name)) {
+			found[name] = in.RestartReason(name)
+		}
+	}
+	return found
 }
 
 // RestartReason returns why the named server needs a restart, or "" if it only has to complete an earlier one.

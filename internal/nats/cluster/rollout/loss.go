@@ -27,3 +27,13 @@ func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.V
 	}
 	return lost
 }
+
+// TotalLoss returns the Loss of the named servers, or of all servers.
+func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) (lost loss.Loss) {
+	for _, server := range snap.Known() {
+		if len(names) == 0 || slices.Contains(names, server.Name) {
+			lost = append(lost, Loss(snap.Cluster, server, snap.Settled, ungated)...)
+		}
+	}
+	return lost
+}

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"slices"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -33,4 +35,12 @@ func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Conditio
 	}
 	next.Inventory = ptr.Deref(r.Inventory, next.Inventory)
 	return conditions
+}
+
+// linksDown reports whether a configured gateway or leaf remote is not known to be connected.
+func linksDown(cluster *v1beta1.NatsCluster) bool {
+	return slices.ContainsFunc(cluster.Status.Conditions, func(c metav1.Condition) bool {
+		return (c.Type == v1beta1.ConditionGatewaysConnected || c.Type == v1beta1.ConditionLeafnodesConnected) &&
+			c.Status != metav1.ConditionTrue
+	})
 }

@@ -1,5 +1,5 @@
-// Package status builds a NatsCluster's status from the results of a reconcile. It does no I/O. Messages contain no
-// elapsed times, so an unchanged state causes no status write.
+// Package status turns the results of a reconcile into a NatsCluster's status, the next poll, or a preview. It does no
+// I/O. Messages contain no elapsed times, so an unchanged state causes no status write.
 package status
 
 import (
@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
@@ -56,8 +57,11 @@ type Report struct {
 	Rollout *rollout.Plan
 	// Removal is the plan for a scale-down or replacement. nil preserves status.removals.
 	Removal *removal.Plan
-	// RestartReason is the reason for the next restart, or "".
+	// Restarts maps each server with a pending restart to the reason. RestartReason is that of the next one, or "".
+	Restarts      map[string]string
 	RestartReason string
+	// BudgetStale is true if the PodDisruptionBudget must be written again.
+	BudgetStale bool
 	// Links holds the gateway and leaf node connections, and Resolved the remotes that should be connected.
 	Links    links.Observation
 	Resolved links.Resolved
@@ -81,7 +85,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		next.Version = commonVersion(r, next)
 	}
 	next.NeverReady = nil
-	if r.NeverReady() {
+	if r.snapshot().NeverReady() {
 		next.NeverReady = new(true)
 	}
 	if r.Removal != nil {
@@ -113,17 +117,8 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	return next
 }
 
-// NeverReady reports whether no server is or has been ready. A leader or stored messages also prove that one has.
-func (r Report) NeverReady() bool {
-	if status := r.Cluster.Status; status.ObservedGeneration != 0 && status.NeverReady == nil {
-		return false
-	}
-	servers, known := r.Servers.Get()
-	return known && !slices.ContainsFunc(servers.Existing(), func(server observe.Server) bool {
-		process := r.Settled.Servers[server.Name]
-		return server.WithoutSidecars().NotServing() == "" || server.Name == r.Settled.MetaLeader ||
-			process.File.Used+process.Memory.Used > 0
-	})
+func (r Report) snapshot() observe.Snapshot {
+	return observe.Snapshot{Cluster: r.Cluster, Servers: r.Servers, Settled: r.Settled}
 }
 
 // whyUnready returns what Kubernetes and the server report about a server that is not ready, or "".
@@ -281,4 +276,34 @@ func jetstreamStatus(r Report) *v1beta1.JetStreamStatus {
 
 func condition(kind string, value metav1.ConditionStatus, reason, message string) metav1.Condition {
 	return metav1.Condition{Type: kind, Status: value, Reason: reason, Message: message}
+}
+
+// fastPollWindow limits how long a closed gate is polled rapidly, because each poll reads every stream's state.
+const fastPollWindow = 10 * time.Minute
+
+// NextPoll returns the delay until the next reconcile, once the status is written. resync applies to a healthy cluster.
+func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
+	rolling := r.Rollout != nil && r.Rollout.Journal != nil
+	switch {
+	case r.busy(rolling, now):
+		return step.WhenBusy
+	case r.Removal != nil, rolling, !r.Settled.Settled, len(r.Settled.MissingRoutes("")) > 0, r.Blocker != nil,
+		r.Deletion.Reason != "", len(r.Expansion.Refused) > 0, linksDown(r.Cluster):
+		return step.WhenUnsettled
+	}
+	return cmp.Or(resync, step.WhenSettled)
+}
+
+// busy reports whether an operation is expected to advance within seconds.
+func (r Report) busy(rolling bool, now time.Time) bool {
+	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
+	switch {
+	case r.Withdrawal.Open != "":
+		return true
+	case r.Removal != nil:
+		active := removal.Active(r.Removal.Journal)
+		return r.Removal.Waiting == "" || active != nil && active.Phase != v1beta1.RemovalRejoining && recent(active.Since)
+	}
+	return len(r.Workload.Create)+len(r.Reload.Pending()) > 0 || r.BudgetStale ||
+		rolling && !r.Rollout.Paused && (r.Rollout.Journal.Gate == nil || recent(r.Rollout.Journal.Gate.Since))
 }

@@ -3,25 +3,30 @@ package storage
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // Expansion describes the PVCs that are smaller than the spec requests, with one clause for each.
 type Expansion struct {
 	// InProgress has the PVCs that are growing, and Refused those that cannot.
 	InProgress, Refused []string
-	// Unsupported names the servers whose StorageClass cannot expand volumes at all.
-	Unsupported []string
+	// Outdated names the servers that need a new volume: their PVC template has changed, or their StorageClass cannot
+	// expand volumes at all.
+	Outdated []string
 }
 
 // undersized returns the requested size and the planned servers whose bound PVC has less.
@@ -49,29 +54,36 @@ func SmallestUndersized(cluster *v1beta1.NatsCluster, servers observe.Servers) i
 	return smallest
 }
 
-// Expand raises the storage request of every undersized PVC. The API server checks the StorageClass and quotas, so the
-// controller needs no cluster-wide permission. A refusal is part of the result, not an error.
-func Expand(
-	ctx context.Context, writer client.Client, recorder events.Recorder, cluster *v1beta1.NatsCluster,
-	servers observe.Servers,
-) (Expansion, error) {
-	var result Expansion
-	size, found := undersized(cluster, servers)
+// Run raises the storage request of every undersized PVC, and finds the servers that need a new volume instead, whose
+// rendered StatefulSets keep the current one. Expansion needs no gate, because it does not interrupt a server.
+//
+// The API server checks the StorageClass and quotas, so the controller needs no cluster-wide permission. A refusal is
+// part of the result, not an error. A dry run relies on a dry-run client.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output,
+) (Expansion, outcome.Outcome) {
+	cluster, result := snap.Cluster, Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
+	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster) == ""
+	size, found := undersized(cluster, slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
+		return slices.Contains(result.Outdated, s.Name)
+	}))
 	for _, server := range found {
 		pvc := server.PVC
 		if pvc.Spec.Resources.Requests.Storage().Cmp(size) < 0 {
-			_, err := pvcs.Expand(ctx, writer, pvc, size)
+			_, err := pvcs.Expand(ctx, env.Client, pvc, size)
 			switch {
 			case apierrors.IsForbidden(err) || apierrors.IsInvalid(err):
 				result.Refused = append(result.Refused, err.Error())
-				if strings.Contains(err.Error(), "must support resize") { // unlike a quota, this does not affect a new PVC
-					result.Unsupported = append(result.Unsupported, server.Name)
+				// Unlike a quota, this does not affect a new PVC.
+				if canReplace && strings.Contains(err.Error(), "must support resize") {
+					result.Outdated = append(result.Outdated, server.Name)
 				}
 				continue
 			case err != nil:
-				return result, err
+				return result, step.Fail(cluster, err)
 			}
-			recorder.Action(cluster, pvc, "VolumeExpanding", "Expand", fmt.Sprintf("Expanding PVC %s to %s", pvc.Name, &size))
+			env.Events.Action(cluster, pvc, "VolumeExpanding", "Expand",
+				fmt.Sprintf("Expanding PVC %s to %s", pvc.Name, &size))
 		}
 		if stage, infeasible := pvcs.ResizeProgress(pvc); infeasible {
 			result.Refused = append(result.Refused, "PVC "+pvc.Name+": "+stage)
@@ -79,5 +91,10 @@ func Expand(
 			result.InProgress = append(result.InProgress, "PVC "+pvc.Name+": "+stage)
 		}
 	}
-	return result, nil
+	return result, outcome.Continue()
+}
+
+// WillFinish reports whether PVCs are growing and all of them can.
+func (e Expansion) WillFinish() bool {
+	return len(e.InProgress) > 0 && len(e.Refused)+len(e.Outdated) == 0
 }

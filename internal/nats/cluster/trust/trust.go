@@ -25,8 +25,10 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 )
 
@@ -54,6 +56,23 @@ type Claims[T any] struct {
 	// Claims is nil if decoding failed. Problem then holds the error.
 	Claims  *T
 	Problem string
+}
+
+// Run resolves spec.auth.trustRef, if any, and blocks the reconcile if it cannot be used.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (*render.Trust, outcome.Outcome) {
+	if snap.Cluster.Spec.Auth == nil {
+		return nil, outcome.Continue()
+	}
+	// Servers that were never ready are recreated with another system account, and their PVCs are checked then.
+	neverReady := snap.NeverReady()
+	servers := slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
+		return neverReady || s.Edited(env.Applier)
+	})
+	plan := Decide(Read(ctx, env.Client, snap.Cluster, fact.Known(servers)), env.Clock.Now())
+	if plan.Trust == nil {
+		return nil, step.Block(plan.Reason, plan.Message)
+	}
+	return plan.Trust, outcome.Continue()
 }
 
 // Read builds the Input for a NatsCluster. spec.auth must be set.

@@ -14,6 +14,7 @@
 package withdraw
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -36,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -46,7 +49,18 @@ type Step struct {
 	Events  events.Recorder
 	Cluster *v1beta1.NatsCluster
 	// Observe queries the servers. Its Reloader is nil if the system account is unavailable.
-	Observe func(context.Context, observe.Servers) (settled.Verdict, reload.Reloader)
+	Observe func(context.Context, observe.Servers) (settled.Verdict, observe.Reloader)
+}
+
+// Run withdraws the cluster's leaf remotes that lost their grant. It never stops the reconcile.
+func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) Result {
+	s := Step{Applier: env.Applier, Events: env.Events, Cluster: cluster, Observe: env.NATS.CheckAnyway}
+	result, err := s.Run(ctx, env.Clock.Now())
+	if err != nil {
+		log.FromContext(ctx).Error(err, "Cannot withdraw a leaf remote")
+		result.Open = cmp.Or(result.Open, "A withdrawn remote may still be connected.")
+	}
+	return result
 }
 
 // Result describes the remotes that have no grant.
@@ -197,7 +211,7 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 	for _, server := range plan.open {
 		open = append(open, server.Name)
 		if process, answers := verdict.Servers[server.Name]; answers && reloader != nil {
-			_ = reloader.Reload(ctx, process.ID) // repeated until the server reports the configuration
+			_ = reloader(ctx, process.ID) // repeated until the server reports the configuration
 		}
 	}
 	if plan.overdue != nil && plan.blocked == nil {

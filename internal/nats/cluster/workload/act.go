@@ -12,19 +12,57 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// Act applies the shared objects and creates the servers in the plan. It checks every object first and reports all
+// Result describes the optional objects after Run.
+type Result struct {
+	// Inventory is the new status.inventory, or nil to keep it.
+	Inventory *[]string
+	// PodMonitor is the PodMonitorReady condition, or nil.
+	PodMonitor *metav1.Condition
+	// Certificates is the argument of Run, with what cert-manager still has to issue.
+	Certificates certificates.Result
+}
+
+// Run carries out the plan. It stops the reconcile unless the servers are ready to be updated.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output, plan Plan, certs certificates.Result,
+) (Result, outcome.Outcome) {
+	result := Result{Certificates: certs}
+	switch {
+	case plan.Blocker != nil:
+		return result, plan.Blocker.Outcome()
+	case plan.Unknown != "":
+		return result, outcome.Retry(step.WhenBusy, plan.Unknown)
+	case !env.DryRun:
+		err := (&inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}).sync(ctx, rendered, &result)
+		if err != nil {
+			plan.Create = nil // a server could mount a foreign Secret
+		}
+		if err = errors.Join(certs.Conflict, err, act(ctx, env, snap, rendered, plan)); err != nil {
+			return result, step.Fail(snap.Cluster, err)
+		}
+	}
+	if len(plan.Discard) > 0 || plan.Held != "" {
+		return result, outcome.Retry(step.WhenBusy, "creating servers")
+	}
+	if waiting := result.Certificates.Waiting; len(waiting) > 0 { // do not restart servers while a certificate is missing
+		return result, outcome.Retry(step.WhenUnsettled, waiting[0].Message)
+	}
+	return result, outcome.Continue()
+}
+
+// act applies the shared objects and creates the servers in the plan. It checks every object first and reports all
 // ownership conflicts together. After any such error it creates no server, which could otherwise load a foreign
 // ConfigMap or wait for peers that cannot start.
-func Act(
-	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
-	out render.Output, servers observe.Servers, plan Plan,
-) error {
-	errs := []error{applyShared(ctx, applier, recorder, cluster, out.Shared)}
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Output, plan Plan) error {
+	applier, cluster := env.Applier, snap.Cluster
+	errs := []error{applyShared(ctx, env, cluster, out.Shared)}
 	for _, server := range out.Servers {
 		errs = append(errs, applier.Check(ctx, cluster, server.ConfigMap), applier.Check(ctx, cluster, server.StatefulSet))
 	}
@@ -35,7 +73,7 @@ func Act(
 		if err := applier.Delete(ctx, object, apply.At(object)); err != nil {
 			return err
 		}
-		recorder.Action(cluster, object, "ObjectDeleted", "Delete",
+		env.Events.Action(cluster, object, "ObjectDeleted", "Delete",
 			"Deleted "+object.GetName()+", which has no data, to apply the corrected spec")
 	}
 	for ordinal, server := range out.Servers {
@@ -43,7 +81,7 @@ func Act(
 			if plan.Held != "" {
 				server.ConfigMap = render.Unelectable(server.ConfigMap, ordinal)
 			}
-			errs = append(errs, create(ctx, applier, recorder, cluster, server, servers.Get(server.Name)))
+			errs = append(errs, create(ctx, env, cluster, server, snap.Known().Get(server.Name)))
 		}
 	}
 	return errors.Join(errs...)
@@ -52,61 +90,39 @@ func Act(
 // create creates or completes a server's objects, provided they have not changed since they were read. The ConfigMap
 // comes first, so that the Pod cannot start with an old or foreign one.
 func create(
-	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
-	wanted render.Server, seen observe.Server,
+	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, wanted render.Server, seen observe.Server,
 ) error {
-	config, set := apply.Precondition{}, apply.Precondition{}
-	if seen.ConfigMap != nil {
-		config = apply.At(seen.ConfigMap)
-	}
-	if seen.StatefulSet != nil {
-		set = apply.At(seen.StatefulSet)
-	}
-	if err := applier.ApplyAt(ctx, cluster, wanted.ConfigMap, config); err != nil {
+	if err := env.Applier.ApplyAt(ctx, cluster, wanted.ConfigMap, step.AsRead(seen.ConfigMap)); err != nil {
 		return err
 	}
-	if err := applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set); err != nil {
+	if err := env.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, step.AsRead(seen.StatefulSet)); err != nil {
 		return err
 	}
-	recorder.Action(cluster, wanted.StatefulSet, "ServerCreated", "Create", "Created server "+wanted.Name)
+	env.Events.Action(cluster, wanted.StatefulSet, "ServerCreated", "Create", "Created server "+wanted.Name)
 	return nil
 }
 
 // applyShared applies the shared objects and deletes the NetworkPolicy if it is no longer among them.
-func applyShared(
-	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
-	shared []client.Object,
-) error {
+func applyShared(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, shared []client.Object) error {
 	var errs []error
 	hasPolicy := false
 	for _, object := range shared {
-		kind := object.GetObjectKind().GroupVersionKind().Kind
-		hasPolicy = hasPolicy || kind == "NetworkPolicy"
-		changed, err := applier.Apply(ctx, cluster, object)
-		if changed && err == nil {
-			recorder.Action(cluster, object, "ObjectApplied", "Apply", "Applied "+kind+" "+object.GetName())
-		}
-		errs = append(errs, err)
+		hasPolicy = hasPolicy || object.GetObjectKind().GroupVersionKind().Kind == "NetworkPolicy"
+		errs = append(errs, env.Apply(ctx, cluster, object))
 	}
 	if !hasPolicy {
-		errs = append(errs, deletePolicy(ctx, applier, recorder, cluster))
+		errs = append(errs, deletePolicy(ctx, env, cluster))
 	}
 	return errors.Join(errs...)
 }
 
-func deletePolicy(
-	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
-) error {
+func deletePolicy(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) error {
 	policy := &networkingv1.NetworkPolicy{}
-	if err := applier.Client.Get(ctx, client.ObjectKeyFromObject(cluster), policy); err != nil {
+	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), policy); err != nil {
 		return client.IgnoreNotFound(fmt.Errorf("reading NetworkPolicy %s: %w", cluster.Name, err))
 	}
 	if !metav1.IsControlledBy(policy, cluster) || policy.DeletionTimestamp != nil {
 		return nil
 	}
-	if err := applier.Delete(ctx, policy, apply.At(policy)); err != nil {
-		return err
-	}
-	recorder.Action(cluster, policy, "ObjectDeleted", "Delete", "Deleted NetworkPolicy "+policy.Name)
-	return nil
+	return env.Delete(ctx, cluster, "NetworkPolicy", policy)
 }

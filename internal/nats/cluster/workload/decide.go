@@ -13,8 +13,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // Blocker explains why the controller must not write any of the cluster's objects.
@@ -23,6 +25,14 @@ type Blocker struct {
 	Reason string
 	// Message describes the problem and how to fix it.
 	Message string
+}
+
+// Outcome blocks the reconcile unless b is nil.
+func (b *Blocker) Outcome() outcome.Outcome {
+	if b == nil {
+		return outcome.Continue()
+	}
+	return step.Block(b.Reason, b.Message)
 }
 
 // Plan lists the servers to create.
@@ -303,7 +313,7 @@ func checkScaleDown(in Input, servers observe.Servers) *Blocker {
 	var surplus []string
 	most := 0
 	for _, server := range servers.Existing() {
-		if !planned(in.Rendered, server.Name) && (in.LastVersion[server.Name] != "" || !NeverStarted(server)) {
+		if !planned(in.Rendered, server.Name) && (in.LastVersion[server.Name] != "" || !server.NeverStarted()) {
 			surplus = append(surplus, server.Name)
 			most = server.Ordinal + 1 // servers are sorted by ordinal
 		}
@@ -343,15 +353,6 @@ func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
 			"Set spec.replicas to %d, or delete these PVCs if their data is not needed.", len(in.Rendered.Servers),
 			msgfmt.Names(retained), most),
 	}
-}
-
-// NeverStarted reports whether the server's Pod is refused or has never started, and its PVC is not older than its
-// StatefulSet. If it has never reported a version either, it has no data, so the user can revert a failed scale-up.
-func NeverStarted(server observe.Server) bool {
-	retained := server.PVC != nil && server.StatefulSet != nil &&
-		server.PVC.CreationTimestamp.Before(&server.StatefulSet.CreationTimestamp)
-	return (server.Pod != nil || server.PodRefused()) && !server.HasRun() &&
-		!retained
 }
 
 // checkPVCTemplate blocks changes to the PVC template unless the servers can be replaced.

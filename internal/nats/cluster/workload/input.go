@@ -1,13 +1,26 @@
 package workload
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // Input is the observed state that Decide uses.
@@ -44,6 +57,65 @@ type Input struct {
 	Supercluster Supercluster
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
+}
+
+// NewInput returns the Input without CertificateMissing and Supercluster.
+func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Output) Input {
+	cluster := snap.Cluster
+	in := Input{
+		Rendered: rendered, JetStream: cluster.Spec.JetStream != nil, Servers: snap.Servers, NeverReady: snap.NeverReady(),
+		Deleting: snap.InPhase(v1beta1.RemovalDeleting), CannotRemove: removal.Unsupported(cluster, ""),
+		CannotReplace: removal.CannotReplace(cluster), Routes: render.RoutesSecret(cluster),
+		Created: cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
+		RolloutMinors: ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
+		Unfinished:    map[string]bool{}, Edited: map[string]bool{},
+		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{},
+	}
+	for _, server := range cluster.Status.Servers {
+		in.LastVersion[server.Name] = server.Version
+	}
+	for _, server := range snap.Known() {
+		in.Unfinished[server.Name] = server.Unfinished(applier, rendered.Revision)
+		in.Edited[server.Name] = server.Edited(applier)
+		if process, answers := snap.Settled.Servers[server.Name]; answers {
+			in.LastVersion[server.Name] = process.Version
+			in.VersionConfirmed[server.Name] = server.NotReady() == "" && server.ImageTag() == process.Version
+		}
+	}
+	return in
+}
+
+// ReadExtraConfig returns the value that spec.extraConfig.secretKeyRef selects, if any.
+func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.NatsCluster) ([]byte, outcome.Outcome) {
+	ref := cluster.Spec.ExtraConfig.SecretKeyRef
+	if ref.Name == "" {
+		return nil, outcome.Continue()
+	}
+	var secret corev1.Secret
+	err := client.IgnoreNotFound(live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, &secret))
+	// An empty value is more likely a failed sync than a request to turn off authentication.
+	if err == nil && len(bytes.TrimSpace(secret.Data[ref.Key])) == 0 {
+		return nil, step.Block(v1beta1.ReasonExtraConfigNotReady, fmt.Sprintf(
+			"Key %s of Secret %s is missing or empty. Create it, or correct spec.extraConfig.", ref.Key, ref.Name))
+	}
+	return secret.Data[ref.Key], step.Fail(cluster, err)
+}
+
+// Render adds the certificates and the removal in progress to in, and returns the desired objects.
+func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (*render.Output, outcome.Outcome) {
+	in.ClientTLS, in.RoutesTLS, in.ListenerTLS = certs.Client, certs.Routes, certs.Listeners
+	in.Cordoned = snap.InPhase(v1beta1.RemovalEvacuating, v1beta1.RemovalRemoved, v1beta1.RemovalDeleting)
+	for _, name := range snap.Surplus() {
+		in.Leaving = append(in.Leaving, snap.Known().Get(name).Ordinal)
+	}
+	out, err := render.Render(in)
+	if unsupported, is := errors.AsType[*render.UnsupportedError](err); is {
+		return nil, step.Block(v1beta1.ReasonUnsupportedSpec, unsupported.Error())
+	} else if err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	PreservePVCTemplates(out, snap.Known())
+	return &out, outcome.Continue()
 }
 
 // storeMode is the mode of the server that wrote a JetStream directory.

@@ -3,10 +3,12 @@ package workload
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -15,43 +17,98 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// An Inventory applies the objects of optional features and cleans up those that are no longer wanted. Most of their
+// An inventory applies the objects of optional features and cleans up those that are no longer wanted. Most of their
 // kinds are not cached, so it works from status.inventory and sends no request for a feature that was never used.
-type Inventory struct {
-	Applier *apply.Applier
-	Events  events.Recorder
+type inventory struct {
+	step.Env
 	Cluster *v1beta1.NatsCluster
 	Servers observe.Servers
 	// Entries lists the objects that are still needed, as Kind/name.
 	Entries []string
 }
 
-// Apply creates or updates the object and records it.
-func (i *Inventory) Apply(ctx context.Context, object client.Object) error {
+// sync maintains the Services, Secrets, Certificates and PodMonitor of optional features.
+func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Result) error {
+	errs := []error{i.requestCertificates(ctx, &into.Certificates), i.ensurePodMonitor(ctx, into)}
+	for _, object := range rendered.Optional {
+		errs = append(errs, i.add(ctx, object))
+	}
+	err := errors.Join(errs...)
+	if err == nil {
+		err = i.prune(ctx)
+	}
+	if err != nil {
+		i.Entries = append(i.Entries, i.Cluster.Status.Inventory...)
+	}
+	into.Inventory = new(slices.Compact(slices.Sorted(slices.Values(i.Entries))))
+	return err
+}
+
+func (i *inventory) requestCertificates(ctx context.Context, certs *certificates.Result) error {
+	var errs []error
+	for _, wanted := range render.ManagedCertificates(i.Cluster) {
+		if wanted.Object == nil {
+			certs.Block(wanted.Listener, "The gateway certificate needs a host name: "+
+				"set gateway.advertise, or add this cluster to gateway.remotes")
+			continue
+		}
+		err := i.add(ctx, wanted.Object)
+		if notInstalled(err) {
+			certs.Block(wanted.Listener, "cert-manager is not installed: install it, or use secretRef for the "+
+				wanted.Listener+" certificate")
+			continue
+		}
+		errs = append(errs, err)
+		certs.Explain(wanted.Listener,
+			fmt.Sprintf("see kubectl describe certificate %s -n %s", wanted.Object.GetName(), i.Cluster.Namespace))
+	}
+	return errors.Join(errs...)
+}
+
+// notInstalled reports whether a write failed for lack of a CRD. NotFound means that the CRD was known earlier.
+func notInstalled(err error) bool { return apimeta.IsNoMatchError(err) || apierrors.IsNotFound(err) }
+
+func (i *inventory) ensurePodMonitor(ctx context.Context, into *Result) error {
+	monitor := render.PodMonitor(i.Cluster)
+	if monitor == nil {
+		return nil
+	}
+	condition := &metav1.Condition{
+		Type: v1beta1.ConditionPodMonitorReady, Status: metav1.ConditionTrue, Reason: v1beta1.ReasonPodMonitorApplied,
+		Message: "The PodMonitor is up to date.",
+	}
+	if err := i.add(ctx, monitor); notInstalled(err) {
+		condition.Status, condition.Reason = metav1.ConditionFalse, v1beta1.ReasonPodMonitorUnavailable
+		condition.Message = "The PodMonitor CRD is missing. Install the Prometheus Operator, or remove exporter.podMonitor."
+	} else if err != nil {
+		return err
+	}
+	into.PodMonitor = condition
+	return nil
+}
+
+// add creates or updates the object and records it.
+func (i *inventory) add(ctx context.Context, object client.Object) error {
 	if secret, is := object.(*corev1.Secret); is {
 		if err := i.keepMountedKeys(ctx, secret); err != nil {
 			return err
 		}
 	}
-	kind := object.GetObjectKind().GroupVersionKind().Kind
-	i.Entries = append(i.Entries, kind+"/"+object.GetName())
-	changed, err := i.Applier.Apply(ctx, i.Cluster, object)
-	if changed && err == nil {
-		i.Events.Action(i.Cluster, object, "ObjectApplied", "Apply", "Applied "+kind+" "+object.GetName())
-	}
-	return err
+	i.Entries = append(i.Entries, object.GetObjectKind().GroupVersionKind().Kind+"/"+object.GetName())
+	return i.Apply(ctx, i.Cluster, object)
 }
 
 // keepMountedKeys adds the files that a server with an older configuration needs to start. Credentials are not among
 // them, so a withdrawn grant removes them immediately.
-func (i *Inventory) keepMountedKeys(ctx context.Context, secret *corev1.Secret) error {
+func (i *inventory) keepMountedKeys(ctx context.Context, secret *corev1.Secret) error {
 	var live corev1.Secret
-	if err := i.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(secret), &live); err != nil {
+	if err := i.Live.Get(ctx, client.ObjectKeyFromObject(secret), &live); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	for key, value := range live.Data {
@@ -62,7 +119,7 @@ func (i *Inventory) keepMountedKeys(ctx context.Context, secret *corev1.Secret) 
 	return nil
 }
 
-func (i *Inventory) mounted(key string) bool {
+func (i *inventory) mounted(key string) bool {
 	return slices.ContainsFunc(i.Servers, func(s observe.Server) bool {
 		return s.ConfigMap != nil && strings.Contains(s.ConfigMap.Data[render.ConfigKey], "/"+key) ||
 			s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) == key ||
@@ -70,8 +127,8 @@ func (i *Inventory) mounted(key string) bool {
 	})
 }
 
-// Prune cleans up the objects in status.inventory that were not applied.
-func (i *Inventory) Prune(ctx context.Context) error {
+// prune cleans up the objects in status.inventory that were not applied.
+func (i *inventory) prune(ctx context.Context) error {
 	var errs []error
 	for _, entry := range i.Cluster.Status.Inventory {
 		switch kind, name, _ := strings.Cut(entry, "/"); {
@@ -86,9 +143,9 @@ func (i *Inventory) Prune(ctx context.Context) error {
 }
 
 // emptySecret removes the unused keys of a Secret, which the controller has no permission to delete.
-func (i *Inventory) emptySecret(ctx context.Context, name string) error {
+func (i *inventory) emptySecret(ctx context.Context, name string) error {
 	secret, before := render.Secret(i.Cluster, name, map[string][]byte{}), i.Entries
-	err := i.Apply(ctx, secret)
+	err := i.add(ctx, secret)
 	if len(secret.Data) == 0 {
 		i.Entries = before
 	}
@@ -104,19 +161,15 @@ var deletable = map[string]schema.GroupVersionKind{
 	render.PodMonitorKind.Kind:  render.PodMonitorKind,
 }
 
-func (i *Inventory) delete(ctx context.Context, kind, name string) error {
+func (i *inventory) delete(ctx context.Context, kind, name string) error {
 	object := &unstructured.Unstructured{}
 	object.SetGroupVersionKind(deletable[kind])
-	err := i.Applier.Reader.Get(ctx, client.ObjectKey{Namespace: i.Cluster.Namespace, Name: name}, object)
+	err := i.Live.Get(ctx, client.ObjectKey{Namespace: i.Cluster.Namespace, Name: name}, object)
 	if apimeta.IsNoMatchError(err) {
 		return nil
 	}
 	if err != nil || !metav1.IsControlledBy(object, i.Cluster) {
 		return client.IgnoreNotFound(err)
 	}
-	if err := i.Applier.Delete(ctx, object, apply.At(object)); err != nil {
-		return err
-	}
-	i.Events.Action(i.Cluster, object, "ObjectDeleted", "Delete", "Deleted "+kind+" "+name)
-	return nil
+	return i.Delete(ctx, i.Cluster, kind, object)
 }

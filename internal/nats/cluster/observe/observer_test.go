@@ -1,4 +1,4 @@
-package controller
+package observe
 
 import (
 	"testing"
@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // An observation is valid only while the observed Pods still exist.
@@ -23,7 +22,7 @@ func TestConfirmPodsDetectsReplacement(t *testing.T) {
 		}
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo"}}
-	observed := observe.Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
+	observed := Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
 	for name, c := range map[string]struct {
 		now   []client.Object
 		known bool
@@ -37,8 +36,8 @@ func TestConfirmPodsDetectsReplacement(t *testing.T) {
 			}, true,
 		},
 	} {
-		rc := newReconciliation(&Reconciler{Live: fake.NewClientBuilder().WithObjects(c.now...).Build()}, cluster)
-		if now, known := rc.confirmPods(t.Context(), observed).Get(); known != c.known ||
+		o := &Observer{Live: fake.NewClientBuilder().WithObjects(c.now...).Build(), Cluster: cluster}
+		if now, known := o.confirmPods(t.Context(), observed).Get(); known != c.known ||
 			known && now.Get("demo-0").Pod == nil {
 			t.Errorf("%s: %v, known: %t", name, now, known)
 		}

@@ -1,0 +1,206 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/encryption"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/trust"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+)
+
+// reconciliation is the state of one reconcile or preview. The steps in this file pass results as arguments. They copy
+// them to the report, which they never read.
+type reconciliation struct {
+	*Reconciler
+	cluster *v1beta1.NatsCluster
+	env     step.Env
+	report  status.Report
+}
+
+func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
+	applier := &apply.Applier{Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest}
+	failure := kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation,
+		v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)
+	return &reconciliation{
+		Reconciler: r, cluster: cluster, report: status.Report{Cluster: cluster, Failure: kitstatus.Failure{Before: failure}},
+		env: step.Env{
+			Client: r.Client, Live: r.Live, Applier: applier, NATS: r.Observer(cluster), Events: r.Events, Clock: r.Clock,
+		},
+	}
+}
+
+// run defines the order of the steps, together with converge and update.
+func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
+	if !rc.env.DryRun { // first, so that no other step can delay it
+		rc.report.Withdrawal = withdraw.Run(ctx, rc.env, rc.cluster)
+	}
+	snap := rc.env.NATS.Snapshot(ctx, rc.Client)
+	rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled
+	if rc.report.Deletion, out = deletion.Run(ctx, rc.env, snap); out.Stops() { // before any server is created
+		return out
+	}
+	certs, out := rc.converge(ctx, snap)
+	certificates.RenewIfStopped(ctx, rc.env, snap, certs, out)
+	return out
+}
+
+// converge validates the spec, creates what is missing and updates the servers. It returns the certificates that it got
+// as far as reading.
+func (rc *reconciliation) converge(
+	ctx context.Context, snap observe.Snapshot,
+) (certs certificates.Result, _ outcome.Outcome) {
+	budget, out := rc.protect(ctx, snap)
+	if out.Stops() {
+		return certs, out
+	}
+	spec, out := rc.resolve(ctx, snap)
+	if out.Stops() {
+		return certs, out
+	}
+	if certs, out = certificates.Run(ctx, rc.env, rc.cluster); out.Stops() {
+		return certs, out
+	}
+	rc.report.Waiting, spec.certs = certs.Waiting, certs
+	rendered, out := workload.Render(snap, spec.Input, certs)
+	if out.Stops() {
+		return certs, out
+	}
+	if budget.Managed {
+		rendered.Shared = slices.DeleteFunc(rendered.Shared, isBudget)
+	}
+	plan := rc.plan(snap, spec, *rendered)
+	applied, out := workload.Run(ctx, rc.env, snap, *rendered, plan, certs)
+	rc.report.Rendered, rc.report.Workload, rc.report.Waiting = rendered, plan, applied.Certificates.Waiting
+	rc.report.Inventory, rc.report.PodMonitor = applied.Inventory, applied.PodMonitor
+	if out.Stops() {
+		return applied.Certificates, out
+	}
+	return certs, rc.update(ctx, snap, spec, rendered)
+}
+
+// protect runs before the steps that can block. Evictions do not wait for a valid spec, and the record of encryption
+// keys decides whether one may be dropped.
+func (rc *reconciliation) protect(ctx context.Context, snap observe.Snapshot) (availability.Budget, outcome.Outcome) {
+	if rc.env.DryRun {
+		return availability.Budget{}, outcome.Continue()
+	}
+	debouncer, _ := rc.debouncers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &disruption.Debouncer{})
+	budget, out := availability.SyncBudget(ctx, rc.env, snap, debouncer.(*disruption.Debouncer))
+	if rc.report.BudgetStale = budget.Stale; out.Stops() {
+		return budget, out
+	}
+	return budget, step.Fail(rc.cluster, encryption.Record(ctx, rc.Client, Owner, snap.Known(), snap.Settled))
+}
+
+// resolved is the spec together with the contents of its references.
+type resolved struct {
+	render.Input
+	supercluster workload.Supercluster
+	certs        certificates.Result
+}
+
+// resolve reads the references. It rejects an unsupported change before any object, even a certificate, is written.
+func (rc *reconciliation) resolve(ctx context.Context, snap observe.Snapshot) (spec resolved, out outcome.Outcome) {
+	connections := links.Observe(ctx, rc.env, snap)
+	rc.report.Links = connections
+	spec.Input = render.Input{
+		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter,
+		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()),
+	}
+	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
+		return spec, out
+	}
+	resolver := links.Resolver{Client: rc.Client, Secrets: rc.Live, Cluster: rc.cluster, Trust: spec.Trust}
+	remotes, out := resolver.Run(ctx, rc.AllowGatewayWithoutTLS)
+	if out.Stops() {
+		return spec, out
+	}
+	rc.report.Resolved, spec.LeafRemotes, spec.Preloads = remotes, remotes.Remotes, remotes.Preloads
+	spec.supercluster = links.Supercluster(rc.cluster, remotes, connections)
+	if spec.SecretConfig, out = workload.ReadExtraConfig(ctx, rc.Live, rc.cluster); out.Stops() {
+		return spec, out
+	}
+	var blocker *workload.Blocker
+	if spec.Keys, blocker = encryption.ReadKeys(ctx, rc.Live, rc.cluster); blocker != nil {
+		return spec, blocker.Outcome()
+	}
+	rendered, out := workload.Render(snap, spec.Input, certificates.Result{})
+	if out.Stops() {
+		return spec, out
+	}
+	return spec, rc.plan(snap, spec, *rendered).Blocker.Outcome()
+}
+
+// plan returns the servers to create, or the first check that blocks the spec.
+func (rc *reconciliation) plan(snap observe.Snapshot, spec resolved, rendered render.Output) workload.Plan {
+	in := workload.NewInput(rc.env.Applier, snap, rendered)
+	in.CertificateMissing, in.Supercluster = len(spec.certs.Waiting) > 0, spec.supercluster
+	if blocker := cmp.Or(
+		storage.CheckLimits(rc.cluster.Spec, rendered.Limits, snap.Known(), snap.Settled),
+		encryption.Check(rendered, snap.Known(), snap.Settled, in.NeverReady),
+	); blocker != nil {
+		return workload.Plan{Blocker: blocker}
+	}
+	return workload.Decide(in)
+}
+
+// update changes the existing servers: it expands volumes, reloads, and advances a removal and then a rollout.
+func (rc *reconciliation) update(
+	ctx context.Context, snap observe.Snapshot, spec resolved, rendered *render.Output,
+) outcome.Outcome {
+	volumes, out := storage.Run(ctx, rc.env, snap, *rendered)
+	if rc.report.Expansion = volumes; rc.env.DryRun && volumes.WillFinish() && !out.Stops() {
+		spec.Expanding = 0 // predict the file store limit that follows the new capacity
+		rendered, out = workload.Render(snap, spec.Input, spec.certs)
+	}
+	if out.Stops() {
+		return out
+	}
+	changes, out := reload.Run(ctx, rc.env, snap, *rendered)
+	if rc.report.Reload = changes; out.Stops() {
+		return out
+	}
+	reread := func(ctx context.Context) observe.Snapshot {
+		fresh := rc.env.NATS.Reread(ctx)
+		if blocker := rc.plan(fresh, spec, *rendered).Blocker; blocker != nil {
+			fresh.Servers = fact.Unknown[observe.Servers](blocker.Message)
+		}
+		return fresh
+	}
+	restarter := rollout.Actor{
+		Env: rc.env, Rendered: *rendered, Outdated: volumes.Outdated, Reread: reread, Journal: rc.journalRollout,
+	}
+	restarter.Removal, out = removal.Actor{
+		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(snap, changes), Changes: changes,
+		Reread: reread, Journal: rc.journalRemoval,
+	}.Run(ctx, snap)
+	if rc.setRemoval(restarter.Removal); out.Stops() {
+		return out
+	}
+	restart, out := restarter.Run(ctx, snap, changes)
+	rc.setRollout(restart)
+	return out
+}

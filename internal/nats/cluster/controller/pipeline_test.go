@@ -1,0 +1,31 @@
+package controller
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"testing"
+)
+
+// Steps pass data as arguments. In pipeline.go, the report may therefore appear only on the left of an assignment.
+func TestStepsDoNotReadTheReport(t *testing.T) {
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, "pipeline.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	assigned := map[ast.Node]bool{}
+	ast.Inspect(file, func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.AssignStmt:
+			for _, target := range node.Lhs {
+				assigned[target] = true
+			}
+		case *ast.SelectorExpr:
+			if node.Sel.Name == "report" {
+				t.Errorf("%s reads the report", fset.Position(node.Pos()))
+			}
+		}
+		return !assigned[node]
+	})
+}

@@ -1,0 +1,186 @@
+package observe
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// An Observer queries the servers of one NatsCluster during one reconcile. It uses the system account if the spec has
+// credentials, and the monitoring ports otherwise. It does not fall back: the ports may be closed, and a credentials
+// problem would then be reported as unresponsive servers.
+type Observer struct {
+	Cluster  *v1beta1.NatsCluster
+	Live     client.Reader
+	Monitor  settled.MonitorAPI
+	Accounts SystemAccounts
+	// QueryTime limits each observation, and ReloadTime all reload requests together. Zero means no limit.
+	QueryTime, ReloadTime time.Duration
+
+	system System // nil until connected to the system account
+}
+
+// Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
+// and also reads objects by name, so that a stale cache or a missing label cannot release the finalizer.
+func (o *Observer) Snapshot(ctx context.Context, reader client.Reader) Snapshot {
+	names := render.ServerNames(o.Cluster)
+	if !o.Cluster.DeletionTimestamp.IsZero() {
+		for _, server := range o.Cluster.Status.Servers {
+			if !slices.Contains(names, server.Name) {
+				names = append(names, server.Name)
+			}
+		}
+		return o.snapshot(ctx, ReadNamed(ctx, o.Live, o.Cluster, names))
+	}
+	snap := o.snapshot(ctx, Read(ctx, reader, o.Cluster))
+	if servers, known := snap.Servers.Get(); known && o.Cluster.Spec.JetStream != nil {
+		snap.Servers = FindPVCs(ctx, o.Live, o.Cluster, servers, names)
+	}
+	return snap
+}
+
+func (o *Observer) snapshot(ctx context.Context, read fact.Fact[Servers]) Snapshot {
+	servers, _ := read.Get()
+	return Snapshot{Cluster: o.Cluster, Servers: read, Settled: o.Check(ctx, servers)}
+}
+
+// Reread takes a snapshot from the API server. Its servers are unknown if the NatsCluster or a Pod has changed.
+//
+// The StatefulSets are read before the NatsCluster. If the NatsCluster is unchanged, no other leader has begun a step,
+// and a step begun later invalidates the StatefulSet's resourceVersion.
+func (o *Observer) Reread(ctx context.Context) Snapshot {
+	snap := o.snapshot(ctx, Read(ctx, o.Live, o.Cluster))
+	if snap.Servers = o.confirmPods(ctx, snap.Servers); !o.Unchanged(ctx) {
+		snap.Servers = fact.Unknown[Servers]("the NatsCluster changed during the reconcile")
+	}
+	return snap
+}
+
+// Unchanged reports whether the API server still has this version of the NatsCluster. It returns false on error.
+func (o *Observer) Unchanged(ctx context.Context) bool {
+	var live v1beta1.NatsCluster
+	err := o.Live.Get(ctx, client.ObjectKeyFromObject(o.Cluster), &live)
+	return err == nil && live.UID == o.Cluster.UID && live.ResourceVersion == o.Cluster.ResourceVersion
+}
+
+// confirmPods reads the servers' objects again, because a Pod can be evicted during a slow observation. The result is
+// unknown if an observed Pod was deleted or replaced.
+func (o *Observer) confirmPods(ctx context.Context, observed fact.Fact[Servers]) fact.Fact[Servers] {
+	before, _ := observed.Get()
+	read := Read(ctx, o.Live, o.Cluster)
+	now, known := read.Get()
+	now.FindCauses(ctx, o.Live)
+	for _, server := range before {
+		if pod := now.Get(server.Name).Pod; known && server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID) {
+			return fact.Unknown[Servers](server.Name + " lost its Pod during the observation")
+		}
+	}
+	return read
+}
+
+// Check sets the causes of stopped servers and returns the cluster's health.
+func (o *Observer) Check(ctx context.Context, servers Servers) (verdict settled.Verdict) {
+	servers.FindCauses(ctx, o.Live)
+	err := o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
+		verdict = settled.Check(ctx, api, targets, o.Cluster.Spec.JetStream != nil)
+	})
+	switch {
+	case err != nil:
+		return settled.NotObserved(err.Error())
+	case o.system == nil:
+		return verdict
+	case 2*len(verdict.Silent) > len(servers.Running()):
+		o.system.MarkSuspect()
+	}
+	if denied := o.system.Denied(); denied != "" && !verdict.Known {
+		return settled.NotObserved("the system user lacks permission: " + denied)
+	}
+	return verdict
+}
+
+// CheckAnyway is like Check, but uses the monitoring ports if the system account fails. The Reloader is then nil.
+func (o *Observer) CheckAnyway(ctx context.Context, servers Servers) (settled.Verdict, Reloader) {
+	if verdict := o.Check(ctx, servers); verdict.Known || !o.HasSystemUser() {
+		return verdict, o.Reloader(len(servers))
+	}
+	return settled.Check(ctx, o.Monitor, targetsOf(servers, false), o.Cluster.Spec.JetStream != nil), nil
+}
+
+// Groups returns one observation of the servers' Raft groups.
+func (o *Observer) Groups(ctx context.Context, servers Servers) (observed settled.Observation, err error) {
+	err = o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
+		observed = settled.Observe(ctx, api, targets, true)
+	})
+	return observed, err
+}
+
+// Query connects to the running servers and calls query, all within the time for one observation.
+func (o *Observer) Query(
+	ctx context.Context, servers Servers, query func(context.Context, settled.MonitorAPI, []settled.Target),
+) error {
+	ctx, cancel := WithTimeout(ctx, o.QueryTime)
+	defer cancel()
+	api := o.Monitor
+	if o.HasSystemUser() {
+		system, err := o.connect(ctx, servers)
+		if err != nil {
+			return err
+		}
+		o.system, api = system, system
+	}
+	query(ctx, api, targetsOf(servers, o.HasSystemUser()))
+	return nil
+}
+
+func targetsOf(servers Servers, byName bool) (targets []settled.Target) {
+	for _, server := range servers.Running() {
+		target := settled.Target{Name: server.Name, At: server.Name, ContainerStart: server.ContainerStart()}
+		if !byName {
+			target.At = address(server, "http", render.PortMonitor)
+		}
+		targets = append(targets, target)
+	}
+	return targets
+}
+
+// HasSystemUser reports whether the spec has system account credentials.
+func (o *Observer) HasSystemUser() bool {
+	return o.Cluster.Spec.Auth != nil && o.Cluster.Spec.Auth.SystemCredentials != nil
+}
+
+// Membership returns the connection of the last query, and whether it can change the meta group.
+func (o *Observer) Membership() (Membership, bool) {
+	membership, ok := o.system.(Membership)
+	return membership, ok
+}
+
+// Reloader returns the connection of the last query, or nil without one. It limits the wait for each reply, so that all
+// of the given number of servers get their request. A server completes its reload even if the wait ends first.
+func (o *Observer) Reloader(servers int) Reloader {
+	if o.system == nil {
+		return nil
+	}
+	return func(ctx context.Context, id string) error {
+		ctx, cancel := WithTimeout(ctx, o.ReloadTime/time.Duration(max(1, servers)))
+		defer cancel()
+		return o.system.Reload(ctx, id)
+	}
+}
+
+// A Reloader reloads the process with the given server ID. It returns sysapi.ErrRefused if the server rejects that.
+type Reloader func(ctx context.Context, id string) error
+
+// WithTimeout is like context.WithTimeout, but zero means no limit.
+func WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, timeout)
+}

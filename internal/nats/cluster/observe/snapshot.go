@@ -1,0 +1,89 @@
+package observe
+
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// A Snapshot is the observed state that the steps of a reconcile share.
+type Snapshot struct {
+	// Cluster has the status that was last written, which includes the journals.
+	Cluster *v1beta1.NatsCluster
+	Servers fact.Fact[Servers]
+	Settled settled.Verdict
+}
+
+// Known returns the servers, or none if they could not be read.
+func (s Snapshot) Known() Servers {
+	servers, _ := s.Servers.Get()
+	return servers
+}
+
+// EverUp marks the servers that have a version recorded in status.
+func (s Snapshot) EverUp() map[string]bool {
+	found := map[string]bool{}
+	for _, server := range s.Cluster.Status.Servers {
+		found[server.Name] = server.Version != ""
+	}
+	return found
+}
+
+// NeverReady reports whether no server is or has been ready. A leader or stored messages also prove that one has.
+func (s Snapshot) NeverReady() bool {
+	if status := s.Cluster.Status; status.ObservedGeneration != 0 && status.NeverReady == nil {
+		return false
+	}
+	servers, known := s.Servers.Get()
+	return known && !slices.ContainsFunc(servers.Existing(), func(server Server) bool {
+		process := s.Settled.Servers[server.Name]
+		return server.WithoutSidecars().NotServing() == "" || server.Name == s.Settled.MetaLeader ||
+			process.File.Used+process.Memory.Used > 0
+	})
+}
+
+// Surplus returns the servers beyond spec.replicas that must be evacuated.
+func (s Snapshot) Surplus() (names []string) {
+	for _, server := range s.Known().Existing() {
+		_, answers := s.Settled.Servers[server.Name]
+		if s.Cluster.Spec.JetStream != nil && server.Ordinal >= render.Size(s.Cluster) &&
+			(answers || LastSeen(s.Cluster, server.Name).Version != "" || !server.NeverStarted()) {
+			names = append(names, server.Name)
+		}
+	}
+	return names
+}
+
+// InPhase returns the server whose removal is in one of the phases, or "".
+func (s Snapshot) InPhase(phases ...v1beta1.RemovalPhase) string {
+	for _, entry := range s.Cluster.Status.Removals {
+		if slices.Contains(phases, entry.Phase) {
+			return entry.Name
+		}
+	}
+	return ""
+}
+
+// Edited reports whether the server's ConfigMap was edited manually and may not match the running process.
+func (s Server) Edited(applier *apply.Applier) bool {
+	return s.ConfigMap != nil && !applier.Owns(s.ConfigMap, "data", render.ConfigKey)
+}
+
+// Unfinished reports whether an earlier reconcile did not complete the server's creation. This is common, because the
+// StatefulSet controller writes to a new StatefulSet immediately. A server at another revision is left to the rollout,
+// since completing it would restart it.
+func (s Server) Unfinished(applier *apply.Applier, revision string) bool {
+	return s.StatefulSet != nil && s.TemplateRevision() == revision &&
+		(applier.Unfinished(s.StatefulSet) || s.ConfigMap != nil && applier.Unfinished(s.ConfigMap))
+}
+
+// NeverStarted reports whether the server's Pod is refused or has never started, and its PVC is not older than its
+// StatefulSet. If it has never reported a version either, it has no data, so the user can revert a failed scale-up.
+func (s Server) NeverStarted() bool {
+	retained := s.PVC != nil && s.StatefulSet != nil && s.PVC.CreationTimestamp.Before(&s.StatefulSet.CreationTimestamp)
+	return (s.Pod != nil || s.PodRefused()) && !s.HasRun() && !retained
+}

@@ -1,0 +1,82 @@
+// Package step defines what the steps of a NatsCluster reconcile have in common. A step is a function of an Env, an
+// observe.Snapshot and the results of earlier steps. It returns its own result and an outcome, and has no access to the
+// status that the reconcile is building.
+package step
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+)
+
+// Polling intervals. Changes inside the servers and in referenced Secrets trigger no watch event.
+const (
+	WhenSettled   = time.Minute
+	WhenUnsettled = 10 * time.Second
+	WhenBusy      = 2 * time.Second
+)
+
+// Env contains the clients that the steps of one reconcile use.
+type Env struct {
+	// Client reads from the cache and writes. Live reads from the API server.
+	Client  client.Client
+	Live    client.Reader
+	Applier *apply.Applier
+	NATS    *observe.Observer
+	Events  events.Recorder
+	Clock   clock.PassiveClock
+	// DryRun makes each step return its decision without acting on it.
+	DryRun bool
+}
+
+// Block ends the reconcile with a reason for the Progressing condition.
+func Block(reason, message string) outcome.Outcome {
+	return outcome.Retry(WhenUnsettled, reason).Reporting(reason, message)
+}
+
+// Fail ends the reconcile unless err is nil. The status reports the error unless it is transient.
+func Fail(cluster *v1beta1.NatsCluster, err error) outcome.Outcome {
+	if err == nil {
+		return outcome.Continue()
+	}
+	owner := metav1.NewControllerRef(cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster))
+	why, out := apply.ClassifyError(err, *owner, WhenUnsettled)
+	return out.Reporting(v1beta1.ReasonReconcileFailed, why)
+}
+
+// Apply creates or updates an object of the cluster, and emits an event if that changed it.
+func (e Env) Apply(ctx context.Context, cluster *v1beta1.NatsCluster, object client.Object) error {
+	kind := object.GetObjectKind().GroupVersionKind().Kind
+	changed, err := e.Applier.Apply(ctx, cluster, object)
+	if changed && err == nil {
+		e.Events.Action(cluster, object, "ObjectApplied", "Apply", "Applied "+kind+" "+object.GetName())
+	}
+	return err
+}
+
+// Delete deletes an object of the cluster unless it has changed since it was read, and emits an event.
+func (e Env) Delete(ctx context.Context, cluster *v1beta1.NatsCluster, kind string, object client.Object) error {
+	err := e.Applier.Delete(ctx, object, apply.At(object))
+	if err == nil {
+		e.Events.Action(cluster, object, "ObjectDeleted", "Delete", "Deleted "+kind+" "+object.GetName())
+	}
+	return err
+}
+
+// AsRead returns the precondition that the object is unchanged or, if it is nil, still absent.
+func AsRead(object client.Object) apply.Precondition {
+	if reflect.ValueOf(object).IsNil() {
+		return apply.Precondition{}
+	}
+	return apply.At(object)
+}
