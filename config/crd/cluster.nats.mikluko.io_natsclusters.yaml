@@ -2094,6 +2094,13 @@ spec:
                       description: since is when the phase began.
                       format: date-time
                       type: string
+                    volumeUID:
+                      description: volumeUID identifies the volume whose loss was
+                        accepted. acceptDataLoss is cleared if the server gets another
+                        PVC.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
                   required:
                   - name
                   - phase

@@ -83,6 +83,19 @@ func (c Client) Healthz(ctx context.Context, base string) (Healthz, error) {
 	return reply, err
 }
 
+// AccountHealthz is like Healthz, for one account.
+func (c Client) AccountHealthz(ctx context.Context, base, account string) (Healthz, error) {
+	var reply Healthz
+	err := c.get(ctx, GroupsTimeout, base, pathHealthz, url.Values{"details": {"true"}, "account": {account}}, &reply)
+	return reply, err
+}
+
+// Accountz returns the IDs of the accounts that the server at base has in memory.
+func (c Client) Accountz(ctx context.Context, base string) (ids []string, err error) {
+	err = c.get(ctx, requestTimeout, base, "/accountz", nil, Fields{"accounts": &ids})
+	return ids, err
+}
+
 // get sends one request and decodes the JSON reply into reply.
 func (c Client) get(ctx context.Context, timeout time.Duration, base, path string, query url.Values, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, timeout))
@@ -104,7 +117,8 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 		return fmt.Errorf("query nats-server at %s: %w", base, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	unhealthy := path == pathHealthz && response.StatusCode >= http.StatusInternalServerError
+	unhealthy := path == pathHealthz && (response.StatusCode >= http.StatusInternalServerError ||
+		response.StatusCode == http.StatusNotFound && query.Has("account"))
 	if response.StatusCode != http.StatusOK && !unhealthy {
 		// The start of the body has the server's error message.
 		message, _ := io.ReadAll(io.LimitReader(response.Body, 200))

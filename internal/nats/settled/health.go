@@ -78,11 +78,3 @@ func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Heal
 	return h
 }
 
-// unaccounted returns a reason if the server counts stored bytes but reports no stream. The health checks skip an
-// account that was deleted from the resolver, although its streams stay on disk.
-func (a Answer) unaccounted() string {
-	if a.File.Used == 0 || slices.ContainsFunc(a.Reports, func(r Report) bool { return r.Group.Stream != "" }) {
-		return ""
-	}
-	return "it stores messages that belong to no loaded account"
-}

@@ -149,7 +149,6 @@ func (r reader) readJetStream(ctx context.Context, at string, into *Answer) erro
 		return err
 	}
 	into.Health = summarizeHealth(checks, unchecked, into.Reports)
-	into.Health.Unlisted = cmp.Or(into.Health.Unlisted, into.unaccounted())
 	into.JetStreamUp = into.JetStreamUp && !into.Health.AccountMissing
 	return nil
 }

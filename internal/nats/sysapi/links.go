@@ -30,3 +30,17 @@ func (c *Client) RemoteMeta(ctx context.Context, server string) (monitorapi.Meta
 	}
 	return ptr.Deref(reply.Meta, monitorapi.Meta{}), nil
 }
+
+// Accountz returns the IDs of the accounts that the named server has in memory.
+func (c *Client) Accountz(ctx context.Context, server string) (ids []string, err error) {
+	err = c.query(ctx, requestTimeout, server, "ACCOUNTZ", nil, monitorapi.Fields{"accounts": &ids})
+	return ids, err
+}
+
+// AccountHealthz runs the named server's health checks for one account.
+func (c *Client) AccountHealthz(ctx context.Context, server, account string) (monitorapi.Healthz, error) {
+	var reply monitorapi.Healthz
+	options := map[string]any{"details": true, "account": account}
+	err := c.query(ctx, monitorapi.GroupsTimeout, server, "HEALTHZ", options, &reply)
+	return reply, err
+}

@@ -243,7 +243,10 @@ func (c *Checker) wrote(write apimodel.Write) {
 		c.deletedPod(pod, call, known)
 		return
 	}
-	if write.Before != nil && !controlled(write.Before) {
+	// PVCs have no owner. A downgrade only annotates them.
+	pvc, _ := write.After.(*corev1.PersistentVolumeClaim)
+	downgrade := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[v1beta1.AnnotationDowngradedFrom] != ""
+	if write.Before != nil && !controlled(write.Before) && !downgrade {
 		c.report("%s writes an object that the NatsCluster does not control: %s", call, write.Key)
 	}
 	switch write.Key.Kind.Kind {

@@ -22,7 +22,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-var _, _ settled.HealthAPI = monitorapi.Client{}, (*sysapi.Client)(nil)
+var _, _ interface {
+	settled.HealthAPI
+	settled.AccountsAPI
+} = monitorapi.Client{}, (*sysapi.Client)(nil)
 
 // System queries the servers of one cluster through its system account. sysapi.Client implements it.
 type System interface {

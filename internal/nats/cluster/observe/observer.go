@@ -116,7 +116,7 @@ func (o *Observer) CheckAnyway(ctx context.Context, servers Servers) (settled.Ve
 // Groups returns one observation of the servers' Raft groups.
 func (o *Observer) Groups(ctx context.Context, servers Servers) (observed settled.Observation, err error) {
 	err = o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
-		observed = settled.Observe(ctx, api, targets, true)
+		observed = settled.Audit(ctx, api, targets)
 	})
 	return observed, err
 }
