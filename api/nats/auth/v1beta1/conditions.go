@@ -4,6 +4,8 @@ package v1beta1
 const (
 	// ConditionReady is True when the current spec is signed.
 	ConditionReady = "Ready"
+	// ConditionStalled is True, with the reason of Ready, while the user has to act.
+	ConditionStalled = "Stalled"
 	// ConditionReferencesResolved is False when a reference is denied or its target is missing.
 	ConditionReferencesResolved = "ReferencesResolved"
 	// ConditionDistributed is True when every known server has the current account JWT.
