@@ -16,7 +16,7 @@ import (
 var (
 	// decisionPackages matches the files that may hold decision code, and wiringPackages the exceptions among them.
 	decisionPackages = regexp.MustCompile(
-		`^internal/(\w+/cluster|nats/(settled|grants|auth/revocation|jetstream/(config|lifecycle|placement))` +
+		`^internal/(\w+/cluster|nats/(settled|grants|auth/revocation|jetstream/(config|discard|lifecycle|placement))` +
 			`|rook/(replace|disks|rookapi)|kit/(gates|fact))/`)
 	wiringPackages = regexp.MustCompile(`/controller/`)
 

@@ -76,11 +76,17 @@ func TestPlanNamesDiscardedMessagesAndExportChangesNothing(t *testing.T) {
 
 	// An unmanaged stream must not take the name of an existing resource.
 	f.ok(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "MINE"}))
+	// The server's own consumer for this source is not exported.
+	f.ok(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "jobs", Retention: jetstream.InterestPolicy}))
+	f.ok(js.UpdateStream(t.Context(), jetstream.StreamConfig{
+		Name: "MINE", Sources: []*jetstream.StreamSource{{Name: "jobs"}},
+	}))
+	f.await("export natsconnection/demo", 0, "the server manages it for a mirror or source")
 	before := get(f, "mine", &natsjetstream.NatsStream{})
 	exported := f.expect("export natsconnection/demo --all", 0, "name: mine-2").stdout
 	f.Expect(f.expect("plan -f "+f.file(exported), 0, "Adopt").stdout).NotTo(gomega.ContainSubstring("Change"))
 	f.must(f.apply(exported))
-	f.await("status", 0, "NatsStream 2/2", "NatsConsumer 1/1")
+	f.await("status", 0, "NatsStream 3/3", "NatsConsumer 1/1")
 	after := get(f, "mine", &natsjetstream.NatsStream{})
 	f.Expect(after.Generation).To(gomega.Equal(before.Generation))
 	f.Expect(after.Labels).To(gomega.Equal(before.Labels))

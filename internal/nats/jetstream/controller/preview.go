@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -73,7 +75,7 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	return steps, nil
 }
 
-// unindexed answers lookups by UID without the manager's cache.
+// unindexed answers lookups by index key without the manager's cache.
 type unindexed struct{ client.Client }
 
 // List implements client.Reader.
@@ -82,12 +84,14 @@ func (c unindexed) List(ctx context.Context, list client.ObjectList, options ...
 	if selector == nil {
 		return c.Client.List(ctx, list, options...)
 	}
-	if err := c.Client.List(ctx, list); err != nil {
+	key, _ := selector.RequiresExactMatch(index)
+	if err := c.Client.List(ctx, list); apierrors.IsForbidden(err) && strings.HasPrefix(key, ownedPrefix) {
+		return nil // an unmarked object rarely has an owner, and previewing its adoption needs no cluster-wide role
+	} else if err != nil {
 		return err
 	}
-	uid, _ := selector.RequiresExactMatch(index)
 	items, err := meta.ExtractList(list)
 	return cmp.Or(err, meta.SetList(list, slices.DeleteFunc(items, func(item runtime.Object) bool {
-		return string(item.(client.Object).GetUID()) != uid
+		return !slices.Contains(indexKeys(item.(client.Object)), key)
 	})))
 }

@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -50,8 +52,7 @@ func (s *session) resolveStream(
 		return "", ref, err
 	}
 	// An unchanged consumer stays Ready while an edit of its stream is pending.
-	usable := managed.View(stream).Has(v1beta1.ConditionReady) ||
-		s.Has(v1beta1.ConditionReady) && meta.IsStatusConditionTrue(stream.Status.Conditions, v1beta1.ConditionReady)
+	usable := isUsable(managed.View(stream)) || s.Has(v1beta1.ConditionReady) && wasUsable(managed.View(stream))
 	if !usable && !s.IsDeleting() {
 		return "", ref, resource.Waiting(v1beta1.ReasonStreamNotReady,
 			"NatsStream %s is not Ready. Check its conditions.", client.ObjectKeyFromObject(stream))
@@ -63,13 +64,34 @@ func (s *session) resolveStream(
 	return managed.View(stream).Spec.Name, ref, nil
 }
 
-// ownerExists reports whether a resource of any kind has the UID.
-func (s *session) ownerExists(ctx context.Context, uid string) (bool, error) {
-	if uid == "" || uid == s.UID() {
-		return uid != "", nil
+// wasUsable reports whether the last reconcile of a stream found it working. Uncorrected drift does not stop it, and
+// an Interest stream drops messages for as long as a consumer is missing.
+func wasUsable(stream managed.Resource) bool {
+	ready := meta.FindStatusCondition(stream.Status.Conditions, v1beta1.ConditionReady)
+	return ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == v1beta1.ReasonWouldDiscard)
+}
+
+// isUsable is wasUsable for the current generation.
+func isUsable(stream managed.Resource) bool {
+	ready := meta.FindStatusCondition(stream.Status.Conditions, v1beta1.ConditionReady)
+	return wasUsable(stream) && ready.ObservedGeneration == stream.Object.GetGeneration()
+}
+
+// ownedPrefix starts the index keys that find the owner of an object whose marker a client has removed.
+const ownedPrefix = "owned/"
+
+func ownedKey(r managed.Resource, created v1beta1.Timestamp) string {
+	return ownedPrefix + r.Spec.ServerName() + "/" + string(created)
+}
+
+// ownerExists reports whether a resource of any kind owns the object.
+func (s *session) ownerExists(ctx context.Context, seen observation) (bool, error) {
+	if seen.owner.UID == s.UID() {
+		return true, nil
 	}
+	key := cmp.Or(seen.owner.UID, ownedKey(s.Resource, seen.server.Created))
 	for _, k := range managed.Kinds {
-		if found, err := s.lookup(ctx, k, uid); err != nil || len(found) > 0 {
+		if found, err := s.lookup(ctx, k, key); err != nil || len(found) > 0 {
 			return len(found) > 0, err
 		}
 	}

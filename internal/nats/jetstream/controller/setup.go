@@ -135,17 +135,19 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 	return build.Complete(runner)
 }
 
-// streamChanged reports whether the readiness of a stream or bucket changed, or it was recreated.
+// streamChanged reports whether a stream or bucket became usable or unusable, or was recreated.
 func streamChanged(e event.UpdateEvent) bool {
 	before, after := managed.View(e.ObjectOld), managed.View(e.ObjectNew)
-	return before.Has(v1beta1.ConditionReady) != after.Has(v1beta1.ConditionReady) ||
-		before.Status.Server.Created != after.Status.Server.Created
+	return isUsable(before) != isUsable(after) || before.Status.Server.Created != after.Status.Server.Created
 }
 
-// indexKeys returns a resource's UID, and a key for each object that it depends on.
+// indexKeys returns a resource's UID, and a key for each object that it owns or depends on.
 func indexKeys(object client.Object) []string {
 	r := managed.View(object)
 	keys := []string{r.UID()}
+	if r.Status.Ownership.UID == r.UID() {
+		keys = append(keys, ownedKey(r, r.Status.Server.Created))
+	}
 	for prefix, ref := range map[string]natsv1beta1.ObjectReference{"connection": r.ConnectionRef, "stream": r.StreamRef} {
 		namespace := ref.NamespaceFrom(object.GetNamespace())
 		if ref.Name != "" {

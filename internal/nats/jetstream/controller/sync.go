@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -88,7 +89,7 @@ func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
 	if state.Current, err = s.api.Get(ctx, s.Spec.ServerName()); state.Current != nil {
 		s.seen = observe(state.Current)
 		state.UpToDate = s.seen.digest == s.memo.digest
-		state.OwnerExists, err = s.ownerExists(ctx, s.seen.owner.UID)
+		state.OwnerExists, err = s.ownerExists(ctx, s.seen)
 	}
 	return state, err
 }
@@ -126,6 +127,10 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	}
 	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
 	switch {
+	case next.Repair != nil:
+		if _, failed := s.api.Update(ctx, s.Spec.ServerName(), next.Repair); failed != nil {
+			log.FromContext(ctx).Error(failed, "Cannot restore the ownership marker; the next check tries again")
+		}
 	case err != nil:
 	case next.Action == lifecycle.Import:
 		err = s.fillSpec(ctx, state.Current.Config)

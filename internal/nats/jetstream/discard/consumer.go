@@ -25,7 +25,11 @@ func ConsumerUpdate(consumer, stream *jsapi.Info, desired config.Config) (effect
 	if desired.Int("inactive_threshold") == 0 { // every update applies the stream's limit
 		expiry = consumerLimits(stream.Config)
 	}
-	if lost := slices.Concat(unprocessed, position); len(lost) > 0 && lowers("inactive_threshold")(current, expiry) {
+	lost := slices.Concat(unprocessed, position)
+	if len(position) == 0 && startsAtCreation(current) { // messages can arrive before it expires
+		lost = append(lost, positionOf(consumer))
+	}
+	if len(lost) > 0 && lowers("inactive_threshold")(current, expiry) {
 		effect = Effect{append(effect.Fields, "inactive_threshold"), lost}
 	}
 	replicas := func(c config.Config) int64 { return cmp.Or(c.Int("num_replicas"), stream.Config.Int("num_replicas")) }
@@ -83,10 +87,20 @@ func uncopied(current, desired config.Config, known map[string]*jsapi.Info) (los
 
 // Position returns what deleting a consumer discards of the consumer itself.
 func Position(consumer *jsapi.Info) loss.Loss {
-	if consumer.Delivered.Count == 0 && isAuthoritative(consumer) {
-		return nil
+	if consumer.Delivered.Count > 0 || consumer.Pending > 0 && startsAtCreation(consumer.Config) ||
+		!isAuthoritative(consumer) {
+		return loss.Loss{positionOf(consumer)}
 	}
-	return loss.Loss{loss.Whole("the position of consumer", consumer.Name())}
+	return nil
+}
+
+func positionOf(consumer *jsapi.Info) loss.Item {
+	return loss.Whole("the position of consumer", consumer.Name())
+}
+
+// startsAtCreation reports whether the same configuration would start at a later message if it were created again.
+func startsAtCreation(consumer config.Config) bool {
+	return slices.Contains([]string{"new", "last", "last_per_subject"}, consumer.Text("deliver_policy"))
 }
 
 // Unprocessed returns the messages that a stream can drop when it loses a consumer. Only Interest streams drop any.

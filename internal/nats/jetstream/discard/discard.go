@@ -3,6 +3,7 @@
 package discard
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -61,10 +62,13 @@ var rules = []rule{
 	{[]string{"retention"}, becomesInterest, func(s *jsapi.Info, _ config.Config) bound {
 		return bound{s.State.Messages, s.State.Consumers == 0}
 	}},
-	{[]string{"consumer_limits"}, expiresConsumers, func(s *jsapi.Info, desired config.Config) bound {
+	{[]string{"consumer_limits"}, endangersConsumers, func(s *jsapi.Info, desired config.Config) bound {
 		return allIf(isInterest(desired) && s.State.Consumers > 0, s, false)
 	}},
 	{[]string{"allow_msg_ttl", "subject_delete_marker_ttl"}, enablesTTL, func(s *jsapi.Info, _ config.Config) bound {
+		return bound{count: s.State.Messages}
+	}},
+	{[]string{"allow_msg_schedules"}, enablesSchedules, func(s *jsapi.Info, _ config.Config) bound {
 		return bound{count: s.State.Messages}
 	}},
 }
@@ -103,15 +107,27 @@ func becomesInterest(current, desired config.Config) bool {
 	return isInterest(desired) && !isInterest(current)
 }
 
-// expiresConsumers reports whether existing consumers get an inactiveThreshold at their next update or restart.
-func expiresConsumers(current, desired config.Config) bool {
-	return lowers("inactive_threshold")(consumerLimits(current), consumerLimits(desired))
+// endangersConsumers reports whether existing consumers inherit a limit that can end them, at their next update or
+// restart. With an inherited maxAckPending, a push consumer without acknowledgements is invalid and does not load.
+func endangersConsumers(current, desired config.Config) bool {
+	before, after := consumerLimits(current), consumerLimits(desired)
+	return lowers("inactive_threshold")(before, after) ||
+		before.Int("max_ack_pending") <= 0 && after.Int("max_ack_pending") > 0
 }
 
 // enablesTTL reports whether stored TTL headers take effect. Only replicated messages can have one already.
 func enablesTTL(current, desired config.Config) bool {
-	return current["allow_msg_ttl"] != true && (current["mirror"] != nil || current["sources"] != nil) &&
+	return current["allow_msg_ttl"] != true && replicates(current) &&
 		(desired["allow_msg_ttl"] == true || desired.Int("subject_delete_marker_ttl") > 0)
+}
+
+// enablesSchedules is enablesTTL for schedule headers. A schedule that fires can purge its subject and its target.
+func enablesSchedules(current, desired config.Config) bool {
+	return replicates(current) && desired["allow_msg_schedules"] == true
+}
+
+func replicates(stream config.Config) bool {
+	return stream["mirror"] != nil || stream["sources"] != nil
 }
 
 // StreamUpdate returns what replacing the configuration of a stream discards. origins has the replies about the streams
@@ -137,7 +153,7 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	if fewer > 0 && (stream.State.Messages > 0 || !isAuthoritative(stream)) {
 		effect.add("num_replicas", loss.Exactly("stream", stream.Name(), uint64(fewer), "replica"))
 	}
-	if stream.State.Consumers > 0 && expiresConsumers(stream.Config, desired) {
+	if stream.State.Consumers > 0 && endangersConsumers(stream.Config, desired) {
 		effect.add("consumer_limits", loss.AtMost("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
 	}
 	effect.add("sources", uncopied(stream.Config, desired, origins)...)
@@ -153,6 +169,12 @@ func StreamDeletion(stream *jsapi.Info, origins map[string]*jsapi.Info) loss.Los
 		lost = append(lost, loss.Exactly("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
 	}
 	return append(lost, uncopied(stream.Config, nil, origins)...)
+}
+
+// PurgesAtRestart reports whether an update has set first_seq above the start of a stream. The server accepts that, and
+// removes every message when it next opens the store.
+func PurgesAtRestart(stream *jsapi.Info) bool {
+	return stream.Config.Int("first_seq") > int64(min(stream.State.FirstSeq, math.MaxInt64))
 }
 
 // isAuthoritative reports whether a leader replied. Without one, a replica that is behind can answer.

@@ -70,7 +70,11 @@ func TestStreamUpdate(t *testing.T) {
 		{"retention: interest", "retention: limits", nil, ""},
 		{"mirror: {name: a}", "allow_msg_ttl: true", nil, "allow_msg_ttl up to 100 messages"},
 		{"", "allow_msg_ttl: true", nil, ""},
+		{"sources: [{name: log}]", "sources: [], allow_msg_schedules: true", nil, "allow_msg_schedules up to 100 messages"},
+		{"", "allow_msg_schedules: true", nil, ""},
 		{"", expiry, nil, ""},
+		{"", "consumer_limits: {max_ack_pending: 1}", consumed, "consumer_limits up to 2 consumers"},
+		{"consumer_limits: {max_ack_pending: 9}", "consumer_limits: {max_ack_pending: 1}", consumed, ""},
 		{"", expiry, consumed, "consumer_limits up to 2 consumers"},
 		{"retention: interest", expiry, consumed, "consumer_limits up to 100 messages, up to 2 consumers"},
 		{"sources: [{name: jobs}]", "sources: []", nil, "sources up to 100 messages of stream jobs"},
@@ -117,6 +121,32 @@ func TestConsumerUpdate(t *testing.T) {
 		desired := consumer.Config.With(parse(t, c.change))
 		if got := describe(ConsumerUpdate(consumer, s, desired)); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestPositionOfAConsumerThatHasDeliveredNothing(t *testing.T) {
+	for policy, relative := range map[string]bool{
+		"new": true, "last": true, "last_per_subject": true, "all": false, "by_start_sequence": false,
+	} {
+		for pending := range int64(2) {
+			consumer := &jsapi.Info{Config: parse(t, "name: c, deliver_policy: "+policy), Pending: pending}
+			if got := Position(consumer); len(got) > 0 != (relative && pending > 0) {
+				t.Errorf("%s with %d pending: got position %q", policy, pending, got)
+			}
+			expiring := consumer.Config.With(parse(t, "inactive_threshold: 5"))
+			if got := ConsumerUpdate(consumer, stream(t, ""), expiring).Loss; len(got) == 1 != relative {
+				t.Errorf("%s with %d pending: expiry discards %q", policy, pending, got)
+			}
+		}
+	}
+}
+
+func TestPurgesAtRestart(t *testing.T) {
+	for configured, want := range map[string]bool{"null": false, "8": false, "9": false, "10": true} {
+		s := stream(t, "first_seq: "+configured)
+		if s.State.FirstSeq = 9; PurgesAtRestart(s) != want {
+			t.Errorf("first_seq %s: want %t", configured, want)
 		}
 	}
 }

@@ -101,6 +101,7 @@ type State struct {
 	Bytes     int64     `json:"bytes"`
 	Subjects  int64     `json:"num_subjects"`
 	Consumers int64     `json:"consumer_count"`
+	FirstSeq  uint64    `json:"first_seq"`
 	LastSeq   uint64    `json:"last_seq"`
 	FirstTime time.Time `json:"first_ts"`
 	LastTime  time.Time `json:"last_ts"`

@@ -31,7 +31,8 @@ type Input struct {
 // Object describes an existing stream or consumer.
 type Object struct {
 	Created v1beta1.Timestamp
-	// Owner is the UID in the ownership marker, if any, and OwnerExists is true if a resource has that UID.
+	// Owner is the UID in the ownership marker, if any. OwnerExists is true if a resource has that UID or, without a
+	// marker, if a resource's status shows that it owns the object.
 	Owner       string
 	OwnerExists bool
 	// WrongLayout is true if the resource is a bucket and the stream is not.
@@ -128,7 +129,7 @@ func decideMissing(in Input) Plan {
 
 func refuseAdoption(in Input) string {
 	// A previous owner yields even to an unknown UID. Otherwise two Kubernetes clusters would adopt the object in turns.
-	if in.Object.Owner != "" && (in.Object.OwnerExists || in.wasOwner()) {
+	if in.Object.OwnerExists || in.Object.Owner != "" && in.wasOwner() {
 		return v1beta1.ReasonOwnedByOther
 	}
 	if in.Object.WrongLayout {

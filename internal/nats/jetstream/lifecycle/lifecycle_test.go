@@ -45,6 +45,7 @@ func TestDecide(t *testing.T) {
 		"orphan under Adopt": {Input{Adoption: adopt, Object: &Object{Owner: "x", ImmutableChange: true}}, do(Import)},
 		"AdoptOrCreate":      {Input{Adoption: either, Object: &Object{}}, do(Update)},
 		"other owner":        {Input{Adoption: adopt, Object: &Object{Owner: "x", OwnerExists: true}}, block("OwnedByOther")},
+		"unmarked, owned":    {Input{Adoption: adopt, Object: &Object{OwnerExists: true}}, block("OwnedByOther")},
 		"not a bucket":       {Input{Adoption: adopt, Object: &Object{WrongLayout: true}}, block("NotABucket")},
 		"adopted elsewhere": {
 			Input{Adoption: either, Status: owned, Object: &Object{Owner: "x", Created: "t1"}}, block("OwnedByOther"),

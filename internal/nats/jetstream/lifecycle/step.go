@@ -31,7 +31,7 @@ type State struct {
 	Current, Parent *jsapi.Info
 	// Origins has the streams that Current replicates, if they were read. See discard.StreamUpdate.
 	Origins map[string]*jsapi.Info
-	// OwnerExists reports whether a resource has the UID in Current's marker.
+	// OwnerExists reports whether a resource owns Current. See Object.
 	OwnerExists bool
 	// UpToDate reports that Current is the result of applying this generation, even if the server overrode a value.
 	UpToDate bool
@@ -47,12 +47,17 @@ type Step struct {
 	// Loss is what the step discards with the user's consent, and Cause names that consent.
 	Loss  loss.Loss
 	Cause string
+	// Repair is an update to send although the step is blocked. It discards nothing.
+	Repair config.Config
 }
 
 // Next returns the next step of a resource that is not being deleted, or a resource.Problem if it is blocked.
 func (s State) Next() (next Step, err error) {
 	if next.Declared, err = s.Declared(); err != nil {
 		return next, err
+	}
+	if s.Current != nil {
+		delete(next.Declared, "first_seq") // see discard.PurgesAtRestart
 	}
 	in, err := s.input(next.Declared)
 	if err != nil {
@@ -112,6 +117,9 @@ func (s State) update(next Step) (Step, error) {
 	default:
 		owner, next.Adopts = v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}, true
 	}
+	if !next.Adopts && discard.PurgesAtRestart(s.Current) {
+		current = current.With(config.Config{"first_seq": nil})
+	}
 	next.Desired = config.Merge(current, next.Declared).OwnedBy(owner)
 	effect, err := s.effectOf(next.Desired)
 	if slices.Contains(effect.Fields, "inactive_threshold") && next.Desired.Int("inactive_threshold") == 0 {
@@ -121,6 +129,9 @@ func (s State) update(next Step) (Step, error) {
 			"server.", s.Title(), s.Parent.Name())
 	}
 	if fields := effect.Drifted(s.Status.Applied, current); len(fields) > 0 {
+		if !next.Adopts {
+			next.Repair = s.repair(current.OwnedBy(owner))
+		}
 		return next, resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s was changed on the server, and applying %s "+
 			"would discard data of %s. Set the server's values in the manifest that you apply, not with kubectl edit: "+
 			"changing them back afterwards, as a GitOps tool would, discards the data.",
@@ -128,6 +139,15 @@ func (s State) update(next Step) (Step, error) {
 	}
 	next.Loss, next.Cause = effect.Loss, "the spec changes "+s.Spec.FieldNames(effect.Fields)
 	return next, err
+}
+
+// repair returns the configuration if applying it changes something and discards nothing, and otherwise nil.
+func (s State) repair(repaired config.Config) config.Config {
+	effect, err := s.effectOf(repaired)
+	if err != nil || len(effect.Fields) > 0 || len(config.Diff(s.Current.Config, repaired)) == 0 {
+		return nil
+	}
+	return repaired
 }
 
 func (s State) effectOf(desired config.Config) (none discard.Effect, err error) {
@@ -179,9 +199,12 @@ func (s State) explain(reason string, declared config.Config) *resource.Problem 
 		return resource.Waiting(reason, "The %s does not exist. To create it, set spec.adoptionPolicy to AdoptOrCreate.",
 			s.Title())
 	case v1beta1.ReasonOwnedByOther:
-		return resource.Stalled(reason, "The %s belongs to the resource with UID %s. Delete this resource. To transfer "+
-			"ownership, also delete the owner with deletionPolicy Retain, then adopt the %s.",
-			s.Title(), s.Current.Config.Owner().UID, s.Noun)
+		owner := "UID " + s.Current.Config.Owner().UID
+		if s.Current.Config.Owner().UID == "" {
+			owner = "status.server.created " + string(s.Current.CreatedAt())
+		}
+		return resource.Stalled(reason, "The %s belongs to the resource with %s. Delete this resource. To transfer "+
+			"ownership, also delete the owner with deletionPolicy Retain, then adopt the %s.", s.Title(), owner, s.Noun)
 	case v1beta1.ReasonNotABucket:
 		return resource.Stalled(reason, "Stream %s exists, but is not a bucket. Recreate the resource with another name.",
 			s.Spec.ServerName())

@@ -1,0 +1,42 @@
+package controller
+
+import (
+	"testing"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+)
+
+func TestRecreatedBucketWakesTheConsumersThatNameItsStream(t *testing.T) {
+	lost := &v1beta1.NatsKeyValue{}
+	lost.Name, lost.Namespace, lost.Spec.ConnectionRef.Name, lost.Status.Server.Created = "kv", "a", "demo", "t1"
+	recreated := lost.DeepCopy()
+	recreated.Status.Server.Created = "t2"
+	if streamChanged(event.UpdateEvent{ObjectOld: lost, ObjectNew: lost}) ||
+		!streamChanged(event.UpdateEvent{ObjectOld: lost, ObjectNew: recreated}) {
+		t.Error("only the recreation must pass the predicate")
+	}
+
+	consumer := func(name, connection, stream string) client.Object {
+		c := &v1beta1.NatsConsumer{}
+		c.Name, c.Namespace, c.Spec.ConnectionRef.Name, c.Spec.Stream = name, "a", connection, stream
+		return c
+	}
+	scheme := runtime.NewScheme()
+	if err := v1beta1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	cached := fake.NewClientBuilder().WithScheme(scheme).WithIndex(&v1beta1.NatsConsumer{}, index, indexKeys).WithObjects(
+		consumer("watcher", "demo", "KV_kv"), consumer("elsewhere", "other", "KV_kv"), consumer("unrelated", "demo", "kv"),
+	).Build()
+	r := &reconciler{access: access.Connector{Client: cached}, kind: managed.Kind{List: &v1beta1.NatsConsumerList{}}}
+	if woken := r.dependents(t.Context(), recreated); len(woken) != 1 || woken[0].Name != "watcher" {
+		t.Errorf("woke %v", woken)
+	}
+}
