@@ -4,6 +4,7 @@ import (
 	"go/parser"
 	"go/token"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,9 +14,9 @@ import (
 // through others. A package that two directories need therefore lives beside them, and not inside one of them.
 func TestGarageClusterImportsPointOneWay(t *testing.T) {
 	const base, module = "internal/garage/cluster/", "github.com/holdfast-dev/holdfast/"
-	edges := map[string][]string{}
+	source, edges := regexp.MustCompile("^"+base+`.*\.go$`), map[string][]string{}
 	for _, name := range files(t) {
-		if !strings.HasPrefix(name, base) || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+		if !source.MatchString(name) || strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, read(t, name), parser.ImportsOnly)
@@ -34,19 +35,28 @@ func TestGarageClusterImportsPointOneWay(t *testing.T) {
 			}
 		}
 	}
+	expectNoCycle(t, edges)
+}
+
+func expectNoCycle(t *testing.T, edges map[string][]string) {
+	t.Helper()
 	if len(edges) == 0 {
 		t.Fatal("found no imports")
 	}
 	for start := range edges {
-		reached := slices.Clone(edges[start])
-		for i := 0; i < len(reached); i++ {
-			reached = append(reached, slices.DeleteFunc(slices.Clone(edges[reached[i]]),
-				func(next string) bool { return slices.Contains(reached, next) })...)
-		}
-		if slices.Contains(reached, start) {
+		if slices.Contains(reachable(edges, start), start) {
 			t.Errorf("%s is part of an import cycle between directories; it imports %v", start, edges[start])
 		}
 	}
+}
+
+func reachable(edges map[string][]string, start string) []string {
+	reached := slices.Clone(edges[start])
+	for i := 0; i < len(reached); i++ {
+		reached = append(reached, slices.DeleteFunc(slices.Clone(edges[reached[i]]),
+			func(next string) bool { return slices.Contains(reached, next) })...)
+	}
+	return reached
 }
 
 // siblings returns the ancestors of a and b that have the same parent. One is empty if it contains the other.

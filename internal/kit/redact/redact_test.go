@@ -18,7 +18,7 @@ func TestTextRemovesCredentials(t *testing.T) {
 		"nats://app:HIDE@a:4222,nats://app:HIDE@KEEP:4222",
 		"KEEP eyJHIDE.HIDE.HIDE KEEP SU" + strings.Repeat("HIDE", 14),
 		"GET /KEEP?X-Amz-Signature=HIDE&KEEP Authorization: Bearer HIDE KEEP",
-		"KEEP -----BEGIN EC PRIVATE KEY-----\nHIDE\nHIDE\n-----END EC PRIVATE KEY----- KEEP",
+		"KEEP -----BEGIN EC PRIVATE KEY-----\nHIDE\naHIDE\n-----END EC PRIVATE KEY----- KEEP",
 		"KEEP --add-key AQ" + strings.Repeat("HIDE", 9) + "== KEEP",
 		"docker-pullable://KEEP/nats@sha256:KEEP",
 		"the bearer KEEP of node KEEP@KEEP:3901 at http://KEEP:3903",

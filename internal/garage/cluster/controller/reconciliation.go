@@ -93,14 +93,20 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 		return
 	}
 	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory, Volumes: volumes}
-	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool {
-		if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
-			return !factor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
-		}
-		spare, cancel := r.spareTime(ctx)
-		defer cancel()
-		return r.syncNodes(ctx, objects, plan) && r.connectPeers(spare) && r.runOperations(ctx, inputs)
-	})
+	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool { return r.prepareLayout(ctx, inputs, objects, plan) })
+}
+
+// prepareLayout creates, finalizes and connects nodes, and runs the requested operations. During a migration it only
+// starts and connects the nodes.
+func (r *reconciliation) prepareLayout(
+	ctx context.Context, inputs topology.Inputs, objects workload.Objects, plan layout.Plan,
+) bool {
+	if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
+		return !factor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
+	}
+	spare, cancel := r.spareTime(ctx)
+	defer cancel()
+	return r.syncNodes(ctx, objects, plan) && r.connectPeers(spare) && r.runOperations(ctx, inputs)
 }
 
 // isMigrationCurrent ends the reconcile if the cache may lag behind a running replication factor migration. The other

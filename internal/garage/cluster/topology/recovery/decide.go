@@ -284,10 +284,6 @@ func (d *decision) planDataVolume(node observe.Node) {
 			node.Name()+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+", and repair the node on its host.")
 	case d.metadataProblem(node) != "":
 		d.diagnose(node)
-	case len(deleted) > 0 && node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "":
-		d.report(node, v1beta2.ReasonRecoveryBlocked, "Releasing PVC "+msgfmt.Names(deleted)+" would also lose the "+
-			"EmptyDir of Pod "+node.Pod.Name+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+
-			", delete the Pod, and replace "+node.Name()+" as a lost node.")
 	case len(deleted) > 0:
 		d.planRelease(node, deleted)
 	case !responds || node.Pod.DeletionTimestamp != nil:
@@ -305,6 +301,12 @@ func (d *decision) planDataVolume(node observe.Node) {
 // planRelease lets the user accept the loss of a last replica only by PVC UID. The node ID outlives the volume, so it
 // would also cover the next one.
 func (d *decision) planRelease(node observe.Node, pvcs []string) {
+	if node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "" {
+		d.report(node, v1beta2.ReasonRecoveryBlocked, "Releasing PVC "+msgfmt.Names(pvcs)+" would also lose the "+
+			"EmptyDir of Pod "+node.Pod.Name+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+
+			", delete the Pod, and replace "+node.Name()+" as a lost node.")
+		return
+	}
 	why, target := d.mayHaveLastReplica(node), node.UIDsOf(pvcs)
 	accepted := node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData]
 	if why == "" || accepted != "" && accepted == target {

@@ -234,7 +234,7 @@ func (in Input) Discards(action Action) (lost loss.Loss, consent string) {
 	case action.Kind == DeletePVC:
 		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")},
 			"spec.storage.pvcRetentionPolicy is Delete"
-	case action.Kind == FinalizePVC && !node.DeletePVCs && node.isDeleting(action.PVC):
+	case action.Kind == FinalizePVC && node.deletedByUser(action.PVC):
 		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")}, "the PVC or its namespace was deleted"
 	case action.Kind == Stop && node.Ephemeral && node.EverInLayout:
 		return observe.ReplicasOf(node.Name), "the node was deleted, and stores them on an EmptyDir"

@@ -79,8 +79,9 @@ type Node struct {
 // Proved reports whether a drain has verified that the node's data is on the other nodes.
 func (n Node) Proved() bool { return n.ID != "" && n.Proof == n.ID }
 
-func (n Node) isDeleting(pvc string) bool {
-	return slices.ContainsFunc(n.PVCs, func(claim PVC) bool { return claim.Name == pvc && claim.Deleting })
+// deletedByUser reports whether the PVC is being deleted although the retention policy keeps it.
+func (n Node) deletedByUser(pvc string) bool {
+	return !n.DeletePVCs && slices.ContainsFunc(n.PVCs, func(c PVC) bool { return c.Name == pvc && c.Deleting })
 }
 
 // abandoned reports whether the user has allowed the deletion of a node that was not drained.
