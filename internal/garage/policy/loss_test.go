@@ -190,16 +190,16 @@ func TestOverdue(t *testing.T) {
 		change func(*key)
 		want   string
 	}{
-		"steady":             {func(*key) {}, ""},
-		"future expiry":      {func(k *key) { k.Spec.ExpiresAt = future }, ""},
-		"past expiry":        {func(k *key) { k.Spec.ExpiresAt, k.Status.ExpiresAt = past, future }, "new"},
-		"already expired":    {func(k *key) { k.Spec.ExpiresAt, k.Status.ExpiresAt = past, past }, ""},
-		"deleted":            {func(k *key) { k.DeletionTimestamp = past; rotating(5000, past)(k) }, "new old"},
-		"retained":           {func(k *key) { k.DeletionTimestamp, k.Spec.DeletionPolicy = past, v1beta1.DeletionRetain }, ""},
-		"Secret not written": {rotating(1, nil), ""},
-		"no overlap":         {rotating(0, nil), "old"},
-		"overlapping":        {rotating(1001, past), ""},
-		"overlap ended":      {rotating(1000, past), "old"},
+		"steady":          {func(*key) {}, ""},
+		"future expiry":   {func(k *key) { k.Spec.ExpiresAt = future }, ""},
+		"past expiry":     {func(k *key) { k.Spec.ExpiresAt, k.Status.ExpiresAt = past, future }, "new"},
+		"already expired": {func(k *key) { k.Spec.ExpiresAt, k.Status.ExpiresAt = past, past }, ""},
+		"deleted":         {func(k *key) { k.DeletionTimestamp = past; rotating(5000, past)(k) }, "new old"},
+		"retained":        {func(k *key) { k.DeletionTimestamp, k.Spec.DeletionPolicy = past, v1beta1.DeletionRetain }, ""},
+		"not in Secret":   {rotating(1, nil), ""},
+		"no overlap":      {rotating(0, nil), "old"},
+		"overlapping":     {rotating(1001, past), ""},
+		"overlap ended":   {rotating(1000, past), "old"},
 	} {
 		k := &key{Status: v1beta1.GarageKeyStatus{AccessKeyID: "new"}}
 		c.change(k)

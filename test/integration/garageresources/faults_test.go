@@ -108,6 +108,7 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	converge("import", keyKind, "imported", 0, 1)
 	f.delete(keyKind, "imported")
 	converge("delete imported key", keyKind, "imported", 0, 1)
+	f.delete("Secret", "imported") // as the garbage collector does
 	f.apply(keyKind, "imported", inlineKey, id, secret)
 	converge("import again", keyKind, "imported", 0, 1)
 	f.Expect(f.admin.GetKey(f.Context(), id)).To(gomega.HaveField("Expiration", gomega.BeZero()))

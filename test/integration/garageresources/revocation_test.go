@@ -215,7 +215,7 @@ func TestBusyWorkersDelayNoRevocation(t *testing.T) {
 	eve.apply(clusterKind, "own", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
 	occupy := func(name, cluster string, total int) {
 		for i := range workers + 2 {
-			eve.apply(keyKind, fmt.Sprint(name, i), cluster+"bucketPermissions: [{globalAlias: slow, read: true}]")
+			eve.apply(keyKind, fmt.Sprint(name, i), "%sbucketPermissions: [{globalAlias: slow, read: true}]", cluster)
 		}
 		f.Eventually(hanging.Load).Should(gomega.BeEquivalentTo(total))
 	}

@@ -1,0 +1,170 @@
+//go:build integration
+
+package resourcekinds
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	"github.com/onsi/gomega"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+func TestMain(m *testing.M) { env.Main(m) }
+
+// A row has the specs of one kind, as YAML in flow style.
+type row struct {
+	// valid becomes Current. It is empty if the fixture has created such an object, named demo.
+	valid string
+	// unfinished reports that valid stays InProgress instead, because the fixture cannot complete it.
+	unfinished bool
+	// invalid is Failed. If the schema detects every invalid spec of the kind, rejected has an example instead.
+	invalid, rejected string
+	// dangling refers to an object that does not exist, and is InProgress. It is empty if the kind has no references.
+	dangling string
+}
+
+const (
+	garage, noGarage     = "clusterRef: {name: demo}, ", "clusterRef: {name: missing}, "
+	account, system      = "connectionRef: {name: demo}, ", "connectionRef: {name: system}, "
+	noConnection         = "connectionRef: {name: missing}, "
+	operator, noOperator = "operatorRef: {name: demo}, ", "operatorRef: {name: missing}, "
+	badSelector          = "{matchExpressions: [{key: a, operator: In}]}"
+)
+
+func signingKey(key string) string {
+	return "keys: {signing: [{name: a, secretKeyRef: {name: seeds, key: " + key + "}}]}"
+}
+
+var rows = map[string]row{
+	"GarageBucket": {
+		valid: garage + "quotas: {maxObjects: 9}", invalid: garage + "globalAlias: 10.0.0.1", dangling: noGarage,
+	},
+	"GarageKey": {
+		valid:    garage + "bucketPermissions: [{bucketRef: {name: valid}, read: true}]",
+		invalid:  garage + "secretTemplate: {regionKey: host}",
+		dangling: garage + "bucketPermissions: [{bucketRef: {name: missing}, read: true}]",
+	},
+	"GarageAdminToken": {
+		valid:   "clusterRef: {name: with-token}, secretTemplate: {name: generated-token}",
+		invalid: "clusterRef: {name: demo, namespace: default}", dangling: noGarage,
+	},
+	"GarageReferenceGrant": {
+		valid:   "from: [{kind: GarageKey, namespace: default}]",
+		invalid: "from: [{kind: GarageKey, namespaceSelector: " + badSelector + "}]",
+	},
+
+	"NatsConnection": {
+		invalid:  `servers: ["nats://host:port"]`,
+		dangling: "servers: [SERVER], credentials: {secretKeyRef: {name: missing}}",
+	},
+	"NatsStream": {
+		valid: account + "subjects: [a]", invalid: account + "maxAge: 1s, duplicates: 1m", dangling: noConnection,
+	},
+	"NatsConsumer": {
+		valid: "streamRef: {name: valid}", dangling: "streamRef: {name: missing}",
+		invalid: `streamRef: {name: valid}, filterSubjects: [a, "*"]`,
+	},
+	"NatsKeyValue":    {valid: account, invalid: account + "maxValueSize: 1, ttl: 1ms", dangling: noConnection},
+	"NatsObjectStore": {valid: account, invalid: account + "ttl: 1ms", dangling: noConnection},
+	"NatsBalancer": {
+		valid: account, invalid: account + "pools: [{name: a, selector: " + badSelector + "}]", dangling: noConnection,
+	},
+	"NatsSystemBalancer": {valid: system, rejected: system + "interval: 0s", dangling: noConnection},
+	"NatsClusterEvacuation": {
+		valid:      system + "from: {cluster: demo}, to: {serverTags: [elsewhere]}, dryRun: true",
+		unfinished: true,
+		invalid:    system + "from: {cluster: demo}, to: {serverTags: [here]}",
+		dangling:   noConnection + "from: {cluster: demo}, to: {serverTags: [elsewhere]}",
+	},
+
+	"NatsOperator": {
+		invalid:  "systemAccountRef: {name: invalid}, jwt: a.b.c, " + signingKey("operator"),
+		dangling: "systemAccountRef: {name: missing}",
+	},
+	"NatsSystemAccount": {
+		invalid:  "operatorRef: {name: second}, publicKey: A" + strings.Repeat("B", 55) + ", " + signingKey("account"),
+		dangling: noOperator,
+	},
+	"NatsAccount": {
+		valid: operator, invalid: operator + "exports: [{name: a, type: Stream, subject: a b}]", dangling: noOperator,
+	},
+	"NatsUser": {
+		invalid:  "accountRef: {kind: NatsAccount, name: orders}, permissions: {publish: {allow: [a b]}}",
+		dangling: "accountRef: {kind: NatsAccount, name: missing}",
+	},
+	"NatsOperatorTrust": {rejected: operator + "operatorJWT: a.b.c", dangling: noOperator},
+	"NatsAccountTrust": {
+		valid: "accountRef: {name: orders}", rejected: "accountRef: {name: orders}, jwt: a.b.c",
+		dangling: "accountRef: {name: missing}",
+	},
+}
+
+// exempt has the reason for each kind without a row.
+var exempt = map[string]string{
+	"GarageCluster":      "a cluster is a sequence of transactions, and has its own reconciler",
+	"GarageNode":         "the reconciler of its GarageCluster reports it",
+	"NatsCluster":        "a cluster is a sequence of transactions, and has its own reconciler",
+	"NatsReferenceGrant": "it has no reconciler and no status",
+}
+
+func TestEveryKindHasARow(t *testing.T) {
+	gomega.NewWithT(t).Expect(slices.Collect(maps.Keys(apiVersions(t)))).
+		To(gomega.ConsistOf(slices.AppendSeq(slices.Collect(maps.Keys(rows)), maps.Keys(exempt))))
+}
+
+func TestKindsReportAlike(t *testing.T) {
+	f := start(t)
+	kinds := slices.Sorted(maps.Keys(rows))
+	for _, kind := range kinds {
+		for name, spec := range map[string]string{
+			"valid": rows[kind].valid, "invalid": rows[kind].invalid, "dangling": rows[kind].dangling,
+		} {
+			if spec != "" {
+				f.must(f.create(kind, name, spec))
+			}
+		}
+	}
+	deadline := time.Now().Add(wait) // all kinds converge at once, so their failures do not add up
+	for _, kind := range kinds {
+		t.Run(kind, func(t *testing.T) {
+			g, row := env.NewGomega(t, max(time.Until(deadline), resync)), rows[kind]
+			switch {
+			case row.unfinished:
+				f.await(g, kind, "valid", kstatus.InProgressStatus)
+			case row.valid != "":
+				f.await(g, kind, "valid", kstatus.CurrentStatus)
+			default:
+				f.await(g, kind, "demo", kstatus.CurrentStatus)
+			}
+			if row.dangling != "" {
+				f.await(g, kind, "dangling", kstatus.InProgressStatus)
+			}
+			if row.invalid != "" {
+				f.await(g, kind, "invalid", kstatus.FailedStatus)
+			} else {
+				g.Expect(f.create(kind, "invalid", row.rejected)).To(gomega.MatchError(apierrors.IsInvalid, "IsInvalid"))
+			}
+		})
+	}
+
+	// A write that still follows from the last change spoils one period. A controller that keeps writing spoils all.
+	t.Run("steady state", func(t *testing.T) {
+		g := env.NewGomega(t, wait)
+		g.Eventually(func() []string {
+			f.takeWrites()
+			before := f.countReconciles()
+			for _, kind := range kinds {
+				g.Eventually(f.countReconciles).Should(gomega.HaveKeyWithValue(strings.ToLower(kind),
+					gomega.BeNumerically(">=", before[strings.ToLower(kind)]+f.count(kind)*3)))
+			}
+			return f.takeWrites()
+		}).Should(gomega.BeEmpty())
+	})
+}
