@@ -65,7 +65,7 @@ func listStreams(
 		streams[i].Name, streams[i].Consumers = streams[i].Config.Name, consumers[i].Consumers
 		return err
 	})
-	for _, listed := range append(consumers, all) {
+	for _, listed := range slices.Concat(consumers, []listing{all}) {
 		for _, name := range listed.Missing {
 			missing = append(missing, name+" is unavailable")
 		}
