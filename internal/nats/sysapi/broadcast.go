@@ -52,8 +52,8 @@ func (r *Reply[Data]) Parse(text []byte) bool {
 	return json.Unmarshal(text, r) == nil && r.Server.ID != ""
 }
 
-// ErrNoReply means that no server replied to a broadcast.
-var ErrNoReply = errors.New("no server replied")
+var errNoReply = errors.New(
+	"no server replied; the connection needs a user with the auth-controller preset and servers with a full resolver")
 
 // Broadcast sends a request and passes each reply to receive, until receive returns true or the request times out. It
 // returns an error only if there is no reply.
@@ -70,7 +70,7 @@ func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte
 	if err := conn.PublishRequest(subject, inbox.Subject, body); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}
-	for err = ErrNoReply; ; err = nil {
+	for err = errNoReply; ; err = nil {
 		select {
 		case message := <-replies:
 			if message.Header.Get("Status") != "" { // no responders

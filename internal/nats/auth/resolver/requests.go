@@ -39,7 +39,7 @@ func (s Stored) Count(token string) int {
 func (s *Servers) Lookup(ctx context.Context, account string) (Stored, error) {
 	var stored Stored
 	expected := s.fullResolvers()
-	err := s.broadcast(ctx, sysapi.ClaimsLookup(account), nil, func(data []byte) bool {
+	err := sysapi.Broadcast(ctx, s.conn, sysapi.ClaimsLookup(account), nil, func(data []byte) bool {
 		stored.JWTs = append(stored.JWTs, string(data))
 		return len(stored.JWTs) >= expected
 	})
@@ -187,7 +187,7 @@ func (s *Servers) Kick(ctx context.Context, account, user string) (int, error) {
 		for _, connection := range reply.Data.Connections {
 			found++
 			// The reply is irrelevant, because the next call verifies the result.
-			err := s.broadcast(ctx, sysapi.Kick(reply.Server.ID),
+			err := sysapi.Broadcast(ctx, s.conn, sysapi.Kick(reply.Server.ID),
 				fmt.Appendf(nil, `{"cid":%d}`, connection.CID), func([]byte) bool { return true })
 			if err != nil {
 				return found, err

@@ -119,7 +119,7 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 		}
 	}
 	expected := 0
-	err = next.broadcast(ctx, sysapi.Ping("STATSZ"), nil, func(data []byte) bool {
+	err = sysapi.Broadcast(ctx, next.conn, sysapi.Ping("STATSZ"), nil, func(data []byte) bool {
 		if stats := (reply{}); stats.Parse(data) {
 			next.record(stats, now)
 			expected = max(expected, stats.Stats.ActiveServers)

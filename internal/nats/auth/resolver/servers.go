@@ -2,8 +2,6 @@ package resolver
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -77,20 +75,11 @@ type payload struct {
 
 func sender(r reply) string { return path.Join(r.Server.Cluster, r.Server.Name) }
 
-func (s *Servers) broadcast(ctx context.Context, subject string, body []byte, receive func([]byte) bool) error {
-	err := sysapi.Broadcast(ctx, s.conn, subject, body, receive)
-	if errors.Is(err, sysapi.ErrNoReply) {
-		return fmt.Errorf("%w; the connection needs a user with the auth-controller preset and servers with a full "+
-			"resolver", err)
-	}
-	return err
-}
-
 // gather broadcasts a request and returns the replies by server name.
 func (s *Servers) gather(ctx context.Context, subject string, body []byte) (map[string]reply, error) {
 	awaited := sets.New(s.names(func(_ string, server member) bool { return server.responding })...)
 	replies := map[string]reply{}
-	err := s.broadcast(ctx, subject, body, func(data []byte) bool {
+	err := sysapi.Broadcast(ctx, s.conn, subject, body, func(data []byte) bool {
 		if parsed := (reply{}); parsed.Parse(data) {
 			replies[sender(parsed)] = parsed
 			awaited.Delete(sender(parsed))

@@ -43,7 +43,11 @@ func (s System) Cluster(ctx context.Context, known []string) (*Snapshot, error) 
 	}
 	r := &recorder{client: client, consumers: true}
 	return r.snapshot(ctx, connected, local.Has, func(targets []settled.Target) settled.Verdict {
-		return settled.Check(ctx, checker{r}, targets, true)
+		return settled.Check(ctx, struct {
+			*recorder
+			settled.HealthAPI
+			settled.RemoteAPI
+		}{r, client, client}, targets, true)
 	}), nil
 }
 
@@ -109,19 +113,6 @@ func (r *recorder) Jsz(ctx context.Context, server string, offset, limit int) (m
 func (r *recorder) replyOf(server string) *sysapi.Description {
 	reply, _ := r.replies.Load(server)
 	return reply.(*sysapi.Description)
-}
-
-// checker adds the optional queries of package settled to a recorder.
-type checker struct{ *recorder }
-
-// Healthz implements settled.HealthAPI.
-func (c checker) Healthz(ctx context.Context, server string) (monitorapi.Healthz, error) {
-	return c.client.Healthz(ctx, server)
-}
-
-// RemoteMeta implements settled.RemoteAPI.
-func (c checker) RemoteMeta(ctx context.Context, server string) (monitorapi.Meta, error) {
-	return c.client.RemoteMeta(ctx, server)
 }
 
 // snapshot reads the selected members of the meta group with judge, provided that all of them are online.
