@@ -89,7 +89,7 @@ var rows = map[string]row{
 		dangling: "systemAccountRef: {name: missing}",
 	},
 	"NatsSystemAccount": {
-		invalid:  "operatorRef: {name: second}, publicKey: A" + strings.Repeat("B", 55) + ", " + signingKey("account"),
+		invalid:  "operatorRef: {name: second}, publicKey: A" + strings.Repeat("A", 55) + ", " + signingKey("account"),
 		dangling: noOperator,
 	},
 	"NatsAccount": {

@@ -160,7 +160,7 @@ func (s *Store) Listed(ctx context.Context, object client.Object, listed []strin
 
 func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	if owner.Offline != "" {
-		if nkeys.Prefix(owner.Offline) != owner.prefix() {
+		if !nkeys.IsValidPublicKey(owner.Offline) || nkeys.Prefix(owner.Offline) != owner.prefix() {
 			return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys, "The public key is not a valid %s key.", owner.prefix())
 		}
 		return Key{Public: owner.Offline}, nil
