@@ -77,4 +77,3 @@ func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Heal
 	}
 	return h
 }
-

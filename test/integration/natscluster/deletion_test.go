@@ -120,7 +120,7 @@ func TestDeletionInTheForeground(t *testing.T) {
 	}
 	for _, orphan := range []*metav1.DeleteOptions{
 		{PropagationPolicy: new(metav1.DeletePropagationOrphan)},
-		{OrphanDependents: new(true)}, //nolint:staticcheck // the API server still accepts it
+		{OrphanDependents: new(true)}, // deprecated, but the API server still accepts it
 	} {
 		l.Expect(l.client.Delete(t.Context(), l.cluster("demo"), &client.DeleteOptions{
 			Raw: orphan, PropagationPolicy: orphan.PropagationPolicy,

@@ -225,6 +225,12 @@ func (w *Model) runsItsConfig(server string) bool {
 	return p != nil && exists && runs(p.process.config, config.Data[render.ConfigKey])
 }
 
+// marksDowngrade reports whether the write annotates a PVC, which has no owner, before a downgrade.
+func marksDowngrade(write apimodel.Write) bool {
+	pvc, _ := write.After.(*corev1.PersistentVolumeClaim)
+	return pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[v1beta1.AnnotationDowngradedFrom] != ""
+}
+
 // wrote checks one write against the invariants.
 func (c *Checker) wrote(write apimodel.Write) {
 	if !strings.HasPrefix(write.By, InstancePrefix) {
@@ -243,10 +249,7 @@ func (c *Checker) wrote(write apimodel.Write) {
 		c.deletedPod(pod, call, known)
 		return
 	}
-	// PVCs have no owner. A downgrade only annotates them.
-	pvc, _ := write.After.(*corev1.PersistentVolumeClaim)
-	downgrade := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[v1beta1.AnnotationDowngradedFrom] != ""
-	if write.Before != nil && !controlled(write.Before) && !downgrade {
+	if write.Before != nil && !controlled(write.Before) && !marksDowngrade(write) {
 		c.report("%s writes an object that the NatsCluster does not control: %s", call, write.Key)
 	}
 	switch write.Key.Kind.Kind {

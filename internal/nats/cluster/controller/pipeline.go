@@ -41,7 +41,9 @@ type reconciliation struct {
 }
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
-	applier := &apply.Applier{Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest}
+	applier := &apply.Applier{
+		Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest,
+	}
 	failure := kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation,
 		v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)
 	return &reconciliation{

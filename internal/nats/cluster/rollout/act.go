@@ -132,7 +132,7 @@ func ConsumeForceStep(ctx context.Context, env step.Env, cluster *v1beta1.NatsCl
 		delete(cluster.Annotations, v1beta1.AnnotationForceStep)
 	})
 	if err != nil {
-		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep, cluster.Name, err))
+		return outcome.Failed(fmt.Errorf("removing %s from %s: %w", v1beta1.AnnotationForceStep, cluster.Name, err))
 	}
 	cluster.ResourceVersion = without.ResourceVersion
 	if !used {

@@ -21,11 +21,9 @@ import (
 func Preview(r Report, failed bool) (steps preview.Steps) {
 	snap := r.snapshot()
 	_, known := r.Servers.Get()
-	switch blocker := r.Blocker; {
-	case blocker != nil && (strings.HasSuffix(blocker.Reason, "NotFound") || strings.HasSuffix(blocker.Reason, "NotReady")):
-		return preview.Only(preview.Unknown, blocker.Message) // the missing object may be applied with the cluster
-	case blocker != nil:
-		return preview.Only(preview.Blocked, blocker.Message)
+	switch {
+	case r.Blocker != nil:
+		return previewBlocker(r.Blocker.Reason, r.Blocker.Message)
 	case failed || !known:
 		return preview.Only(preview.Unknown,
 			cmp.Or(r.Failure.Text, r.Servers.Why(), "A request to the API server failed. Try again."))
@@ -47,6 +45,13 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		return slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r))
 	}
 	return steps
+}
+
+func previewBlocker(reason, message string) preview.Steps {
+	if strings.HasSuffix(reason, "NotFound") || strings.HasSuffix(reason, "NotReady") {
+		return preview.Only(preview.Unknown, message) // the missing object may be applied together with the cluster
+	}
+	return preview.Only(preview.Blocked, message)
 }
 
 func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {

@@ -1,0 +1,49 @@
+package status
+
+import (
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+func TestPreviewStatesEveryLoss(t *testing.T) {
+	memory := loss.Loss{loss.Exactly("memory stream", "A/M", 2, "message")}
+	file := loss.Loss{loss.Exactly("stream", "A/F", 3, "message")}
+	restart := func(r *Report) { r.Restarts = map[string]string{"q-0": ""} }
+	for name, tc := range map[string]struct {
+		change func(*Report)
+		want   string
+	}{
+		"no change":           {func(*Report) {}, ""},
+		"restart":             {restart, memory.String()},
+		"pending certificate": {func(r *Report) { r.Waiting = []certificates.Wait{{}} }, memory.String()},
+		"forced deletion":     {func(r *Report) { r.Rendered, r.Deletion.Loss = nil, file }, file.String()},
+		"forced restart": {func(r *Report) {
+			restart(r)
+			r.Cluster.Annotations = map[string]string{v1beta1.AnnotationForceStep: "q-0"}
+		}, memory.String() + ", " + file.String()},
+	} {
+		cluster, pod := &v1beta1.NatsCluster{}, &corev1.Pod{}
+		cluster.Name, cluster.Spec.Replicas, cluster.Spec.JetStream = "q", 1, &v1beta1.JetStream{}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: observe.Container, RestartCount: 1}}
+		r := Report{
+			Cluster: cluster, Rendered: &render.Output{}, Rollout: &rollout.Plan{},
+			Servers: fact.Known(observe.Servers{{Name: "q-0", StatefulSet: &appsv1.StatefulSet{}, Pod: pod}}),
+			Settled: settled.Verdict{Servers: map[string]settled.ServerFacts{"q-0": {InMemory: memory, Unreplicated: file}}},
+		}
+		tc.change(&r)
+		if got := Preview(r, false).Loss().String(); got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
