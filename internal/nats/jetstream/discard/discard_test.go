@@ -72,12 +72,16 @@ func TestStreamUpdate(t *testing.T) {
 		{"", "allow_msg_ttl: true", nil, ""},
 		{"sources: [{name: log}]", "sources: [], allow_msg_schedules: true", nil, "allow_msg_schedules up to 100 messages"},
 		{"", "allow_msg_schedules: true", nil, ""},
+		{"mirror: {name: a}", "subject_delete_marker_ttl: 1", nil, "subject_delete_marker_ttl up to 100 messages"},
+		{"mirror: {name: a}", "description: a", nil, ""},
 		{"", expiry, nil, ""},
+		{"retention: interest", expiry, nil, ""},
 		{"", "consumer_limits: {max_ack_pending: 1}", consumed, "consumer_limits up to 2 consumers"},
 		{"consumer_limits: {max_ack_pending: 9}", "consumer_limits: {max_ack_pending: 1}", consumed, ""},
 		{"", expiry, consumed, "consumer_limits up to 2 consumers"},
 		{"retention: interest", expiry, consumed, "consumer_limits up to 100 messages, up to 2 consumers"},
 		{"sources: [{name: jobs}]", "sources: []", nil, "sources up to 100 messages of stream jobs"},
+		{"sources: [{name: jobs}]", "sources: [{name: log}]", nil, "sources up to 100 messages of stream jobs"},
 		{"sources: [{name: jobs}]", "sources: [{name: log}, {name: jobs}]", nil, ""},
 		{"sources: [{name: log}, {name: gone}, {name: jobs, consumer: {name: c}}]", "sources: []", nil, ""},
 		{"sources: [{name: offline}]", "sources: []", nil, "sources an unknown number of messages of origin stream offline"},
@@ -138,6 +142,29 @@ func TestPositionOfAConsumerThatHasDeliveredNothing(t *testing.T) {
 			if got := ConsumerUpdate(consumer, stream(t, ""), expiring).Loss; len(got) == 1 != relative {
 				t.Errorf("%s with %d pending: expiry discards %q", policy, pending, got)
 			}
+		}
+	}
+}
+
+func TestUnusedConsumerHasNothingToLose(t *testing.T) {
+	consumer := &jsapi.Info{Config: parse(t, "name: c")}
+	desired := consumer.Config.With(parse(t, "inactive_threshold: 5, num_replicas: 1"))
+	if got := describe(ConsumerUpdate(consumer, stream(t, ""), desired)); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestDeletionAndOrigins(t *testing.T) {
+	s := stream(t, "mirror: {name: jobs}, sources: [{name: far, external: {api: a}}]")
+	if got := Origins(s.Config); !slices.Equal(got, []string{"jobs"}) {
+		t.Errorf("got origins %v", got)
+	}
+	const uncopied = "an unknown number of messages of origin stream far, up to 100 messages of stream jobs"
+	origins := map[string]*jsapi.Info{"jobs": stream(t, "name: jobs, retention: interest"), "far": nil}
+	for consumers, want := range map[int64]string{0: "100 messages, ", 2: "100 messages, 2 consumers, "} {
+		s.State.Consumers = consumers
+		if got := describe(Effect{Loss: StreamDeletion(s, origins)}); got != want+uncopied {
+			t.Errorf("%d consumers: got %q", consumers, got)
 		}
 	}
 }
