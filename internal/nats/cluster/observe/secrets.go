@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"fmt"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,7 +24,8 @@ func hideConfigErrors(pod *corev1.Pod) *corev1.Pod {
 			}
 			output := strings.TrimSpace(exit.Message)
 			if !strings.Contains(output[strings.LastIndex(output, "\n")+1:], " [FTL] ") {
-				exit.Message = "the error may quote a Secret, so see kubectl logs " + pod.Name + " -n " + pod.Namespace
+				exit.Message = fmt.Sprintf("the error may quote a Secret, so see kubectl logs %s -n %s",
+					pod.Name, pod.Namespace)
 			}
 		}
 	}
