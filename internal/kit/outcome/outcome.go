@@ -2,7 +2,6 @@
 package outcome
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -92,16 +91,6 @@ const (
 	// afterConflict gives the cache time to receive the conflicting write.
 	afterConflict = time.Second
 )
-
-// RunSteps runs steps in order and returns the first outcome that is not Continue, if any.
-func RunSteps(ctx context.Context, steps ...func(context.Context) Outcome) Outcome {
-	for _, step := range steps {
-		if out := step(ctx); out.Stops() {
-			return out
-		}
-	}
-	return Continue()
-}
 
 // Finish ends a reconcile: it calls write to update the status and converts o to a result. If o is Continue, it
 // requeues after wake().

@@ -1,7 +1,6 @@
 package outcome_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -71,20 +70,6 @@ func TestOutcome(t *testing.T) {
 					result, err, c.outcome)
 			}
 		})
-	}
-}
-
-func TestRunSteps(t *testing.T) {
-	var had []string
-	step := func(name string, out outcome.Outcome) func(context.Context) outcome.Outcome {
-		return func(context.Context) outcome.Outcome { had = append(had, name); return out }
-	}
-	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue()), step("b", outcome.Wait("c")),
-		step("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
-		t.Errorf("%s after %v", out, had)
-	}
-	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue())); out.Stops() {
-		t.Errorf("%s", out)
 	}
 }
 
