@@ -663,7 +663,7 @@ spec:
                       keySecretRef:
                         description: |-
                           keySecretRef selects the key, which should be at least 32 random bytes. Every byte counts, including a final
-                          newline. With PVCs, the key can change only on a single server that has no consumers.
+                          newline. With PVCs, the key can change only on a single server without auth and without consumers.
                         properties:
                           key:
                             description: key is the key in the Secret.

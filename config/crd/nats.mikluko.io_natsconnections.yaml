@@ -82,8 +82,8 @@ spec:
               servers:
                 description: |-
                   servers lists client URLs of one NATS cluster, such as nats://demo.default.svc:4222. The controllers resolve the
-                  host from their own namespace, and do not use the addresses that servers advertise. A password or token in a URL must
-                  be percent-encoded, and is visible to everyone who can read this object.
+                  host from their own namespace, and do not use the addresses that servers advertise. A password or token in a URL
+                  must be percent-encoded, and is visible to everyone who can read this object.
                 items:
                   maxLength: 1024
                   minLength: 1

@@ -33,6 +33,22 @@ func parseShipped(t *testing.T, fset *token.FileSet, dir string) (files []*ast.F
 	return files
 }
 
+// measure returns the shipped lines of a package, and the number of methods of each type.
+func measure(t *testing.T, dir string) (lines int, _ map[string]int) {
+	t.Helper()
+	fset, methods := token.NewFileSet(), map[string]int{}
+	for _, file := range parseShipped(t, fset, dir) {
+		lines += fset.File(file.Pos()).LineCount()
+		for _, declaration := range file.Decls {
+			if function, is := declaration.(*ast.FuncDecl); is && function.Recv != nil {
+				name, _, _ := strings.Cut(types.ExprString(function.Recv.List[0].Type), "[")
+				methods[strings.TrimPrefix(name, "*")]++
+			}
+		}
+	}
+	return lines, methods
+}
+
 func TestControllerPackagesStaySmall(t *testing.T) {
 	var dirs []string
 	err := filepath.WalkDir(filepath.Join(root, "internal"), func(path string, entry os.DirEntry, err error) error {
@@ -45,16 +61,7 @@ func TestControllerPackagesStaySmall(t *testing.T) {
 		t.Fatalf("found no controller package: %v", err)
 	}
 	for _, dir := range dirs {
-		fset, lines, methods := token.NewFileSet(), 0, map[string]int{}
-		for _, file := range parseShipped(t, fset, dir) {
-			lines += fset.File(file.Pos()).LineCount()
-			for _, declaration := range file.Decls {
-				if function, is := declaration.(*ast.FuncDecl); is && function.Recv != nil {
-					name, _, _ := strings.Cut(types.ExprString(function.Recv.List[0].Type), "[")
-					methods[strings.TrimPrefix(name, "*")]++
-				}
-			}
-		}
+		lines, methods := measure(t, dir)
 		for name, count := range methods {
 			if count > maxMethods {
 				t.Errorf("%s: %s has %d methods, want at most %d", dir, name, count, maxMethods)

@@ -7,7 +7,7 @@ import (
 )
 
 // A Problem is the reason why a resource is not Ready. Sync and Finalize return it as an error, possibly wrapped.
-type Problem struct {
+type Problem struct { //nolint:errname // resource.Problem reads better than resource.ProblemError
 	// Reason and Message become the Ready condition. Message must not contain secrets or change with time.
 	Reason, Message string
 	// Stalled reports that the user must act. The loop then also sets the Stalled condition, so that kstatus, and with

@@ -54,8 +54,8 @@ type NatsConnectionList struct {
 // NatsConnectionSpec contains the client settings. Every field is mutable.
 type NatsConnectionSpec struct {
 	// servers lists client URLs of one NATS cluster, such as nats://demo.default.svc:4222. The controllers resolve the
-	// host from their own namespace, and do not use the addresses that servers advertise. A password or token in a URL must
-	// be percent-encoded, and is visible to everyone who can read this object.
+	// host from their own namespace, and do not use the addresses that servers advertise. A password or token in a URL
+	// must be percent-encoded, and is visible to everyone who can read this object.
 	// +required
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
