@@ -151,7 +151,15 @@ func (s *syncer) updateKey(ctx context.Context) error {
 	if s.observed.Name != s.name() {
 		update.Name = s.name()
 	}
-	if expiration := policy.Expiration(spec, s.observed); expiration.Unix() != s.observed.Expiration.Unix() {
+	expiration := policy.Expiration(spec, s.observed)
+	// The revocations trust status.expiresAt, so the key must never outlive it, even if a later step fails.
+	if at := s.key.Status.ExpiresAt; at != nil && (expiration.IsZero() || expiration.Unix() > at.Unix()) {
+		s.key.Status.ExpiresAt = nil
+		if err := s.SaveStatus(ctx); err != nil {
+			return err
+		}
+	}
+	if expiration.Unix() != s.observed.Expiration.Unix() {
 		update.Expiration, update.NeverExpires = expiration, expiration.IsZero()
 	}
 	if update == (adminapi.KeyUpdate{}) {
@@ -163,6 +171,7 @@ func (s *syncer) updateKey(ctx context.Context) error {
 	}
 	updated.Secret = s.observed.Secret
 	s.observed, s.isFresh = updated, true
+	s.key.Status.ExpiresAt = managed.Timestamp(updated.Expiration)
 	s.Emit("KeyUpdated", "Applied the name, expiry and createBucket permission of key %s", updated.ID)
 	return nil
 }

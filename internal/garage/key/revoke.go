@@ -38,7 +38,9 @@ func connected(
 	step func(editor, context.Context) error,
 ) func(context.Context, *managed.Session, *v1beta1.GarageKey) error {
 	return func(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-		if key.Status.AccessKeyID == "" {
+		// An error would set the phase Deleting, from which finalize concludes that Retain skips a blocked revocation.
+		retained := key.DeletionTimestamp != nil && key.Spec.DeletionPolicy == v1beta1.DeletionRetain
+		if key.Status.AccessKeyID == "" || retained {
 			return nil
 		}
 		if err := session.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {

@@ -120,6 +120,46 @@ func TestTenantCannotBlockRevocation(t *testing.T) {
 	f.Eventually(eve.s3("guest", "first").list).Should(beForbidden())
 }
 
+// The owner extends an expired key in a reconcile that fails afterwards, and then makes every reconcile fail early.
+func TestStaleStatusCannotPreventExpiry(t *testing.T) {
+	t.Parallel()
+	const expired = `expiresAt: "2020-01-01T00:00:00Z", `
+	f := startHandle(t, 0)
+	f.ready(bucketKind, "photos", "")
+	f.apply(keyKind, "app", readOnly+expired)
+	f.await(keyKind, "app", v1beta1.ReasonKeyExpired)
+	app := f.s3("app", "photos")
+	f.patch(f.object("Secret", "app"), `{"immutable":true}`)
+	f.apply(keyKind, "app", readOnly+"neverExpires: true, secretTemplate: {regionKey: other}")
+	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
+	f.must(app.list())
+
+	f.apply(keyKind, "app", readOnly+expired+"secretTemplate: {regionKey: host}")
+	f.await(keyKind, "app", v1beta1.ReasonInvalidSpec)
+	f.Expect(app.list()).To(beForbidden())
+}
+
+// There are more keys than workers, so some wait for their deletion.
+func TestRetainedKeysAreNotReportedAsUnrevoked(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const keys = 24
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	for i := range keys {
+		f.ready(keyKind, fmt.Sprint("app", i), "deletionPolicy: Retain")
+	}
+	f.deleteAndWait(clusterKind, "garage")
+	stop()
+	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta1.GarageKey{}, client.InNamespace(f.namespace)))
+	f.startOperator(nil, nil)
+	for i := range keys {
+		f.awaitGone(keyKind, fmt.Sprint("app", i))
+	}
+	f.Expect(f.unrevoked()).To(gomega.BeEmpty())
+}
+
 // The tenant deletes its own GarageBuckets, so that the operator has slow revocations of unmanaged buckets to do.
 func TestOwnRevocationsComeLast(t *testing.T) {
 	tier.FullOnly(t)
