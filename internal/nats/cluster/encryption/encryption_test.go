@@ -81,6 +81,7 @@ func TestCheck(t *testing.T) {
 		"retained, same key":      {retained("a"), 3, "a", "", silent, true, ""},
 		"retained, other key":     {retained("a"), 3, "b", "", silent, true, "another encryption key"},
 		"retained, no key":        {retained("a"), 3, "", "", silent, true, "cannot decrypt"},
+		"retained, record erased": {retained(""), 3, "b", "", silent, true, ""},
 		"inline key kept":         {inline, 3, render.Keys{Current: "old"}.Fingerprints().Current, "", healthy, false, ""},
 		"inline key changed":      {inline, 3, "b", "", healthy, false, "another encryption key"},
 	} {

@@ -95,6 +95,17 @@ func probes() (startup, readiness, liveness *corev1.Probe) {
 	return startup, readiness, liveness
 }
 
+// ReplacesStartupProbe reports whether spec.podTemplate has removed the startup probe or changed what it checks.
+func ReplacesStartupProbe(pod corev1.PodSpec) bool {
+	nats := containerNamed(pod, containerNATS)
+	if nats == nil {
+		return false
+	}
+	want, _, _ := probes()
+	got := nats.StartupProbe
+	return got == nil || got.HTTPGet == nil || got.HTTPGet.Path != want.HTTPGet.Path
+}
+
 // probe uses a five-second timeout. The default of one second is too short with thousands of streams.
 func probe(path string, period, failures int32) *corev1.Probe {
 	return &corev1.Probe{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // holdBack removes from the plan the servers that could help to elect a second meta group (ADR 0035).
@@ -44,8 +45,12 @@ func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 
 // awaitsMetaGroup reports whether the cluster is a member of a supercluster and no server shows that it has joined.
 func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
-	serving := func(s observe.Server) bool { return s.WithoutSidecars().NotServing() == "" }
-	return in.JetStream && in.wantedMode().Gateway.open() && !slices.ContainsFunc(servers.Existing(), serving) &&
+	joined := func(s observe.Server) bool {
+		// Only the default startup probe waits for a meta leader. A server that has never had one lists only itself.
+		return s.WithoutSidecars().NotServing() == "" &&
+			(len(in.MetaPeers) > 1 || !render.ReplacesStartupProbe(s.StatefulSet.Spec.Template.Spec))
+	}
+	return in.JetStream && in.wantedMode().Gateway.open() && !slices.ContainsFunc(servers.Existing(), joined) &&
 		in.Supercluster.missingConsent("start", in.Supercluster.UID) != ""
 }
 

@@ -162,6 +162,14 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 	outdated := func(s *observe.Server) {
 		s.StatefulSet.Spec.Template.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "old"}
 	}
+	probed := func(path string) observe.Servers {
+		s, probe := server(0, ready), &corev1.Probe{}
+		probe.HTTPGet = &corev1.HTTPGetAction{Path: path}
+		s.StatefulSet.Spec.Template.Spec.Containers = []corev1.Container{{Name: observe.Container, StartupProbe: probe}}
+		return observe.Servers{s}
+	}
+	const weak = "/healthz?js-enabled-only=true"
+	alone, joined := Input{MetaPeers: []string{"demo-0"}}, Input{MetaPeers: []string{"demo-0", "west-0"}}
 	const rest = "demo-1 demo-2"
 	fresh, recreated := Input{NeverReady: true}, Input{NeverReady: true, Created: time.Unix(1, 0)}
 	allNew, restored := replying(fresh, "a south west", ""), neighbor("x", "")
@@ -192,6 +200,10 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 		"gossip seed alone":         {fresh, first(), "", "", "", "another member connects"},
 		"gossip seed found":         {allNew, first(), "", "west", rest, ""},
 		"joined, one member down":   {Input{}, observe.Servers{server(0, ready)}, "a west", "a", rest, ""},
+		"default startup probe":     {Input{}, probed("/healthz"), "west", "", rest, ""},
+		"custom probe, no leader":   {alone, probed(weak), "west", "", "", "connected to west"},
+		"custom probe, no answer":   {Input{}, probed(weak), "west", "", "", "connected to west"},
+		"custom probe, joined":      {joined, probed(weak), "west", "", rest, ""},
 		"PVCs of a failed attempt":  {allNew, kept(), "a west", "a west", "", "status of a"},
 		"retained PVCs":             {recreated, kept(), "a west", "a west", rest, ""},
 		"retained PVCs, cut off":    {recreated, kept(), "a west", "a", "", "connected to west"},
