@@ -261,6 +261,24 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	l.Expect(l.unrevokedKeys()).To(gomega.ConsistOf(want))
 }
 
+func TestLostGrantIsReportedIfNoServerCanBeTold(t *testing.T) {
+	t.Parallel()
+	l := runningLab(t, 2, 1)
+	team := l.tenant(1)
+	l.grant("users", team, userKind, accountKind)
+	team.create(userKind, "guest", l.accountRef("orders"))
+	credentials := team.credentials("guest")
+	key := team.user("guest").PublicKey
+
+	l.remove(operatorKind, "demo")
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
+	l.remove(grantKind, "users")
+	team.awaitReady(userKind, "guest", v1beta1.ReasonReferenceNotPermitted)
+	l.Eventually(func() []v1beta1.RevokedKey { return team.user("guest").ReplacedKeys }).Should(gomega.BeEmpty())
+	l.connect(0, credentials)
+	l.Expect(l.unrevokedKeys()).To(gomega.ConsistOf(key))
+}
+
 func TestUnloadedAccountIsNotTreatedAsEmpty(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 2, 1)

@@ -54,11 +54,17 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 				"The user is revoked, but may still be connected: %v", err).After(time.Second)
 		}
 	case revocation.Abandoned:
-		for _, key := range u.User.Status.ReplacedKeys {
-			err = errors.Join(err, u.recordUnrevoked(ctx, refs.Of(u.User), key.PublicKey, u.accountID,
-				"The account, its NatsOperator or the system connection no longer exists."))
-		}
+		err = u.reportJournal(ctx)
 	case revocation.Done:
+	}
+	return err
+}
+
+// reportJournal records that servers may still accept the journalled keys.
+func (u *userRun) reportJournal(ctx context.Context) (err error) {
+	for _, key := range u.User.Status.ReplacedKeys {
+		err = errors.Join(err, u.recordUnrevoked(ctx, refs.Of(u.User), key.PublicKey, u.accountID,
+			"The account, its NatsOperator or the system connection no longer exists."))
 	}
 	return err
 }
@@ -124,8 +130,9 @@ func (u *userRun) phase(ctx context.Context) revocation.Phase {
 	return u.Phase(u.systemConnection.Name != "", u.isConnected(ctx))
 }
 
-// pruneJournal clears the journal of a live user when the servers have the revocations. They close the affected
-// connections themselves. An account that is recreated with the same keys needs the journal.
+// pruneJournal clears the journal of a live user when the servers have the revocations, or after reporting that they
+// cannot get them. Servers close the affected connections themselves. An account that is recreated with the same keys
+// needs the journal.
 func (u *userRun) pruneJournal(ctx context.Context) error {
 	if len(u.User.Status.ReplacedKeys) == 0 {
 		return nil
@@ -134,7 +141,13 @@ func (u *userRun) pruneJournal(ctx context.Context) error {
 	if err := u.loadAccount(ctx); err != nil || u.Account.Object == nil {
 		return err
 	}
-	if phase := u.phase(ctx); phase != revocation.Revoking && phase != revocation.Distributing {
+	phase := u.phase(ctx)
+	if phase == revocation.Abandoned {
+		if err := u.reportJournal(ctx); err != nil {
+			return err
+		}
+	}
+	if phase != revocation.Revoking && phase != revocation.Distributing {
 		u.User.Status.ReplacedKeys = nil
 	}
 	return nil
