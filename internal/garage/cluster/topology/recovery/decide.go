@@ -182,7 +182,11 @@ func mustRefuse(snap observe.Snapshot, node observe.Node) bool {
 		return false
 	}
 	_, responds := snap.Processes.Verified(node).Get()
-	return responds || snap.Processes.SeenByPeer(node) || snap.SiteViews().SeenByPeer(node)
+	return responds || seenUp(snap, node)
+}
+
+func seenUp(snap observe.Snapshot, node observe.Node) bool {
+	return snap.Processes.SeenByPeer(node) || snap.SiteViews().SeenByPeer(node)
 }
 
 func isRefused(node observe.Node) bool {

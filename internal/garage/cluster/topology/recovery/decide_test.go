@@ -257,6 +257,17 @@ func TestLostNodeAdvancesOnlyOnEvidence(t *testing.T) {
 	})
 }
 
+// A declaration that finds the node up is refused for good, so the command must not be offered before it would work.
+func TestLossCommandIsNotOfferedWhileItWouldBeRefused(t *testing.T) {
+	const lost = `\[\] \[\] MetadataVolumeLost: `
+	const waits = lost + "[^=]*as up[^=]*"
+	testDecide(t, map[string]decideCase{
+		"Pod is shutting down": {all(deletedPVC("metadata"), silent("n2")), waits},
+		"old ID is still up":   {runsAs(7), waits},
+		"Pod has stopped":      {all(deletedPVC("metadata"), down), lost + ".*acknowledge-lost-source=.*"},
+	})
+}
+
 func TestDataVolumeStepsDoNotRepeat(t *testing.T) {
 	const waits = `\[\] \[\] ReplacingDataVolume: .*`
 	terminating := func(in *Input) { in.Nodes[2].Pod.DeletionTimestamp = &metav1.Time{} }

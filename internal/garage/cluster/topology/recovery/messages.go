@@ -78,6 +78,10 @@ func (d *decision) replaceAdvice(node observe.Node) string {
 	if len(d.witnesses) == 0 {
 		return "No other member is running. Restore the volumes, or restore a backup into a new GarageCluster."
 	}
+	if seenUp(d.Snapshot, node) { // the declaration would be refused
+		return "Garage still reports it as up. It can be replaced as a lost node once its old process has stopped, " +
+			"which Garage can take 90 seconds to notice."
+	}
 	id := observe.Recorded(node.GarageNode)
 	return "If its metadata cannot be restored, replace the node, which cannot be undone: " +
 		d.kubectl("annotate garagenode %s --overwrite %s=true %s=%s %s=%s", node.Name(), v1beta2.AnnotationDrain,
