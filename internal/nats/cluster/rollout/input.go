@@ -29,7 +29,7 @@ type Input struct {
 	Restarts map[string]string
 	// EverUp marks the servers that status records as having run.
 	EverUp map[string]bool
-	// Served marks the servers that have reported the revision of their Pod or ConfigMap. Their Pods may hold data.
+	// Served marks the servers whose current Pod has responded, and may therefore hold data.
 	Served map[string]bool
 	// Settled is the Raft health of the existing servers.
 	Settled settled.Verdict
@@ -65,7 +65,7 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 		in.Planned = append(in.Planned, wanted.Name)
 	}
 	for _, server := range snap.Known() {
-		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name).ConfigRevision)
+		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name))
 		if server.Unfinished(a.Applier, in.Target) { // finishing a creation needs no restart
 			delete(in.Restarts, server.Name)
 		}
@@ -76,9 +76,14 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 	return in
 }
 
-// served reports whether the revision that the server last reported matches its Pod or ConfigMap.
-func served(server observe.Server, revision string) bool {
+// served reports whether the server's last report came from its current Pod's storage, or has the revision of its Pod
+// or ConfigMap. The revision alone is not enough: after a reload, the next one replaces the only copy of it.
+func served(server observe.Server, last v1beta1.ServerStatus) bool {
 	const key = v1beta1.AnnotationConfigRevision
+	if server.Pod != nil && last.VolumeUID != "" && last.VolumeUID == string(server.Pod.UID) {
+		return true
+	}
+	revision := last.ConfigRevision
 	return revision != "" && (server.Pod != nil && server.Pod.Annotations[key] == revision ||
 		server.ConfigMap != nil && server.ConfigMap.Annotations[key] == revision)
 }
