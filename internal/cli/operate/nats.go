@@ -37,10 +37,7 @@ func (r *Request) replaceServer(
 	case o.Lost:
 		r.Confirmation, r.Loss = name, removal.Loss(cluster, name)
 		r.Danger = "If the server cannot start, streams that exist only there lose their messages."
-		// If the PVC cannot be read, the status supplies its UID.
-		key := client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}
-		pvc, _ := fact.Object[corev1.PersistentVolumeClaim](ctx, reader, key).Get()
-		annotations[v1beta1.AnnotationAcceptDataLoss] = removal.Acknowledgement(cluster, observe.Server{Name: name, PVC: pvc})
+		annotations[v1beta1.AnnotationAcceptDataLoss] = acknowledgement(ctx, reader, cluster, name)
 	}
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
@@ -53,6 +50,17 @@ func (r *Request) replaceServer(
 		return true, nil
 	}
 	return r.annotating(cluster, annotations), nil
+}
+
+// acknowledgement returns the value that gives up the server's volume. The status supplies the UID if the PVC cannot be
+// read, or lacks the label by which the controller finds it.
+func acknowledgement(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, name string) string {
+	key := client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}
+	pvc, _ := fact.Object[corev1.PersistentVolumeClaim](ctx, reader, key).Get()
+	if pvc != nil && pvc.Labels[v1beta1.LabelCluster] != cluster.Name {
+		pvc = nil
+	}
+	return removal.Acknowledgement(cluster, observe.Server{Name: name, PVC: pvc})
 }
 
 func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name string) (*Request, error) {
