@@ -89,6 +89,12 @@ func (r peers) mesh() {
 	}
 	gomega.NewWithT(r.T).Eventually(func() bool { return realnats.Meshed(r.Context(), monitors...) }).
 		WithTimeout(timeout).WithPolling(pollInterval).Should(gomega.BeTrue(), "every route is there")
+	// A server opens its client port last, and one without routes gives no other sign of that.
+	gomega.NewWithT(r.T).Eventually(func() error {
+		conn, err := nats.Connect(r.servers[0].Client, nats.UserInfo(realnats.Accounts[0], realnats.Accounts[0]))
+		conn.Close()
+		return err
+	}).WithTimeout(timeout).WithPolling(pollInterval).Should(gomega.Succeed())
 }
 
 // fill creates a replicated and an R1 stream, each with consumers, in every account.

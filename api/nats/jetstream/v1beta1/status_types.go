@@ -52,8 +52,12 @@ type AppliedSpec struct {
 	// limits maps field names of the JetStream API to the server's values. A long value is stored as a digest.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
-	Limits map[string]string `json:"limits,omitempty"`
+	Limits map[string]AppliedValue `json:"limits,omitempty"`
 }
+
+// AppliedValue is a value in JSON, or its SHA-256 digest if that is shorter.
+// +kubebuilder:validation:MaxLength=64
+type AppliedValue string
 
 // Transfer is the progress of a stream's move to another NATS cluster.
 type Transfer struct {

@@ -29,7 +29,7 @@ func (in *AppliedSpec) DeepCopyInto(out *AppliedSpec) {
 	*out = *in
 	if in.Limits != nil {
 		in, out := &in.Limits, &out.Limits
-		*out = make(map[string]string, len(*in))
+		*out = make(map[string]AppliedValue, len(*in))
 		for key, val := range *in {
 			(*out)[key] = val
 		}

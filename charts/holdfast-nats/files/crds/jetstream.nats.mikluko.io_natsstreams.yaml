@@ -629,6 +629,9 @@ spec:
                     type: integer
                   limits:
                     additionalProperties:
+                      description: AppliedValue is a value in JSON, or its SHA-256
+                        digest if that is shorter.
+                      maxLength: 64
                       type: string
                     description: limits maps field names of the JetStream API to the
                       server's values. A long value is stored as a digest.

@@ -21,7 +21,7 @@ func Record(generation int64, declared, current config.Config) v1beta1.AppliedSp
 	for _, r := range rules {
 		fields = append(fields, r.fields...)
 	}
-	record := v1beta1.AppliedSpec{Generation: generation, Limits: map[string]string{}}
+	record := v1beta1.AppliedSpec{Generation: generation, Limits: map[string]v1beta1.AppliedValue{}}
 	for _, field := range fields {
 		if declared[field] != nil {
 			record.Limits[field] = encode(current[field])
@@ -30,11 +30,11 @@ func Record(generation int64, declared, current config.Config) v1beta1.AppliedSp
 	return record
 }
 
-func encode(value any) string {
+func encode(value any) v1beta1.AppliedValue {
 	if text, _ := json.Marshal(value); len(text) <= maxRecorded {
-		return string(text)
+		return v1beta1.AppliedValue(text)
 	}
-	return digest.Of(value)
+	return v1beta1.AppliedValue(digest.Of(value))
 }
 
 // Drifted returns the causes of the effect that have changed on the server since the last sync. The others result from
