@@ -32,9 +32,12 @@ func (c *Client) RemoteMeta(ctx context.Context, server string) (monitorapi.Meta
 }
 
 // Accountz returns the IDs of the accounts that the named server has in memory.
-func (c *Client) Accountz(ctx context.Context, server string) (ids []string, err error) {
-	err = c.query(ctx, requestTimeout, server, "ACCOUNTZ", nil, monitorapi.Fields{"accounts": &ids})
-	return ids, err
+func (c *Client) Accountz(ctx context.Context, server string) ([]string, error) {
+	var reply struct {
+		Accounts []string `json:"accounts"`
+	}
+	err := c.query(ctx, requestTimeout, server, "ACCOUNTZ", nil, &reply)
+	return reply.Accounts, err
 }
 
 // AccountHealthz runs the named server's health checks for one account.

@@ -146,3 +146,31 @@ func TestEvacuationDoesNotTakeAnUnloadedAccountForEmpty(t *testing.T) {
 	f.await(evacuation, evacuated)
 	f.Eventually(f.located(f.js, "hidden")).Should(gomega.MatchRegexp(inWest))
 }
+
+func TestEvacuationDoesNotTakeADeletedAccountForEmpty(t *testing.T) {
+	tier.FullOnly(t)
+	dir := t.TempDir()
+	f := newSupercluster(t, 3, 2)
+	f.place(f.js, "hidden", 1, "east-1")
+	server := f.servers[1]
+	restart := func(resolver string) { // a new resolver directory has the preloaded accounts
+		f.must(server.Stop())
+		server.Config["resolver"] = map[string]any{"type": "full", "dir": dir + "/" + resolver, "allow_delete": true}
+		f.must(server.Write(server.Config))
+		f.must(server.Start())
+	}
+	restart("first")
+	f.Eventually(f.located(f.js, "hidden")).Should(gomega.Equal("east-1 messages=1"))
+	f.Eventually(func() ([]monitorapi.Account, error) {
+		f.must(f.system.Publish("$SYS.REQ.CLAIMS.DELETE", f.operator.Deletion(f.orders)))
+		page, err := monitorapi.Client{}.Jsz(t.Context(), server.URL, 0, 10)
+		return page.Accounts, err
+	}).ShouldNot(gomega.ContainElement(gomega.HaveField("ID", f.orders.Key)))
+
+	f.run(f.user, f.intercept)
+	evacuation := f.sample("jetstream-evacuation.yaml")[0]
+	f.await(evacuation, "Ready=False/SourceUnverified", "east-1", f.orders.Key+" has streams, but was deleted")
+	restart("second")
+	f.await(evacuation, evacuated)
+	f.Eventually(f.located(f.js, "hidden")).Should(gomega.MatchRegexp(inWest))
+}

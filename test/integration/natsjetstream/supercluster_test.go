@@ -42,6 +42,8 @@ type supercluster struct {
 	orders testjwt.Account
 	audit  jetstream.JetStream
 	system *nats.Conn
+
+	operator *testjwt.Operator
 }
 
 // newSupercluster starts the servers, but no controller.
@@ -57,6 +59,7 @@ func newSupercluster(tb testing.TB, sizes ...int) *supercluster {
 			c.Exports.Add(&jwt.Export{Subject: imported.Subject, Type: imported.Type})
 		}
 	})
+	f.operator = operator
 	f.SetDefaultEventuallyTimeout(5 * wait) // one wait can span dozens of moves
 	f.serveSites(sizes, trusting(operator, f.orders, audit))
 	dial := func(a testjwt.Account) jetstream.JetStream {

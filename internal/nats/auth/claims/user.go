@@ -23,7 +23,7 @@ var presetSubjects = map[v1beta1.UserPreset][]string{
 	},
 	v1beta1.PresetJetStreamController: {
 		"$SYS.REQ.SERVER.PING.STATSZ", "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.*.JSZ",
-		"$SYS.REQ.SERVER.PING.HEALTHZ",
+		"$SYS.REQ.SERVER.PING.HEALTHZ", "$SYS.REQ.SERVER.PING.ACCOUNTZ",
 		"$JS.API.ACCOUNT.STREAM.MOVE.*.*", "$JS.API.ACCOUNT.STREAM.CANCEL_MOVE.*.*",
 		"acc.*." + streamStepdown, "acc.*." + consumerStepdown,
 	},

@@ -82,8 +82,25 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 			byText := func(a, b monitorapi.HealthError) int { return cmp.Compare(a.Error, b.Error) }
 			return fmt.Errorf("%s reports %q", servers[i].Name, slices.MinFunc(health.Errors, byText).Error)
 		}
-		return nil
+		return audit(ctx, client, servers[i].Name)
 	})
+}
+
+// audit returns an error if the server may store streams of an expired or deleted account, which the general health
+// check skips.
+func audit(ctx context.Context, client *sysapi.Client, server string) error {
+	observed := settled.Audit(ctx, struct {
+		*recorder
+		settled.AccountsAPI
+	}{&recorder{client: client}, client}, []settled.Target{{Name: server, At: server}})
+	answer, ok := observed.Servers[0].Answer.Get()
+	switch {
+	case !ok || !answer.JetStreamUp:
+		return fmt.Errorf("%s does not report its streams", server)
+	case answer.Health.Unlisted != "":
+		return fmt.Errorf("on %s, %s", server, answer.Health.Unlisted)
+	}
+	return nil
 }
 
 // A recorder is a settled.MonitorAPI that keeps each server's latest replies, so that a snapshot describes the state
