@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -203,6 +204,12 @@ func TestReplacesNATSServer(t *testing.T) {
 	f.Expect(get(f, "data-demo-1-0", &corev1.PersistentVolumeClaim{}).UID).NotTo(gomega.Equal(old))
 
 	f.stop("demo-2-0")
+	// The controller ignores an acknowledgement for a server that still responds while it shuts down.
+	f.Eventually(func() string {
+		pod := &corev1.Pod{}
+		_ = f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: "demo-2-0"}, pod)
+		return string(pod.Status.Phase)
+	}).Should(gomega.BeEquivalentTo(corev1.PodPending))
 	f.expect("replace demo-2 --yes", cli.ExitNo, "add --lost")
 	f.expect("replace demo-2 --lost <<< y", cli.ExitNo, "Type demo-2 to continue")
 	f.Expect(get(f, "demo", &natscluster.NatsCluster{}).Status.Removals).To(gomega.BeEmpty())
