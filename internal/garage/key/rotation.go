@@ -37,7 +37,7 @@ func (s *syncer) prepareRotation(ctx context.Context) error {
 		}
 		s.observed.Permissions = previous.Permissions
 	}
-	// Whoever has the previous key could otherwise create buckets faster than they are copied.
+	// A client with the previous key could otherwise create buckets faster than they are copied.
 	const many = 100
 	if previous.Permissions.CreateBucket && len(policy.Inherited(s.key, accessOf(previous), accessOf(s.observed))) > many {
 		if _, err := s.Garage.UpdateKey(ctx, previous.ID, adminapi.KeyUpdate{Deny: previous.Permissions}); err != nil {
