@@ -2,6 +2,11 @@
 # only in these namespaces.
 watchNamespaces: []
 
+# Names this installation in the ownership markers on servers, Secrets and PVCs. After a prune, a restore or a rebuild, a
+# resource takes back what has its kind, namespace, name and owner ID. Keep the value when you rebuild. Use a different
+# one in each Kubernetes cluster that manages objects on the same servers.
+ownerID: default
+
 # Image pull Secrets in the release namespace, such as [{name: my-registry}].
 imagePullSecrets: []
 

@@ -35,6 +35,7 @@ func run(ctx context.Context, args []string) error {
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		return controller.Setup(ctx, mgr, options.Controller(), controller.Options{
 			SystemConnection: connection, Registry: metrics.Registry, Log: mgr.GetLogger(), ResyncPeriod: options.ResyncPeriod,
+			OwnerID: options.OwnerID,
 		})
 	})
 }
@@ -46,6 +47,7 @@ func parse(args []string) (options manager.Options, connection client.ObjectKey,
 	}
 	flags := flag.NewFlagSet("nats-auth-controller", flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
+	options.BindOwnerID(flags)
 	flags.Func("system-connection",
 		"namespace/name of the NatsConnection to the system account (default: sign JWTs without pushing them)",
 		func(value string) error {

@@ -61,6 +61,7 @@ func run(ctx context.Context, args []string) error {
 			Exporter:   own.exporter,
 
 			ResyncPeriod:           options.ResyncPeriod,
+			OwnerID:                options.OwnerID,
 			AllowGatewayWithoutTLS: own.allowGatewayWithoutTLS,
 		}
 		return reconciler.Setup(mgr, options.Controller())
@@ -80,6 +81,7 @@ func parse(args []string) (manager.Options, settings, error) {
 	var own settings
 	flags := flag.NewFlagSet("nats-cluster-controller", flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
+	options.BindOwnerID(flags)
 	flags.StringVar(&own.exporter.Repository, "exporter-repository", exporterRepository,
 		"repository of the Prometheus exporter's image")
 	flags.StringVar(&own.exporter.Tag, "exporter-tag", exporterTag, "tag of the Prometheus exporter's image")

@@ -32,6 +32,7 @@ func run(ctx context.Context, args []string) error {
 	options := controller.ManagerOptions()
 	flags := flag.NewFlagSet(program, flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
+	options.BindOwnerID(flags)
 	leaseNamespace := flags.String("move-lease-namespace", "default", "namespace of the balancers' Leases")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -48,6 +49,7 @@ func run(ctx context.Context, args []string) error {
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		c := &controller.Controller{
 			ResyncPeriod:   options.ResyncPeriod,
+			OwnerID:        options.OwnerID,
 			Metrics:        kitmetrics.New(metrics.Registry, "nats_operator"),
 			Registry:       metrics.Registry,
 			LeaseNamespace: *leaseNamespace,

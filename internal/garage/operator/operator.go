@@ -69,6 +69,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 			ScanImage:    settings.own,
 
 			ResyncPeriod: options.ResyncPeriod,
+			OwnerID:      options.OwnerID,
 		}
 		if settings.pools {
 			if reconciler.Pools, err = discovery.NewDiscoveryClientForConfig(mgr.GetConfig()); err != nil {
@@ -97,6 +98,7 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, s
 	}
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
+	options.BindOwnerID(flags)
 	webhooks.Bind(flags)
 	flags.StringVar(&settings.garage, "default-garage-image", defaultImage,
 		"Garage image for GarageClusters that do not specify one.")

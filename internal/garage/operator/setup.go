@@ -49,7 +49,7 @@ func SetupResources(
 		Env: resource.Env{
 			Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
 			Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
-			FailureReason: v1beta1.ReasonReconcileFailed,
+			FailureReason: v1beta1.ReasonReconcileFailed, OwnerID: clusters.OwnerID,
 		},
 		Services: managed.Services{
 			Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
@@ -57,7 +57,7 @@ func SetupResources(
 			Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
 			Unrevoked: unrevoked.Recorder{Client: clusters.Client, Events: clusters.Events},
 			Applier: &apply.Applier{
-				Client: clusters.Client, Reader: clusters.Live,
+				Client: clusters.Client, Reader: clusters.Live, OwnerID: clusters.OwnerID,
 				Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
 			},
 		},

@@ -17,9 +17,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
-// An Applier writes rendered objects. All fields are required.
+// An Applier writes rendered objects. All fields but OwnerID are required.
 type Applier struct {
 	// Client reads from the cache and writes to the API server. Its scheme must include every applied kind.
 	Client client.Client
@@ -29,6 +31,8 @@ type Applier struct {
 	Owner string
 	// DigestAnnotation is the annotation key that stores the digest of the rendered object.
 	DigestAnnotation string
+	// OwnerID is the installation in the identity that is recorded on every object.
+	OwnerID kitowner.ID
 }
 
 // A Precondition restricts a write to one version of an object.
@@ -45,7 +49,7 @@ func At(object client.Object) Precondition {
 // Apply creates or updates desired with owner as its controller, and reports whether it sent a write. It does not
 // modify desired and ignores its status.
 //
-// It returns a ForeignError if the object exists and owner does not control it. A Conflict or AlreadyExists error means
+// It returns a ForeignError if the object exists and is not owner's to Reclaim. A Conflict or AlreadyExists error means
 // that the object changed concurrently and the caller must decide again.
 func (a *Applier) Apply(ctx context.Context, owner, desired client.Object) (changed bool, err error) {
 	want, err := a.render(owner, desired)
@@ -64,7 +68,8 @@ func (a *Applier) Apply(ctx context.Context, owner, desired client.Object) (chan
 
 // ApplyAt is Apply for writes that restart or remove a workload. It bypasses the cache and returns a Conflict error
 // unless the object matches at. The zero Precondition requires that the object does not exist. If it does exist but
-// lost the labels that the cache selects on, ApplyAt restores only those labels and still returns a conflict.
+// lost its owner reference or the labels that the cache selects on, ApplyAt restores only those and still returns a
+// conflict.
 func (a *Applier) ApplyAt(ctx context.Context, owner, desired client.Object, at Precondition) error {
 	want, err := a.render(owner, desired)
 	if err != nil {
@@ -90,9 +95,9 @@ func (a *Applier) ApplyAt(ctx context.Context, owner, desired client.Object, at 
 	return err
 }
 
-// relabel restores the rendered labels on an object that owner controls, and changes no other field.
+// relabel reclaims an object of owner and restores its rendered labels, and changes no other field.
 func (a *Applier) relabel(ctx context.Context, owner client.Object, want *rendered, live client.Object) error {
-	if err := refuseForeign(owner, want, live); err != nil {
+	if err := a.admit(ctx, owner, want, live); err != nil {
 		return err
 	}
 	labels := maps.Clone(live.GetLabels())
@@ -165,8 +170,9 @@ func (a *Applier) deleteIfControlled(ctx context.Context, owner, object client.O
 		return nil
 	case err != nil:
 		return fmt.Errorf("reading %s: %w", object.GetName(), err)
-	case !metav1.IsControlledBy(object, owner):
-		return nil
+	}
+	if controlled, err := a.Reclaim(ctx, owner, object); !controlled || err != nil {
+		return err
 	}
 	return a.Delete(ctx, object, At(object))
 }
@@ -230,7 +236,7 @@ func (a *Applier) create(ctx context.Context, want *rendered) error {
 }
 
 func (a *Applier) update(ctx context.Context, owner client.Object, want *rendered, live client.Object) (bool, error) {
-	if err := refuseForeign(owner, want, live); err != nil {
+	if err := a.admit(ctx, owner, want, live); err != nil {
 		return false, err
 	}
 	same, err := a.same(want, live)

@@ -2,8 +2,8 @@
 //
 // It guarantees the following:
 //
-//   - An existing object is written only if the given owner controls it. Control is compared by UID, so objects of a
-//     deleted owner with the same name are foreign.
+//   - An existing object is written only if the given owner controls it, or can take it back because it carries the
+//     owner's identity and has no living controller (see Reclaim). A name alone is never enough.
 //   - Fields that are no longer rendered are removed, fields added by other clients are kept, and changes to rendered
 //     fields are reverted.
 //   - An up-to-date object is read once and not written.

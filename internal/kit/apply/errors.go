@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // A ForeignError reports that an object with a rendered name exists but the intended owner does not control it. The
@@ -19,8 +19,7 @@ import (
 type ForeignError struct{ Kind, Namespace, Name string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s %s/%s already exists and is not controlled by this resource: rename or delete it", e.Kind,
-		e.Namespace, e.Name)
+	return fmt.Sprintf("%s %s/%s already exists and does not belong to this resource", e.Kind, e.Namespace, e.Name)
 }
 
 // ForeignErrors returns one ForeignError per name, joined. It returns nil if names is empty.
@@ -58,29 +57,15 @@ func describeError(err error, owner metav1.OwnerReference) (message string, fore
 		}
 		return err.Error(), false
 	}
-	names := make([]string, 0, len(objects))
-	restored := ""
+	names, arguments := make([]string, 0, len(objects)), make([]string, 0, len(objects))
 	for _, object := range objects {
 		names = append(names, object.Kind+" "+object.Name)
-		if object.Kind == "Secret" {
-			restored = adoptionHint(object, owner)
-		}
+		arguments = append(arguments, strings.ToLower(object.Kind)+"/"+object.Name)
 	}
-	return fmt.Sprintf("Name conflict with existing objects that this %s does not control: %s. "+
-		"Delete or rename them, or rename the %s",
-		kind, strings.Join(names, ", "), kind) + restored, true
-}
-
-// adoptionHint returns the command that makes owner the controller of a Secret. A Secret restored from a backup has
-// lost its owner reference, and deleting it would lose the credentials.
-func adoptionHint(secret *ForeignError, owner metav1.OwnerReference) string {
-	reference, err := json.Marshal(owner)
-	if err != nil {
-		return ""
-	}
-	return fmt.Sprintf(`. To adopt a Secret restored from a backup of this %s, run: kubectl patch secret %s -n %s `+
-		`--type merge -p '{"metadata":{"ownerReferences":[%s]}}'`,
-		owner.Kind, secret.Name, secret.Namespace, reference)
+	return fmt.Sprintf("Name conflict with existing objects that do not belong to this %s: %s. If they belong to "+
+		"something else, use another name. If they were restored for this %s and have no other controller, adopt them: "+
+		"kubectl annotate -n %s --overwrite %s %s=%s/%s", kind, strings.Join(names, ", "), kind,
+		objects[0].Namespace, strings.Join(arguments, " "), kitowner.AnnotationAdopt, kind, owner.Name), true
 }
 
 // ClassifyError returns the status message and the outcome for an error that ended a reconcile of owner. The message is

@@ -60,18 +60,12 @@ func TestClassifyError(t *testing.T) {
 		},
 		"etcd leader change": {err: apierrors.NewInternalError(errors.New("etcdserver: leader changed"))},
 		"foreign objects": {
-			err: errors.Join(&apply.ForeignError{Kind: "ConfigMap", Name: "a"},
-				fmt.Errorf("x: %w", &apply.ForeignError{Kind: "Service", Name: "b"})),
+			err: errors.Join(&apply.ForeignError{Kind: "Secret", Namespace: "n", Name: "a"},
+				fmt.Errorf("x: %w", &apply.ForeignError{Kind: "Service", Namespace: "n", Name: "b"})),
 			foreign: true,
-			want: "Name conflict with existing objects that this Thing does not control: ConfigMap a, Service b. " +
-				"Delete or rename them, or rename the Thing",
-		},
-		"a Secret from a backup": {
-			err: &apply.ForeignError{Kind: "Secret", Namespace: "n", Name: "a"}, foreign: true,
-			want: "Name conflict with existing objects that this Thing does not control: Secret a. " +
-				"Delete or rename them, or rename the Thing. To adopt a Secret restored from a backup of this Thing, run: " +
-				`kubectl patch secret a -n n --type merge -p '{"metadata":{"ownerReferences":[{"apiVersion":"v1",` +
-				`"kind":"Thing","name":"one","uid":"u","controller":true}]}}'`,
+			want: "Name conflict with existing objects that do not belong to this Thing: Secret a, Service b. " +
+				"If they belong to something else, use another name. If they were restored for this Thing and have no " +
+				"other controller, adopt them: kubectl annotate -n n --overwrite secret/a service/b holdfast.dev/adopt=Thing/one",
 		},
 	} {
 		got, out := apply.ClassifyError(c.err, metav1.OwnerReference{

@@ -36,10 +36,10 @@ func TestApplyRefusesForeignObjects(t *testing.T) {
 	}
 	for name, owners := range map[string]func(*fixture) []metav1.OwnerReference{
 		"no owner": func(*fixture) []metav1.OwnerReference { return nil },
-		"controlled by an earlier object of our name": func(b *fixture) []metav1.OwnerReference {
-			earlier := reference(b)
-			earlier.UID, earlier.Controller = "earlier", new(true)
-			return []metav1.OwnerReference{earlier}
+		"controlled by another object": func(b *fixture) []metav1.OwnerReference {
+			other := reference(b)
+			other.Name, other.UID, other.Controller = "other", "other", new(true)
+			return []metav1.OwnerReference{other}
 		},
 		"owned but not controlled by us": func(b *fixture) []metav1.OwnerReference {
 			return []metav1.OwnerReference{reference(b)}

@@ -13,6 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // rendered is a desired object prepared for writing.
@@ -25,7 +27,7 @@ type rendered struct {
 	kind   string
 }
 
-// render copies desired and adds the controller reference and the digest annotation.
+// render copies desired and adds the controller reference, the identity and the digest annotation.
 func (a *Applier) render(owner, desired client.Object) (*rendered, error) {
 	r, err := a.own(owner, desired)
 	if err != nil {
@@ -43,13 +45,13 @@ func (a *Applier) render(owner, desired client.Object) (*rendered, error) {
 	sum := sha256.Sum256(raw)
 	r.digest = hex.EncodeToString(sum[:8])
 
+	// The identity is neither in the digest nor tracked, so that adding it to an existing object is never seen as a
+	// change that needs a restart. Reclaim keeps it up to date.
+	a.Identity(owner).Mark(r.object)
 	annotations := r.object.GetAnnotations()
-	if annotations == nil {
-		annotations = map[string]string{}
-	}
 	annotations[a.DigestAnnotation] = r.digest
 	r.object.SetAnnotations(annotations)
-	return r, unstructured.SetNestedField(r.fields, r.digest, "metadata", "annotations", a.DigestAnnotation)
+	return r, unstructured.SetNestedStringMap(r.fields, annotations, "metadata", "annotations")
 }
 
 // own copies desired and adds the controller reference.
@@ -85,6 +87,10 @@ func (r *rendered) tracked() map[string]any {
 	metadata := maps.Clone(r.metadata())
 	delete(metadata, "name")
 	delete(metadata, "namespace")
+	annotations, _ := metadata["annotations"].(map[string]any)
+	annotations = maps.Clone(annotations)
+	delete(annotations, kitowner.Annotation)
+	metadata["annotations"] = annotations
 	tracked["metadata"] = metadata
 	return tracked
 }

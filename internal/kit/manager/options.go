@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
@@ -78,6 +79,8 @@ type Options struct {
 	WatchNamespaces []string
 	// LogLevel is the lowest level that is logged.
 	LogLevel slog.Level
+	// OwnerID names the installation in ownership markers. BindOwnerID registers its flag.
+	OwnerID owner.ID
 }
 
 // Bind registers the common flags and sets the fields to their defaults. leaseName is the default Lease name.
@@ -108,6 +111,13 @@ func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 		return err
 	})
 	flags.TextVar(&o.LogLevel, "log-level", slog.LevelInfo, "minimum log level: debug, info, warn or error")
+}
+
+// BindOwnerID registers the flag of OwnerID, for a program that records ownership.
+func (o *Options) BindOwnerID(flags *flag.FlagSet) {
+	o.OwnerID = owner.DefaultID
+	flags.Var(&o.OwnerID, "owner-id",
+		"name of this installation in ownership markers; a recreated resource takes back only what has the same ID")
 }
 
 // Validate returns an error if a parsed flag is out of range or the lease timings are inconsistent.

@@ -35,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // The conditions that the loop sets, as kstatus defines them.
@@ -58,6 +59,8 @@ type Env struct {
 	Events  events.Recorder
 	Metrics *metrics.Recorder
 	Clock   clock.PassiveClock
+	// OwnerID is the installation in the identity of every resource.
+	OwnerID owner.ID
 	// ResyncPeriod is the longest interval between two reconciles of an object, not counting up to 10% of jitter.
 	ResyncPeriod time.Duration
 	// RetryPeriod is the interval while an object is waiting. It defaults to ResyncPeriod.

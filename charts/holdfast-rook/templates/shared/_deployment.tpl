@@ -56,6 +56,9 @@ spec:
             {{- with .root.Values.watchNamespaces }}
             - --watch-namespaces={{ join "," . }}
             {{- end }}
+            {{- with .root.Values.ownerID }}
+            - --owner-id={{ . }}
+            {{- end }}
             {{- range concat .args (.values.extraArgs | default list) }}
             - {{ . | quote }}
             {{- end }}

@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Owner is the operator's field manager and user agent.
@@ -60,6 +61,8 @@ type Reconciler struct {
 	DefaultImage string
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration
+	// OwnerID is the installation in ownership markers.
+	OwnerID owner.ID
 	// Pools enables node-local pools and zoneFrom, and reports the Kubernetes version for them. It requires the cache
 	// entries of CachedForPools. If it is nil, Kubernetes Nodes and DaemonSets are not watched.
 	Pools discovery.ServerVersionInterface
@@ -105,6 +108,7 @@ func (r *Reconciler) env() step.Env {
 		Admin: observe.Admin{Live: r.Live, Transport: r.Transport},
 		Applier: &apply.Applier{
 			Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
+			OwnerID: r.OwnerID,
 		},
 	}
 }

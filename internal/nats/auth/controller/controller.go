@@ -30,6 +30,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -60,6 +61,8 @@ type Options struct {
 	Log logr.Logger
 	// ResyncPeriod is the interval between reconciles of a ready object. It bounds the time to notice a changed Secret.
 	ResyncPeriod time.Duration
+	// OwnerID is the installation in ownership markers.
+	OwnerID owner.ID
 	// RetryPeriod is the interval between reconciles of a waiting object. It defaults to 5s.
 	RetryPeriod time.Duration
 	// PollPeriod is the interval between polls of the server roster. It defaults to 2s.
@@ -102,7 +105,8 @@ func Cached() map[client.Object]cache.ByObject {
 // Setup adds the auth controller to the manager. workers applies to each kind.
 func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Options, options Options) error {
 	env := resource.Env{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{},
+		OwnerID: options.OwnerID,
+		Client:  mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{},
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
 		Metrics:      metrics.New(options.Registry, "nats_operator"),
 		ResyncPeriod: options.ResyncPeriod, RetryPeriod: cmp.Or(options.RetryPeriod, defaultRetryPeriod),

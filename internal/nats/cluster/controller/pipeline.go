@@ -42,7 +42,7 @@ type reconciliation struct {
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
 	applier := &apply.Applier{
-		Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest,
+		Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest, OwnerID: r.OwnerID,
 	}
 	failure := kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation,
 		v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
@@ -46,6 +47,8 @@ type Reconciler struct {
 	Clock clock.PassiveClock
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration
+	// OwnerID is the installation in ownership markers.
+	OwnerID owner.ID
 	// Namespace is the controller's namespace, which the NetworkPolicy admits. It is empty outside a Pod.
 	Namespace string
 	// Exporter is the default Prometheus exporter image.

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -62,7 +63,9 @@ func ManagerOptions() manager.Options {
 type Controller struct {
 	// ResyncPeriod is the interval between drift checks.
 	ResyncPeriod time.Duration
-	Metrics      *metrics.Recorder
+	// OwnerID is the installation in ownership markers.
+	OwnerID owner.ID
+	Metrics *metrics.Recorder
 	// Registry receives the metrics of balancers and evacuations.
 	Registry prometheus.Registerer
 	// LeaseNamespace contains the Leases that allow one balancer at a time to move in each NATS cluster.
@@ -78,7 +81,8 @@ type Controller struct {
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
 func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options controller.Options) error {
 	c.env = resource.Env{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Metrics: c.Metrics, Clock: clock.RealClock{},
+		OwnerID: c.OwnerID,
+		Client:  mgr.GetClient(), Live: mgr.GetAPIReader(), Metrics: c.Metrics, Clock: clock.RealClock{},
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
 		ResyncPeriod: c.ResyncPeriod, RetryPeriod: recheckInterval,
 	}

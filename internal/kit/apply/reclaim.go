@@ -1,0 +1,114 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+// Identity returns the durable identity of resource, whose kind must be in the client's scheme.
+func (a *Applier) Identity(resource client.Object) owner.Identity {
+	gvk, _ := apiutil.GVKForObject(resource, a.Client.Scheme())
+	return a.OwnerID.Of(gvk.Kind, resource)
+}
+
+// Reclaim makes resource the controller of live if live is its orphan, and records resource's identity on live if it
+// is missing. It changes only metadata, updates live, and reports whether resource controls live afterwards. It sends
+// no request if live is unrelated, or controlled and marked.
+//
+// A resource that is being deleted takes nothing back, because an orphan deletion is what removed the reference.
+// Reclaim returns a Conflict error if live changed after it was read, or if resource has been replaced.
+func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (controlled bool, err error) {
+	identity := a.Identity(resource)
+	relation := identity.Relation(resource, live)
+	switch {
+	case relation == owner.Unrelated:
+		return false, nil
+	case relation == owner.Controlled && identity.IsMarked(live):
+		return true, nil
+	case relation == owner.Controlled:
+		return true, a.editMetadata(ctx, live, func(next client.Object) { identity.Mark(next) })
+	}
+	current, err := a.get(ctx, a.Reader, resource)
+	switch {
+	case err != nil:
+		return false, err
+	case current == nil || current.GetUID() != resource.GetUID():
+		return false, apierrors.NewConflict(schema.GroupResource{Resource: identity.Kind}, identity.Name,
+			errors.New("the resource was deleted after it was read"))
+	case current.GetDeletionTimestamp() != nil:
+		return false, nil
+	}
+	gvk, _ := apiutil.GVKForObject(resource, a.Client.Scheme()) // get has resolved it
+	if err := a.editMetadata(ctx, live, func(next client.Object) {
+		identity.Take(next, *metav1.NewControllerRef(resource, gvk))
+		a.inheritSpec(next)
+	}); err != nil {
+		return false, err
+	}
+	log.FromContext(ctx).Info("Reclaimed an object", "object", live.GetName(), "type", fmt.Sprintf("%T", live))
+	return true, nil
+}
+
+func (a *Applier) editMetadata(ctx context.Context, live client.Object, change func(client.Object)) error {
+	next, err := Patch(ctx, a.Client, live, change, client.FieldOwner(a.Owner+"-owner"))
+	if err != nil {
+		return fmt.Errorf("recording the owner of %s: %w", live.GetName(), err)
+	}
+	live.SetAnnotations(next.GetAnnotations())
+	live.SetOwnerReferences(next.GetOwnerReferences())
+	live.SetManagedFields(next.GetManagedFields())
+	live.SetResourceVersion(next.GetResourceVersion())
+	return nil
+}
+
+// inheritSpec moves the spec fields of a restored object from the tool that created it to this Applier. Otherwise a
+// field that is no longer rendered would stay forever. The tool is the manager that wrote the digest annotation.
+// Annotations of the Pod template stay with the tool, because removing one can restart Pods.
+func (a *Applier) inheritSpec(object client.Object) {
+	entries := slices.Clone(object.GetManagedFields())
+	if slices.ContainsFunc(entries, func(entry metav1.ManagedFieldsEntry) bool { return entry.Manager == a.Owner }) {
+		return
+	}
+	digest := fieldpath.MakePathOrDie("metadata", "annotations", a.DigestAnnotation)
+	others := fieldpath.NewSet(
+		fieldpath.MakePathOrDie("metadata"), fieldpath.MakePathOrDie("data"), fieldpath.MakePathOrDie("type"),
+		fieldpath.MakePathOrDie("spec", "template", "metadata", "annotations"),
+	)
+	for i, entry := range entries {
+		all, err := fields(entry)
+		if err != nil || !all.Has(digest) {
+			continue
+		}
+		spec := all.RecursiveDifference(others)
+		inherited, inheritedErr := asApplied(spec).ToJSON()
+		rest, restErr := all.Difference(spec).ToJSON()
+		if spec.Empty() || inheritedErr != nil || restErr != nil {
+			return
+		}
+		entries[i].FieldsV1 = metav1.NewFieldsV1(string(rest))
+		entry.Manager, entry.Operation = a.Owner, metav1.ManagedFieldsOperationApply
+		entry.FieldsV1 = metav1.NewFieldsV1(string(inherited))
+		object.SetManagedFields(append(entries, entry))
+		return
+	}
+}
+
+// admit reclaims live, and returns a ForeignError unless resource then controls it.
+func (a *Applier) admit(ctx context.Context, resource client.Object, want *rendered, live client.Object) error {
+	if controlled, err := a.Reclaim(ctx, resource, live); controlled || err != nil {
+		return err
+	}
+	return &ForeignError{Kind: want.kind, Namespace: live.GetNamespace(), Name: live.GetName()}
+}
