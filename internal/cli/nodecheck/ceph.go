@@ -3,7 +3,6 @@ package nodecheck
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	rookcontroller "github.com/holdfast-dev/holdfast/internal/rook/controller"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
@@ -34,17 +32,12 @@ func (c *Cluster) inspectCeph(ctx context.Context, s *kube.Session, onNode []cor
 	if len(clusters) > 0 {
 		c.Name = clusters[0].GetName()
 	}
-	var toolboxes corev1.PodList
-	run, execErr := rookcontroller.NewExec(s.Config)
-	if err := cmp.Or(err, execErr, s.List(ctx, &toolboxes, client.InNamespace(c.Namespace),
-		client.MatchingLabels{"app": "rook-ceph-tools"}, client.MatchingFields{"status.phase": "Running"})); err != nil {
+	toolbox, toolboxErr := s.Toolbox(ctx, c.Namespace)
+	if err := cmp.Or(err, toolboxErr); err != nil {
 		return err
 	}
 	c.askCeph(onNode, func(command []string) error {
-		if len(toolboxes.Items) == 0 {
-			return errors.New("the Rook toolbox (rook-ceph-tools) is not running")
-		}
-		_, err := run(ctx, &toolboxes.Items[0], command)
+		_, err := toolbox(ctx, command[1:]...)
 		return err
 	})
 	return nil

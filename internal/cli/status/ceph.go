@@ -82,6 +82,9 @@ func (c *Cluster) addReplacement(osd string, state replace.Status) {
 
 // replacementStatus reads the status annotation. Until the controller accepts a request, it reports only by event.
 func replacementStatus(ctx context.Context, reader client.Reader, d *appsv1.Deployment) (replace.Status, error) {
+	if reason, rejected := rookapi.Rejection(d); rejected && !rookapi.Describe(d).InProgress {
+		return replace.Rejected(reason), nil
+	}
 	if reason, message, found := strings.Cut(d.Annotations[rookapi.AnnotationStatus], ": "); found {
 		return replace.Status{Reason: reason, Message: message}, nil
 	}

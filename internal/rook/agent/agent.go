@@ -47,6 +47,8 @@ const (
 	CommandRelease = "release"
 	// CommandPrepare takes a PrepareRequest.
 	CommandPrepare = "prepare"
+	// CommandWipe is for the user. It takes a device and the UUIDs of the OSDs on it, and makes the disk blank.
+	CommandWipe = "wipe"
 )
 
 // maxErrorBytes limits the standard error that is quoted in an error, so that it fits in an event.
@@ -82,6 +84,8 @@ func Main(ctx context.Context, argv []string) error {
 		return handle(ctx, request, h.release)
 	case CommandPrepare:
 		return handle(ctx, request, h.prepareAndReport)
+	case CommandWipe:
+		return h.wipe(ctx, argv[2:])
 	}
 	return fmt.Errorf("unknown command %q", argv[1])
 }

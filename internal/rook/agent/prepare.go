@@ -240,14 +240,11 @@ func (h host) undo(ctx context.Context, request PrepareRequest) error {
 		return err
 	}
 	disk, _ := inventory.DiskOf(uuid)
-	if !request.Layout.LVM {
-		// ceph-volume knows where its Ceph version keeps the copies of the BlueStore label.
-		_, err = h.exec(ctx, nil, cephVolume, "lvm", "zap", disk.Path())
-		return err
+	if request.Layout.LVM {
+		err := h.release(ctx, ReleaseRequest{OSDUUIDs: []string{uuid}, DB: request.Layout.DB, Deactivate: true})
+		if err != nil {
+			return err
+		}
 	}
-	err = h.release(ctx, ReleaseRequest{OSDUUIDs: []string{uuid}, DB: request.Layout.DB, Deactivate: true})
-	if err == nil {
-		_, err = h.run(ctx, "wipefs", "--all", disk.Path())
-	}
-	return err
+	return h.erase(ctx, disk)
 }

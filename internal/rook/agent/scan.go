@@ -63,6 +63,9 @@ func (h host) scan(ctx context.Context) (disks.Inventory, error) {
 		if disk.Unavailable == "" {
 			disk.Unavailable, disk.OSDs = h.probe(ctx, disk.Path())
 		}
+		if disk.Unavailable == "" {
+			h.probeLabelCopies(ctx, &disk)
+		}
 		disk.Blank = disk.Unavailable == ""
 		inventory.Disks = append(inventory.Disks, disk)
 	}

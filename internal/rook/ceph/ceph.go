@@ -129,6 +129,11 @@ func (c Client) UncleanPGs(ctx context.Context) (int, error) {
 
 // Metadata is what an OSD reported about its devices when it last started. The monitors keep it for a dead OSD.
 type Metadata struct {
+	ID       int    `json:"id"`
+	Hostname string `json:"hostname"`
+	// DBDisks and WALDisks are comma-separated kernel names, or empty if the OSD has no such device.
+	DBDisks  string `json:"bluefs_db_devices"`
+	WALDisks string `json:"bluefs_wal_devices"`
 	// Disk is the kernel name of the disk that holds the data.
 	Disk string `json:"bluestore_bdev_devices"`
 	// DataPath is the block device that the OSD opened: the disk, a partition or a device-mapper device.
@@ -144,6 +149,9 @@ type Metadata struct {
 
 // DiskID returns the data disk's VENDOR_MODEL_SERIAL, or "" if Ceph does not know it.
 func (m Metadata) DiskID() string { return valueOf(m.DeviceIDs, m.Disk) }
+
+// IDOf is like DiskID, for any of the OSD's disks.
+func (m Metadata) IDOf(disk string) string { return valueOf(m.DeviceIDs, disk) }
 
 // DiskPath returns the data disk's /dev/disk/by-path link, or "" if Ceph does not know it.
 func (m Metadata) DiskPath() string { return valueOf(m.DevicePaths, m.Disk) }
@@ -162,6 +170,13 @@ func (c Client) Metadata(ctx context.Context, id int) (Metadata, error) {
 	var metadata Metadata
 	err := c.query(ctx, &metadata, "osd", "metadata", Name(id))
 	return metadata, err
+}
+
+// AllMetadata returns the metadata of every OSD.
+func (c Client) AllMetadata(ctx context.Context) ([]Metadata, error) {
+	var all []Metadata
+	err := c.query(ctx, &all, "osd", "metadata")
+	return all, err
 }
 
 // MarkOut makes Ceph move the OSD's data to other OSDs.

@@ -34,7 +34,8 @@ func TestParsesRecordedOutput(t *testing.T) {
 	g.Expect(recorded("osd-df").Usage(ctx, 1)).To(
 		gomega.Equal(ceph.Usage{ID: 1, Class: "hdd", Weight: 0.005889892578125, PGs: 6}))
 	g.Expect(recorded("osd-metadata").Metadata(ctx, 1)).To(
-		gomega.Equal(ceph.Metadata{Disk: "loop1", DataPath: "/dev/loop1", Bytes: 6 << 30, Rotational: 1}))
+		gomega.Equal(ceph.Metadata{ID: 1, Hostname: "node-0",
+			Disk: "loop1", DataPath: "/dev/loop1", Bytes: 6 << 30, Rotational: 1}))
 }
 
 func TestScrubbingPGsAreClean(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
@@ -18,14 +19,22 @@ import (
 
 // admit validates a request and creates its record.
 func (o *operation) admit(ctx context.Context) (time.Duration, error) {
-	if o.deployment == nil || !rookapi.HasRequest(o.deployment) || o.isAlreadyRejected() {
+	if o.deployment == nil || !rookapi.HasRequest(o.deployment) {
 		return 0, nil
 	}
 	if err := o.readOwner(ctx); err != nil {
 		return 0, err
 	}
-	if o.support == rookapi.Native {
+	if reason, rejected := rookapi.Rejection(o.deployment); rejected && !rookapi.Describe(o.deployment).InProgress {
+		o.remember(replace.Rejected(reason))
+		return 0, nil
+	}
+	switch o.support {
+	case rookapi.Native:
 		o.report(replace.LeftToRook)
+		return 0, nil
+	case rookapi.Unknown:
+		o.report(replace.UnknownRook)
 		return 0, nil
 	}
 	record, rejection, err := o.validate(ctx)
@@ -33,14 +42,32 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 	case err != nil:
 		return 0, err
 	case rejection == "":
-		_, err := o.journal.save(ctx, record)
-		return nextStep, err
+		return nextStep, o.accept(ctx, record)
 	case rookapi.Describe(o.deployment).InProgress:
 		o.report(replace.Statusf(replace.ReasonBlocked, "The journal record cannot be rebuilt. %s", rejection))
 		return o.PollPeriod, nil
 	}
-	o.report(replace.Statusf(replace.ReasonRejected, "%s To retry, remove the annotation and add it again.", rejection))
-	return nextStep, nil // to delete the Jobs
+	return nextStep, o.reject(ctx, rejection) // the next step deletes the Jobs
+}
+
+func (o *operation) accept(ctx context.Context, record replace.Record) error {
+	_, err := o.journal.save(ctx, record)
+	if err == nil {
+		o.report(replace.SelectorWarning(record.Disk, o.cluster.Selector(record.Node, record.Hostname)))
+	}
+	return err
+}
+
+// reject overwrites the request. Otherwise a forgotten annotation would start a drain once the cause is corrected.
+func (o *operation) reject(ctx context.Context, reason string) error {
+	next := o.deployment.DeepCopy()
+	rookapi.Reject(next, reason)
+	err := o.Client.Patch(ctx, next, client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{}))
+	if err == nil {
+		delete(o.reported, o.id) // every request gets its own event
+		o.report(replace.Rejected(reason))
+	}
+	return err
 }
 
 func (o *operation) readOwner(ctx context.Context) error {
@@ -89,11 +116,13 @@ func (o *operation) inspect(
 	if rejection := replace.SlotRejection(osd, osdMap.Slots[o.id]); rejection != "" {
 		return record, rejection, nil
 	}
-	hardware := replace.Hardware{Selector: o.cluster.Selector(record.Node, record.Hostname)}
-	if hardware.Inventory, err = o.scan(ctx); err != nil {
+	metadata, err := o.ceph().AllMetadata(ctx)
+	if err != nil {
 		return record, "", err
 	}
-	if hardware.Metadata, err = o.ceph().Metadata(ctx, o.id); err != nil {
+	hardware := replace.NewHardware(o.id, metadata, osdMap)
+	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
+	if hardware.Inventory, err = o.scan(ctx); err != nil {
 		return record, "", err
 	}
 	usage, err := o.ceph().Usage(ctx, o.id)
@@ -102,6 +131,9 @@ func (o *operation) inspect(
 	}
 	record.FSID, record.Class = osdMap.FSID, usage.Class
 	record, rejection = replace.Inspect(record, osd, hardware)
+	if rejection == "" && !osd.InProgress {
+		rejection = o.cluster.Hazard(record.Layout)
+	}
 	return record, rejection, nil
 }
 

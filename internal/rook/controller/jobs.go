@@ -144,3 +144,9 @@ func (o *operation) release(ctx context.Context, request agent.ReleaseRequest) e
 	_, err := o.execIn(ctx, o.builder.Host().Name, agent.CommandLine(agent.CommandRelease, request)...)
 	return err
 }
+
+// agentCommand returns the command with which the user can run the agent on the OSD's node.
+func (o *operation) agentCommand() string {
+	return fmt.Sprintf("kubectl -n %s exec job/%s -c %s -- %s",
+		o.namespace, o.builder.Host().Name, jobs.Container, agent.Program)
+}

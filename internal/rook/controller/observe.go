@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
@@ -56,7 +57,7 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	}
 	end := replace.Plan{
 		Record: record, Action: replace.Forget,
-		Status: replace.Statusf(replace.ReasonAbandoned, "The Ceph cluster was deleted."),
+		Status: replace.Statusf(replace.ReasonAbandoned, "The Ceph cluster was deleted or recreated. No disk was erased."),
 	}
 	if o.cluster == nil {
 		return end, nil
@@ -73,8 +74,9 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if err != nil || osdMap.FSID != record.FSID {
 		return end, err
 	}
-	in.Slot, in.Hazard = osdMap.Slots[o.id], o.cluster.Hazard()
-	if err := errors.Join(o.observeDrain(ctx, &in), o.observeDisks(ctx, &in)); err != nil {
+	in.Slot, in.Hazard = osdMap.Slots[o.id], o.cluster.Hazard(record.Layout)
+	in.Selector, in.Agent = o.cluster.Selector(record.Node, record.Hostname), o.agentCommand()
+	if err := errors.Join(o.observeDrain(ctx, &in), o.observeDisks(ctx, &in, osdMap)); err != nil {
 		return replace.Plan{}, err
 	}
 	return replace.Decide(in), nil
@@ -130,7 +132,7 @@ func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err er
 	return err
 }
 
-func (o *operation) observeDisks(ctx context.Context, in *replace.Input) error {
+func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap ceph.OSDMap) error {
 	if !in.NeedsScan() {
 		return nil
 	}
@@ -146,7 +148,12 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input) error {
 			vacancies = append(vacancies, other.Vacancy(osd.ReadyForSwap && other.Prepared == nil, osd.AllowSmaller))
 		}
 	}
-	in.Match = disks.Pair(vacancies, inventory.Disks, o.cluster.Selector(record.Node, record.Hostname))[o.id]
+	in.Match = disks.Pair(vacancies, inventory.Disks, in.Selector)[o.id]
+	for _, slot := range osdMap.Slots {
+		if disk := in.Match.Leftover; disk != nil && slices.Contains(disk.OSDs, slot.UUID) {
+			in.Match.Leftover = nil // never suggest wiping an existing OSD whose first block is damaged
+		}
+	}
 	_, hasDB := inventory.Volume(record.Layout.DB)
 	in.DBMissing = record.Layout.DB != "" && !hasDB
 	return nil

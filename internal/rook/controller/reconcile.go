@@ -35,7 +35,7 @@ type scope struct {
 	jobs        []batchv1.Job
 	journal     *journal
 	support     rookapi.Support
-	reported    map[int]report
+	reported    map[int]replace.Status
 	// neededJobs has the names of the Jobs that this reconcile used.
 	neededJobs map[string]bool
 }
@@ -87,12 +87,12 @@ func (r *Reconciler) load(ctx context.Context, namespace string) (*scope, error)
 	); err != nil {
 		return nil, err
 	}
-	reported, _ := r.reports.LoadOrStore(namespace, map[int]report{})
+	reported, _ := r.reports.LoadOrStore(namespace, map[int]replace.Status{})
 	journal, err := loadJournal(ctx, r.Live, r.Client, namespace)
 	return &scope{
 		Reconciler: r, namespace: namespace, deployments: deployments.Items, nodes: nodes.Items, jobs: jobList.Items,
 		journal: journal, support: rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items)),
-		reported: reported.(map[int]report), neededJobs: map[string]bool{},
+		reported: reported.(map[int]replace.Status), neededJobs: map[string]bool{},
 	}, err
 }
 

@@ -5,7 +5,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
@@ -19,21 +18,6 @@ const (
 	metricKind  = "Deployment"
 )
 
-// A report is the last status of an OSD, and the version of the Deployment that led to it.
-type report struct {
-	replace.Status
-	uid        types.UID
-	generation int64
-}
-
-// isAlreadyRejected reports whether this request was rejected. Editing an annotation increments a Deployment's
-// generation.
-func (o *operation) isAlreadyRejected() bool {
-	last := o.reported[o.id]
-	return last.Reason == replace.ReasonRejected && last.uid == o.deployment.UID &&
-		last.generation == o.deployment.Generation
-}
-
 // report updates the metric, and emits an event on the Deployment and the CephCluster if the status is new.
 func (o *operation) report(status replace.Status) {
 	if status.Reason == "" {
@@ -44,15 +28,13 @@ func (o *operation) report(status replace.Status) {
 		d = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: o.namespace, Name: rookapi.DeploymentName(o.id)}}
 	}
 	last := o.reported[o.id]
-	o.reported[o.id] = report{status, d.UID, d.Generation}
-	emit, progressing := events.Recorder.Action, metav1.ConditionTrue
-	if status.IsWarning() {
-		emit, progressing = events.Recorder.Warning, metav1.ConditionFalse
-	}
-	o.Metrics.Conditions(metricKind, o.key(d.Name),
-		[]metav1.Condition{{Type: "Progressing", Status: progressing, Reason: status.Reason}})
-	if !needsEvent(last.Status, status) {
+	o.remember(status)
+	if !needsEvent(last, status) {
 		return
+	}
+	emit := events.Recorder.Action
+	if status.IsWarning() {
+		emit = events.Recorder.Warning
 	}
 	reason, note := EventPrefix+status.Reason, ceph.Name(o.id)+": "+status.Message
 	emit(o.Events, d, nil, reason, "Replace", note)
@@ -62,10 +44,19 @@ func (o *operation) report(status replace.Status) {
 	}
 }
 
+// remember updates the metric without emitting an event.
+func (o *operation) remember(status replace.Status) {
+	o.reported[o.id] = status
+	progressing := metav1.ConditionTrue
+	if status.IsWarning() {
+		progressing = metav1.ConditionFalse
+	}
+	o.Metrics.Conditions(metricKind, o.key(rookapi.DeploymentName(o.id)),
+		[]metav1.Condition{{Type: "Progressing", Status: progressing, Reason: status.Reason}})
+}
+
 func needsEvent(last, next replace.Status) bool {
 	switch next.Reason {
-	case replace.ReasonRejected:
-		return true // each request is validated once
 	case replace.ReasonDraining, replace.ReasonRetrying:
 		return last.Reason != next.Reason // these messages change with every poll
 	}

@@ -49,7 +49,7 @@ type Reconciler struct {
 	// PollPeriod is the interval between checks during a long wait, such as a drain.
 	PollPeriod time.Duration
 
-	// reports maps a namespace to its map[int]report.
+	// reports maps a namespace to its map[int]replace.Status.
 	reports sync.Map
 }
 

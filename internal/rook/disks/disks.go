@@ -2,10 +2,16 @@
 package disks
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+)
+
+const (
+	byID   = "/dev/disk/by-id/"
+	byPath = "/dev/disk/by-path/"
 )
 
 // A Disk is a whole block device.
@@ -25,6 +31,8 @@ type Disk struct {
 	Unavailable string `json:"unavailable,omitempty"`
 	// OSDs lists the UUIDs of the OSDs whose data is on the disk.
 	OSDs []string `json:"osds,omitempty"`
+	// Leftover is true if the disk has no signature, but still has copies of the BlueStore labels of OSDs.
+	Leftover bool `json:"leftover,omitempty"`
 }
 
 // MediaOf returns the Media of a disk.
@@ -44,11 +52,25 @@ func (d Disk) Path() string { return "/dev/" + d.Name }
 // Bay returns the link that names the port to which the disk is attached, or "" if there is none.
 func (d Disk) Bay() string {
 	for _, link := range d.Links {
-		if strings.HasPrefix(link, "/dev/disk/by-path/") {
+		if strings.HasPrefix(link, byPath) {
 			return link
 		}
 	}
 	return ""
+}
+
+// StableName returns the best reference to the disk for a CephCluster: preferably the link with its serial number.
+func (d Disk) StableName() string {
+	links := slices.DeleteFunc(slices.Clone(d.Links), func(link string) bool { return !strings.HasPrefix(link, byID) })
+	slices.Sort(links) // puts a link before its variants with a suffix
+	if link, found := find(links, d.hasSerialIn); found {
+		return link
+	}
+	return cmp.Or(append(links, d.Bay(), d.Path())...)
+}
+
+func (d Disk) hasSerialIn(link string) bool {
+	return d.Serial != "" && strings.Contains(link, d.Serial)
 }
 
 // IsNamed reports whether a device reference of a CephCluster resolves to the disk.

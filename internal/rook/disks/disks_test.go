@@ -2,6 +2,7 @@ package disks
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -28,7 +29,8 @@ func vacancy(id int, bytes int64) Vacancy {
 func TestPair(t *testing.T) {
 	ssd := func(d Disk) Disk { d.Media = "ssd"; return d }
 	one, two := vacancy(1, 100), vacancy(2, 100)
-	closed, lenient, retried := two, one, one
+	closed, lenient, retried, renamed, unlisted := two, one, one, one, two
+	renamed.AllowRenamed, unlisted.AllowRenamed = true, true
 	closed.Open, lenient.AllowSmaller, retried.Faulty = false, true, []string{"a"}
 	type (
 		vs   = []Vacancy
@@ -53,6 +55,9 @@ func TestPair(t *testing.T) {
 		"other media elsewhere":       {vs{one}, ds{ssd(blank("a", 8, 100))}, want{}},
 		"not blank":                   {vs{one}, ds{used(blank("a", 1, 100)), used(blank("b", 8, 100))}, want{}},
 		"not selected":                {vs{one}, ds{blank("z", 1, 100)}, want{}},
+		"new kernel name in the bay":  {vs{renamed}, ds{blank("z", 1, 100)}, want{1: "z"}},
+		"new kernel name elsewhere":   {vs{renamed}, ds{blank("z", 8, 100)}, want{}},
+		"old name was not listed":     {vs{unlisted}, ds{blank("z", 2, 100)}, want{}},
 		"listed with another class":   {vs{one}, ds{blank("d", 8, 100)}, want{}},
 		"faulty disk skipped":         {vs{retried}, ds{blank("a", 1, 100), blank("b", 8, 100)}, want{1: "b"}},
 		"old disk unreadable":         {vs{one}, ds{used(one.Old), blank("a", 8, 100)}, want{}},
@@ -61,7 +66,8 @@ func TestPair(t *testing.T) {
 		"next to a healthy OSD":       {vs{one}, ds{used(blank("b", 9, 100), "x"), blank("a", 1, 100)}, want{1: "a"}},
 		"next to a draining OSD":      {vs{closed, vacancy(3, 100)}, ds{blank("a", 3, 100)}, want{3: "a"}},
 	} {
-		selector := Selector{Devices: []Device{{"a", ""}, {"b", "hdd"}, {"c", ""}, {"d", "archive"}, {"old1", ""}}}
+		selector := Selector{Devices: []Device{{Reference: "b", Class: "hdd"}, {Reference: "d", Class: "archive"}}}
+		selector.Devices = append(selector.Devices, list("a", "c", "old1").Devices...)
 		got := want{}
 		for id, match := range Pair(tc.vacancies, tc.present, selector) {
 			if match.Disk != nil {
@@ -125,25 +131,62 @@ func TestSelects(t *testing.T) {
 	}
 }
 
-func TestCanSelectReplacement(t *testing.T) {
-	old := used(blank("sdb", 1, 1))
-	old.Serial = "X1"
-	present := []Disk{old, used(blank("sdc", 2, 1)), blank("sdd", 3, 1)}
+func acme(serial string) Disk {
+	d := blank("nvme1n1", 1, 100)
+	d.ID, d.Serial = serial, serial
+	d.Links = []string{byID + "nvme-eui." + serial[:1], byID + "nvme-ACME_" + serial + "_1", byID + "nvme-ACME_" + serial, bay(1)}
+	return d
+}
+
+func TestSelectsSuccessor(t *testing.T) {
 	for want, selectors := range map[bool][]Selector{
-		true: {
-			{All: true}, {NameFilter: "sd"}, {PathFilter: "sd"}, list("sdb"), list(bay(1)), list("sdd"),
-			list("/dev/disk/by-id/sdb", "/dev/disk/by-id/future"),
+		true: {{All: true}, {NameFilter: "^nvme1n1$"}, {PathFilter: "by-id/nvme-ACME"}, list("nvme1n1"), list(bay(1))},
+		false: {
+			{}, list(byID + "nvme-ACME_OLD1"), list(byID + "nvme-eui.O"), list(byID+"unknown", bay(2)),
+			{PathFilter: byID + "nvme-ACME_OLD1"},
 		},
-		false: {{}, list("/dev/disk/by-id/sdb", "sdc"), list("/dev/disk/by-id/ata-X1")},
 	} {
 		for _, selector := range selectors {
-			if selector.CanSelectReplacement(old, present) != want {
+			if selector.SelectsSuccessor(acme("OLD1")) != want {
 				t.Errorf("%+v: want %t", selector, want)
 			}
 		}
 	}
-	if old.Serial = ""; list("sdc").CanSelectReplacement(old, present) {
-		t.Error("an empty serial number must not match another disk's reference")
+}
+
+func TestRefusalNamesTheEntryToCommit(t *testing.T) {
+	const link = byID + "nvme-ACME_NEW1"
+	v := Vacancy{Open: true, Old: acme("OLD1"), AllowRenamed: true}
+	for want, selector := range map[string]Selector{
+		"change the entry " + byID + "nvme-ACME_OLD1 in F to " + link: list(byID + "nvme-ACME_OLD1"),
+		"add the entry {name: " + link + "} to F":                     list(byID + "unknown"),
+		"extend F to match " + link:                                   {PathFilter: byID + "nvme-ACME_OLD1"},
+		"extend F to match nvme1n1":                                   {NameFilter: "^sd"},
+		"is configured as a metadata device":                          {All: true, MetadataDevices: []string{link}},
+	} {
+		selector.Field = "F"
+		match := Pair([]Vacancy{v}, []Disk{acme("NEW1")}, selector)[0]
+		if len(match.Refused) != 1 || !strings.HasSuffix(match.Refused[0], want) {
+			t.Errorf("got %+v, want %q", match, want)
+		}
+	}
+}
+
+// The status offers to wipe a leftover disk, so it must be one that the OSD could then use.
+func TestLeftoverDisk(t *testing.T) {
+	for name, tc := range map[string]struct {
+		disk Disk
+		want bool
+	}{
+		"in the bay": {blank("z", 1, 100), true}, "selected": {blank("a", 8, 100), true},
+		"unrelated": {blank("z", 8, 100), false}, "too small": {blank("a", 1, 50), false},
+	} {
+		disk := used(tc.disk, "foreign")
+		disk.Leftover = true
+		if match := Pair([]Vacancy{vacancy(1, 100)}, []Disk{disk}, list("a"))[1]; match.Disk != nil ||
+			(match.Leftover != nil) != tc.want {
+			t.Errorf("%s: got %+v", name, match)
+		}
 	}
 }
 

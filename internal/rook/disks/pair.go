@@ -22,6 +22,8 @@ type Vacancy struct {
 	// Faulty lists the IDs of disks on which provisioning has failed for good.
 	Faulty       []string
 	AllowSmaller bool
+	// AllowRenamed accepts a disk in the old disk's bay if the selector matches the old disk's kernel name.
+	AllowRenamed bool
 }
 
 // A Match is the result of pairing for one vacancy.
@@ -30,6 +32,8 @@ type Match struct {
 	Disk *Disk
 	// Stale is a disk that must be removed or wiped first.
 	Stale *Disk
+	// Leftover is a disk that would be chosen if it had no leftover labels.
+	Leftover *Disk
 	// Refused explains why disks that look like replacements were not chosen.
 	Refused []string
 }
@@ -46,7 +50,7 @@ func Pair(vacancies []Vacancy, present []Disk, selector Selector) map[int]Match 
 		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Bay(), b.Bay()), cmp.Compare(a.Name, b.Name))
 	})
 	free = slices.DeleteFunc(free, func(d Disk) bool {
-		return !d.Blank || slices.ContainsFunc(vacancies, func(v Vacancy) bool { return v.isInBay(d) })
+		return !d.Blank && !d.Leftover || slices.ContainsFunc(vacancies, func(v Vacancy) bool { return v.isInBay(d) })
 	})
 	matches := map[int]Match{}
 	for _, v := range vacancies {
@@ -75,6 +79,10 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 			return Match{Disk: &d}
 		}
 		match.Refused = append(match.Refused, d.Path()+" "+refusal)
+		if match.Leftover == nil && d.Leftover && v.misfit(d, selector) == "" &&
+			(v.isInBay(d) || selector.Selects(d)) {
+			match.Leftover = &d
+		}
 	}
 	return match
 }
@@ -90,14 +98,25 @@ func (v Vacancy) isStale(d Disk) bool {
 
 // refusal returns the reason why the disk cannot fill the vacancy, or "" if it can.
 func (v Vacancy) refusal(d Disk, selector Selector) string {
-	entry, _ := selector.entry(d)
-	switch {
+	switch misfit := v.misfit(d, selector); {
 	case slices.Contains(v.Faulty, d.ID):
 		return "failed provisioning"
 	case !d.Blank:
 		return "is unavailable: " + d.Unavailable
-	case !selector.Selects(d):
-		return "is not selected by spec.storage of the CephCluster"
+	case misfit != "":
+		return misfit
+	case selector.Selects(d) || v.AllowRenamed && v.isInBay(d) && selector.Selects(Disk{Name: v.Old.Name}):
+		return ""
+	}
+	return "is not selected by the CephCluster: to use it, " + selector.Edit(v.Old, d)
+}
+
+// misfit returns the reason why the disk would not suit the OSD even if it were blank and selected, or "".
+func (v Vacancy) misfit(d Disk, selector Selector) string {
+	entry, _ := selector.entry(d)
+	switch {
+	case selector.isForMetadata(d):
+		return "is configured as a metadata device"
 	case !v.AllowSmaller && d.Bytes*100 < v.Old.Bytes*minSizePercent:
 		return "is smaller than the old disk"
 	case v.isInBay(d):

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,8 @@ type Selector struct {
 	MetadataDevices []string
 	// Split is true if the node's disks hold several OSDs each.
 	Split bool
+	// Field is the path of the CephCluster's setting that applies, such as "spec.storage.devices".
+	Field string
 }
 
 // A Device is an entry of a device list.
@@ -23,12 +26,14 @@ type Device struct {
 	Reference string
 	// Class is the entry's CRUSH device class, if it sets one.
 	Class string
+	// Split is true if the disk holds several OSDs.
+	Split bool
 }
 
 // Selects reports whether Rook would create an OSD on the disk if it were blank.
 func (s Selector) Selects(d Disk) bool {
 	switch {
-	case slices.ContainsFunc(s.MetadataDevices, d.IsNamed):
+	case s.isForMetadata(d):
 		return false
 	case len(s.Devices) > 0:
 		_, listed := s.entry(d)
@@ -43,6 +48,10 @@ func (s Selector) Selects(d Disk) bool {
 	return s.All
 }
 
+func (s Selector) isForMetadata(d Disk) bool {
+	return slices.ContainsFunc(s.MetadataDevices, d.IsNamed)
+}
+
 func (s Selector) entry(d Disk) (Device, bool) {
 	return find(s.Devices, func(device Device) bool { return d.IsNamed(device.Reference) })
 }
@@ -52,18 +61,42 @@ func matchesAny(pattern string, names ...string) bool {
 	return err == nil && slices.ContainsFunc(names, compiled.MatchString)
 }
 
-var identityLink = regexp.MustCompile(`^/dev/disk/by-(id|uuid)/`)
-
-// CanSelectReplacement reports whether the selector could match a disk that replaces old. It returns false only if
-// every reference names the identity of the old disk or another disk that is in use.
-func (s Selector) CanSelectReplacement(old Disk, present []Disk) bool {
-	if len(s.Devices) == 0 {
-		return s.All || s.NameFilter != "" || s.PathFilter != ""
+// Splits reports whether the disk is configured to hold several OSDs.
+func (s Selector) Splits(d Disk) bool {
+	if entry, listed := s.entry(d); listed {
+		return entry.Split
 	}
-	return slices.ContainsFunc(s.Devices, func(device Device) bool {
-		if old.IsNamed(device.Reference) || old.Serial != "" && strings.HasSuffix(device.Reference, old.Serial) {
-			return !identityLink.MatchString(device.Reference)
+	return s.Split
+}
+
+// SelectsSuccessor reports whether the selector would match a disk of the same model in the place of old.
+func (s Selector) SelectsSuccessor(old Disk) bool {
+	successor := Disk{Name: old.Name}
+	for _, link := range old.Links {
+		if strings.HasPrefix(link, byPath) {
+			successor.Links = append(successor.Links, link)
+		} else if old.hasSerialIn(link) {
+			successor.Links = append(successor.Links, strings.ReplaceAll(link, old.Serial, "UNKNOWN"))
 		}
-		return !slices.ContainsFunc(present, func(d Disk) bool { return d.IsNamed(device.Reference) && !d.Blank })
+	}
+	return s.Selects(successor)
+}
+
+// Edit returns the change to the CephCluster that selects d instead of old, as an imperative clause.
+func (s Selector) Edit(old, d Disk) string {
+	// Changing the entry keeps its settings. A kernel name or a bay could meanwhile refer to another disk.
+	entry, listed := find(s.Devices, func(device Device) bool {
+		reference := device.Reference
+		return strings.HasPrefix(reference, byID) &&
+			(old.IsNamed(reference) || old.Serial != "" && strings.HasSuffix(reference, old.Serial))
 	})
+	switch {
+	case listed:
+		return fmt.Sprintf("change the entry %s in %s to %s", entry.Reference, s.Field, d.StableName())
+	case len(s.Devices) == 0 && s.NameFilter != "":
+		return fmt.Sprintf("extend %s to match %s", s.Field, d.Name)
+	case len(s.Devices) == 0 && s.PathFilter != "":
+		return fmt.Sprintf("extend %s to match %s", s.Field, d.StableName())
+	}
+	return fmt.Sprintf("add the entry {name: %s} to %s", d.StableName(), s.Field)
 }

@@ -21,6 +21,7 @@ const (
 	ReasonLeftToRook     = "LeftToRook"
 
 	ReasonRejected        = "Rejected"
+	ReasonNotSelected     = "NotSelected"
 	ReasonBlocked         = "Blocked"
 	ReasonRetrying        = "Retrying"
 	ReasonCancelRefused   = "CancelRefused"
@@ -41,7 +42,7 @@ func Statusf(reason, format string, args ...any) Status {
 func (s Status) IsWarning() bool {
 	return slices.Contains([]string{
 		ReasonRejected, ReasonBlocked, ReasonRetrying, ReasonCancelRefused, ReasonDiskRefused, ReasonProvisionFailed,
-		ReasonAbandoned,
+		ReasonAbandoned, ReasonNotSelected,
 	}, s.Reason)
 }
 

@@ -29,6 +29,10 @@ type Input struct {
 	Job Job
 	// NodeBusy is true while another OSD of the node has an attempt.
 	NodeBusy bool
+	// Selector is the CephCluster's device selection for the node.
+	Selector disks.Selector
+	// Agent is the command with which the user can run the agent on the node.
+	Agent string
 	// Match and DBMissing are set if NeedsScan returns true.
 	Match     disks.Match
 	DBMissing bool
@@ -193,12 +197,8 @@ func (in Input) cancel() Plan {
 		return in.do(MarkIn)
 	case in.OSD.InProgress:
 		return in.do(Restore)
-	case !in.OSD.Exists:
-		return in.report(Forget, ReasonCancelled, "The Deployment was deleted, and the disk is unchanged. "+
-			"Once Rook has recreated the Deployment, add the annotation %s again.", rookapi.AnnotationReplace)
 	}
-	return in.report(Forget, ReasonCancelled, "The request was removed, and the OSD is back in its previous state. "+
-		"If you did not cancel, Rook overwrote the Deployment: add the annotation %s again.", rookapi.AnnotationReplace)
+	return in.cancelled()
 }
 
 // handleClaim handles an OSD ID that is neither the old OSD nor destroyed.
@@ -209,7 +209,7 @@ func (in Input) handleClaim() Plan {
 	case in.Record.Attempt != nil && in.Slot.New && !in.Slot.Up:
 		return in.finishAttempt()
 	case !in.OSD.InProgress:
-		return in.report(Forget, ReasonAbandoned, "The OSD was purged or recreated outside this replacement.")
+		return in.abandoned()
 	}
 	plan := in.report(None, ReasonBlocked, "The OSD was purged or recreated outside this replacement, or the "+
 		"Deployment was rolled back. Delete the Deployment to end the replacement and return the node to Rook.")
@@ -223,7 +223,7 @@ func (in Input) handBack() Plan {
 	const waiting = "Waiting for the OSD to be up and in. If this lasts, check its Pod and the noup and noin flags."
 	switch {
 	case in.OSD.UUID == in.Slot.UUID && in.Slot.Up && in.Slot.In:
-		return in.report(Forget, ReasonCompleted, "The OSD is up and in on %s.", in.Record.Prepared.BlockPath)
+		return in.completed()
 	case in.OSD.UUID == in.Slot.UUID:
 		return in.report(None, ReasonStarting, waiting)
 	case in.OSD.Rewritable:

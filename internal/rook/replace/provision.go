@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 )
 
 const (
@@ -54,13 +57,32 @@ func (in Input) refill() Plan {
 func (in Input) swapInstruction() string {
 	if stale := in.Match.Stale; stale != nil {
 		if slices.ContainsFunc(stale.OSDs, in.Record.hasFailedUUID) {
-			return fmt.Sprintf("A failed attempt left an unusable OSD on %s on %s. Wipe or replace that disk.",
-				stale, in.Record.Node)
+			return fmt.Sprintf("A failed attempt left an unusable OSD on %s on %s. Wipe or replace that disk. %s",
+				stale, in.Record.Node, in.wipeInstruction(stale))
+		}
+		if stale.Leftover {
+			return fmt.Sprintf("%s on %s still has copies of the old OSD's BlueStore label. Wipe or replace that disk. %s",
+				stale, in.Record.Node, in.wipeInstruction(stale))
 		}
 		return fmt.Sprintf("Replace %s on %s with a blank disk.", stale, in.Record.Node)
 	}
 	return fmt.Sprintf("Insert a blank disk into %s. The old disk (%s) is no longer visible.",
 		in.Record.Node, in.Record.Disk.Details())
+}
+
+func (in Input) wipeInstruction(disk *disks.Disk) string {
+	return fmt.Sprintf("To wipe %s, run: %s %s %[1]s %[4]s",
+		disk.Path(), in.Agent, agent.CommandWipe, strings.Join(disk.OSDs, " "))
+}
+
+// refused explains why the disks that look like replacements were not chosen.
+func (in Input) refused() Plan {
+	next := "Correct that, or insert another blank disk."
+	if leftover := in.Match.Leftover; leftover != nil {
+		next = in.wipeInstruction(leftover)
+	}
+	return in.report(None, ReasonDiskRefused, "No disk on %s can replace the old one (%s): %s. %s",
+		in.Record.Node, in.Record.Disk.Details(), msgfmt.Reasons(in.Match.Refused), next)
 }
 
 func (in Input) chooseDisk() Plan {
@@ -73,6 +95,7 @@ func (in Input) chooseDisk() Plan {
 		return in.waitForRook()
 	case attempt == nil || attempt.Disk.ID != disk.ID:
 		start := in.Now.Add(settleTime + time.Duration(in.Record.Failures[disk.ID])*retryDelay)
+		in.Record.NewDisk = disk
 		in.Record.Attempt = &Attempt{
 			Job: fmt.Sprintf("osd-replace-prepare-%d-%d", in.Record.OSD, in.Now.Unix()), Disk: *disk, NotBefore: start,
 		}
@@ -91,8 +114,7 @@ func (in Input) waitForDisk() Plan {
 		return in.report(None, ReasonBlocked, "The OSD's DB volume with LVM UUID %s is missing on %s. "+
 			"Restore the metadata device, or purge the OSD and delete its Deployment.", in.Record.Layout.DB, in.Record.Node)
 	case len(in.Match.Refused) > 0:
-		return in.report(None, ReasonDiskRefused, "No suitable disk: %s. %s",
-			msgfmt.Reasons(in.Match.Refused), in.swapInstruction())
+		return in.refused()
 	case !in.OSD.Requested && !in.Record.hasFailedUUID(in.OSD.UUID): // an earlier HandBack also removes the request
 		return in.report(None, ReasonCancelRefused, "The OSD is already destroyed, so the replacement continues. %s",
 			in.swapInstruction())

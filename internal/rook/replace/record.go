@@ -43,6 +43,8 @@ type Record struct {
 	FenceSettled bool `json:"fenceSettled,omitempty"`
 
 	Attempt *Attempt `json:"attempt,omitempty"`
+	// NewDisk is the disk that was last chosen for the OSD.
+	NewDisk *disks.Disk `json:"newDisk,omitempty"`
 	// Failures counts the failed attempts by disk ID.
 	Failures map[string]int `json:"failures,omitempty"`
 	// FailedUUIDs are the UUIDs with which failed attempts claimed the OSD ID.
@@ -73,6 +75,7 @@ func (r *Record) addFailedUUID(uuid string) {
 func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 	vacancy := disks.Vacancy{
 		OSD: r.OSD, Open: open, Old: r.Disk, Class: r.Class, StaleUUIDs: r.StaleUUIDs(), AllowSmaller: allowSmaller,
+		AllowRenamed: true,
 	}
 	for disk, failures := range r.Failures {
 		if failures >= maxFailures {

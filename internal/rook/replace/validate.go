@@ -39,13 +39,13 @@ func (r Request) Rejection() string {
 		return "The OSD is under maintenance. End the maintenance and remove the label " +
 			rookapi.LabelDoNotReconcile + "."
 	}
-	return r.Cluster.Hazard()
+	return r.Cluster.Hazard(disks.Layout{}) // the layout is not known yet
 }
 
 func (r Request) unsupported() string {
 	switch {
-	case r.Support != rookapi.Supported:
-		return "The Rook version is unknown or older than 1.18. Upgrade to a release of Rook 1.18 or later."
+	case r.Support < rookapi.Supported:
+		return "The Rook version is older than 1.18. Upgrade to Rook 1.18 or later."
 	case r.Cluster == nil:
 		return "The Deployment does not belong to a CephCluster."
 	case r.OSD.OnPVC:
@@ -73,9 +73,27 @@ func SlotRejection(osd rookapi.OSD, slot ceph.Slot) string {
 
 // Hardware is what Ceph, the node and the CephCluster know about an OSD's disks.
 type Hardware struct {
-	Metadata  ceph.Metadata
+	Metadata ceph.Metadata
+	// Siblings has the metadata of the other OSDs of the host that are not destroyed.
+	Siblings []ceph.Metadata
+	// Slots is the OSD map.
+	Slots     map[int]ceph.Slot
 	Inventory disks.Inventory
 	Selector  disks.Selector
+}
+
+// NewHardware returns what Ceph knows about an OSD's disks. all is the metadata of every OSD.
+func NewHardware(id int, all []ceph.Metadata, osdMap ceph.OSDMap) Hardware {
+	h := Hardware{Slots: osdMap.Slots}
+	if i := slices.IndexFunc(all, func(m ceph.Metadata) bool { return m.ID == id }); i >= 0 {
+		h.Metadata = all[i]
+	}
+	for _, m := range all {
+		if slot := h.Slots[m.ID]; m.ID != id && m.Hostname == h.Metadata.Hostname && slot.Exists && !slot.Destroyed {
+			h.Siblings = append(h.Siblings, m)
+		}
+	}
+	return h
 }
 
 // Inspect adds the old disk and the layout to the record. It also returns why the OSD cannot be replaced, or "".
@@ -96,10 +114,6 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	if problem := h.unsupported(record); problem != "" {
 		return record, problem + manualProcedure
 	}
-	if !osd.InProgress && !h.Selector.CanSelectReplacement(record.Disk, h.Inventory.Disks) {
-		return record, fmt.Sprintf("No entry in spec.storage can select a disk that replaces %s on %s. "+
-			"Add the new disk or its /dev/disk/by-path link to the CephCluster.", record.Disk, record.Node)
-	}
 	return record, ""
 }
 
@@ -111,12 +125,34 @@ func (h Hardware) unsupported(record Record) string {
 		return "OSDs with a separate WAL device are not supported."
 	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "":
 		return "The OSD has a separate DB device, but the node has no logical volume for it."
-	case len(record.Disk.OSDs) > 1 || len(record.Disk.OSDs) == 0 && h.Selector.Split:
-		return "Disks with several OSDs are not supported."
+	case h.isShared(record.Disk):
+		return "The disk is shared with other OSDs. Disks with several OSDs are not supported."
 	case !h.isWholeDisk(record):
 		return "OSDs on partitions, multipath devices and pre-created logical volumes are not supported."
 	}
 	return ""
+}
+
+// isShared reports whether another OSD has its data, DB or WAL on the disk. If the disk cannot be read, only Ceph's
+// metadata and the CephCluster show that.
+func (h Hardware) isShared(disk disks.Disk) bool {
+	readable := len(disk.OSDs) > 0
+	if len(disk.OSDs) > 1 || !readable && h.Selector.Splits(disk) {
+		return true
+	}
+	return slices.ContainsFunc(h.Siblings, func(sibling ceph.Metadata) bool {
+		names := strings.Split(sibling.DBDisks+","+sibling.WALDisks, ",")
+		if _, elsewhere := h.Inventory.DiskOf(h.Slots[sibling.ID].UUID); !readable && !elsewhere {
+			names = append(names, strings.Split(sibling.Disk, ",")...)
+		}
+		return slices.ContainsFunc(names, func(name string) bool {
+			// A kernel name can pass to another disk when the node reboots.
+			if own, other := h.Metadata.DiskID(), sibling.IDOf(name); own != "" && other != "" {
+				return own == other
+			}
+			return name != "" && name == h.Metadata.Disk
+		})
+	})
 }
 
 func (h Hardware) isWholeDisk(record Record) bool {

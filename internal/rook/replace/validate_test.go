@@ -100,7 +100,7 @@ func TestInspectRejectsUnsupportedLayouts(t *testing.T) {
 		"LVM partition":    {"lvm", func(h *Hardware) { h.Inventory.Disks = nil }, "partitions"},
 		"user's volume":    {"lvm", func(h *Hardware) { h.Inventory.Volumes[0].Name = "vg/mine" }, "pre-created"},
 		"dead multipath":   {"lvm", func(h *Hardware) { h.Inventory.Volumes, h.Metadata.Disk = nil, "sdb,sdc" }, "multipath"},
-		"not selectable":   {"raw", func(h *Hardware) { h.Selector.All = false }, "spec.storage"},
+		"not selectable":   {"raw", func(h *Hardware) { h.Selector.All = false }, ""},
 		"split only later": {"lvm", func(h *Hardware) { h.Selector.Split = true }, ""},
 		"raw by a link":    {"raw", func(h *Hardware) { h.Metadata.DataPath = "/dev/disk/by-path/1" }, ""},
 		"dead partition": {
@@ -110,6 +110,36 @@ func TestInspectRejectsUnsupportedLayouts(t *testing.T) {
 		h := hardware()
 		tc.change(&h)
 		_, rejection := Inspect(Record{}, rookapi.OSD{UUID: "u", Mode: tc.mode}, h)
+		expectRejection(t, name, rejection, tc.want)
+	}
+}
+
+func TestInspectRejectsASharedDiskEvenIfItIsDead(t *testing.T) {
+	type sibling = ceph.Metadata
+	dead, live := []disks.Disk(nil), hardware().Inventory.Disks
+	for name, tc := range map[string]struct {
+		sibling sibling
+		present []disks.Disk
+		want    string
+	}{
+		"same kernel name":      {sibling{ID: 5, Disk: "sdb"}, dead, "shared"},
+		"same serial number":    {sibling{ID: 5, Disk: "sdx", DeviceIDs: "sdx=ACME_S1"}, dead, "shared"},
+		"its DB on the disk":    {sibling{ID: 5, Disk: "sdx", DBDisks: "sdb"}, live, "shared"},
+		"its WAL on the disk":   {sibling{ID: 5, Disk: "sdx", WALDisks: "sdb"}, dead, "shared"},
+		"another disk":          {sibling{ID: 5, Disk: "sdx"}, dead, ""},
+		"shared metadata disk":  {sibling{ID: 5, Disk: "sdx", DBDisks: "nvme0n1", DeviceIDs: "nvme0n1=N"}, dead, ""},
+		"name of another disk":  {sibling{ID: 5, Disk: "sdb", DeviceIDs: "sdb=ACME_S2"}, dead, ""},
+		"found on another disk": {sibling{ID: 5, Disk: "sdb"}, []disks.Disk{{OSDs: []string{"v"}}}, ""},
+		"not on the live disk":  {sibling{ID: 5, Disk: "sdb"}, live, ""},
+		"another host":          {sibling{ID: 5, Disk: "sdb", Hostname: "b"}, dead, ""},
+		"destroyed":             {sibling{ID: 6, Disk: "sdb"}, dead, ""},
+		"purged":                {sibling{ID: 7, Disk: "sdb"}, dead, ""},
+	} {
+		h := NewHardware(0, []ceph.Metadata{tc.sibling, hardware().Metadata}, ceph.OSDMap{Slots: map[int]ceph.Slot{
+			0: {Exists: true, UUID: "u"}, 5: {Exists: true, UUID: "v"}, 6: {Exists: true, Destroyed: true},
+		}})
+		h.Inventory.Disks = tc.present
+		_, rejection := Inspect(Record{}, rookapi.OSD{UUID: "u", Mode: "lvm"}, h)
 		expectRejection(t, name, rejection, tc.want)
 	}
 }
@@ -158,7 +188,6 @@ func TestInspectKeepsEncryption(t *testing.T) {
 
 func TestInspectRebuildsALostRecord(t *testing.T) {
 	g, h := gomega.NewWithT(t), hardware()
-	h.Selector.All = false            // rejects only new requests
 	h.Inventory.Volumes[1].FSID = "f" // left by an earlier OSD with the same ID
 	osd := rookapi.OSD{UUID: "u", Mode: "lvm", InProgress: true, ReadyForSwap: true}
 	g.Expect(Inspect(Record{OSD: 5, FSID: "f"}, osd, h)).To(gomega.HaveField("Layout.DB", "db"))

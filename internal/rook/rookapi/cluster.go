@@ -27,8 +27,11 @@ type Cluster struct {
 		External                       struct{ Enable bool }
 		RemoveOSDsIfOutAndSafeToRemove bool
 		CleanupPolicy                  struct{ WipeDevicesFromOtherClusters bool }
-		Placement                      map[string]struct{ Tolerations []corev1.Toleration }
-		Storage                        storage
+		HealthCheck                    struct {
+			DaemonHealth struct{ OSD struct{ Disabled bool } }
+		}
+		Placement map[string]struct{ Tolerations []corev1.Toleration }
+		Storage   storage
 	}
 	Status struct{ Conditions []metav1.Condition }
 }
@@ -59,18 +62,14 @@ func (c *Cluster) IsReconciling() bool {
 	return meta.IsStatusConditionTrue(c.Status.Conditions, "Progressing")
 }
 
-// Hazard returns the setting that makes a replacement unsafe and how to correct it, or "" if there is none.
-func (c *Cluster) Hazard() string {
-	spec := c.Spec
-	tolerations := slices.Concat(spec.Placement["all"].Tolerations, spec.Placement["osd"].Tolerations)
-	switch {
-	case spec.External.Enable:
-		return "The CephCluster is external. Replace the OSD with the tool that manages that cluster."
-	case spec.RemoveOSDsIfOutAndSafeToRemove:
-		return "Rook would delete the drained OSD's Deployment. Set spec.removeOSDsIfOutAndSafeToRemove to false."
-	case spec.CleanupPolicy.WipeDevicesFromOtherClusters:
-		return "Rook could wipe disks during the swap. Set spec.cleanupPolicy.wipeDevicesFromOtherClusters to false."
-	case spec.Storage.Migration.Confirmation != "" || spec.Storage.Store.UpdateStore != "":
+// Hazard returns the setting that makes the replacement of an OSD with the layout unsafe and how to correct it, or ""
+// if there is none.
+func (c *Cluster) Hazard(layout disks.Layout) string {
+	tolerations := slices.Concat(c.Spec.Placement["all"].Tolerations, c.Spec.Placement["osd"].Tolerations)
+	switch storage, common := c.Spec.Storage, c.commonHazard(layout); {
+	case common != "":
+		return common
+	case storage.Migration.Confirmation != "" || storage.Store.UpdateStore != "":
 		return "An OSD migration could delete the Deployment. After the migration, remove " +
 			"spec.storage.migration.confirmation and spec.storage.store.updateStore."
 	case slices.ContainsFunc(tolerations, toleratesFence):
@@ -80,33 +79,83 @@ func (c *Cluster) Hazard() string {
 	return ""
 }
 
+// NativeHazard is like Hazard, for a Rook that replaces the OSD itself.
+func (c *Cluster) NativeHazard(layout disks.Layout) string {
+	if c.Spec.HealthCheck.DaemonHealth.OSD.Disabled {
+		return "Rook replaces OSDs in its OSD health check. Set spec.healthCheck.daemonHealth.osd.disabled to false."
+	}
+	return c.commonHazard(layout)
+}
+
+func (c *Cluster) commonHazard(layout disks.Layout) string {
+	switch {
+	case c.Spec.External.Enable:
+		return "The CephCluster is external. Replace the OSD with the tool that manages that cluster."
+	case c.Spec.RemoveOSDsIfOutAndSafeToRemove:
+		return "Rook would delete the drained OSD's Deployment. Set spec.removeOSDsIfOutAndSafeToRemove to false."
+	case c.Spec.CleanupPolicy.WipeDevicesFromOtherClusters && layout.DB != "":
+		return "Rook could take the OSD's DB volume for foreign data once the old disk is gone, and wipe disks. " +
+			"Set spec.cleanupPolicy.wipeDevicesFromOtherClusters to false."
+	}
+	return ""
+}
+
 func toleratesFence(t corev1.Toleration) bool {
 	return (t.Effect == "" || t.Effect == corev1.TaintEffectPreferNoSchedule) && (t.Key == "" || t.Key == FenceTaint)
 }
 
-// Selector returns the device selection for a Kubernetes node that is known by any of the names. A node's own
-// settings override the cluster-wide ones. A node that is not part of the cluster selects nothing.
+// Selector returns the device selection for a Kubernetes node that is known by any of the names, of which the last is
+// Rook's. A node's own settings override the cluster-wide ones.
+// A node that is not part of the cluster selects nothing.
 func (c *Cluster) Selector(names ...string) disks.Selector {
 	all := c.Spec.Storage
 	if all.UseAllNodes {
-		return resolve(selection{}, all.selection)
+		return resolve(selection{}, all.selection, storageField)
 	}
 	for _, node := range all.Nodes {
 		if slices.Contains(names, node.Name) {
-			return resolve(node.selection, all.selection)
+			return resolve(node.selection, all.selection, nodeField(node.Name))
 		}
 	}
-	return disks.Selector{}
+	return disks.Selector{Field: nodeField(names[len(names)-1]) + ".devices"}
 }
 
-func resolve(node, cluster selection) disks.Selector {
+const storageField = "spec.storage"
+
+func nodeField(name string) string { return storageField + ".nodes[name=" + name + "]" }
+
+// selectingField returns the path of the setting that selects the node's disks. own is the path of the node's settings.
+func selectingField(node, cluster selection, own string) string {
+	switch {
+	case len(node.Devices) > 0:
+		return own + ".devices"
+	case len(cluster.Devices) > 0:
+		return storageField + ".devices"
+	case node.DeviceFilter != "":
+		return own + ".deviceFilter"
+	case cluster.DeviceFilter != "":
+		return storageField + ".deviceFilter"
+	case node.DevicePathFilter != "":
+		return own + ".devicePathFilter"
+	case cluster.DevicePathFilter != "":
+		return storageField + ".devicePathFilter"
+	}
+	return own + ".devices"
+}
+
+func isSplit(osdsPerDevice string) bool {
+	return !slices.Contains([]string{"", "0", "1"}, osdsPerDevice)
+}
+
+func resolve(node, cluster selection, own string) disks.Selector {
 	setting := func(key string) string { return cmp.Or(node.Config[key], cluster.Config[key]) }
 	selector := disks.Selector{
 		NameFilter:      cmp.Or(node.DeviceFilter, cluster.DeviceFilter),
 		PathFilter:      cmp.Or(node.DevicePathFilter, cluster.DevicePathFilter),
 		All:             *cmp.Or(node.UseAllDevices, cluster.UseAllDevices, new(false)),
 		MetadataDevices: []string{setting("metadataDevice")},
-		Split:           !slices.Contains([]string{"", "0", "1"}, setting("osdsPerDevice")),
+		Split:           isSplit(setting("osdsPerDevice")),
+		Field:           selectingField(node, cluster, own),
 	}
 	if len(node.Devices) == 0 {
 		node.Devices = cluster.Devices
@@ -114,6 +163,7 @@ func resolve(node, cluster selection) disks.Selector {
 	for _, device := range node.Devices {
 		selector.Devices = append(selector.Devices, disks.Device{
 			Reference: cmp.Or(device.FullPath, device.Name), Class: device.Config["deviceClass"],
+			Split: isSplit(cmp.Or(device.Config["osdsPerDevice"], setting("osdsPerDevice"))),
 		})
 		selector.MetadataDevices = append(selector.MetadataDevices, device.Config["metadataDevice"])
 	}

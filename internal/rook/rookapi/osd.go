@@ -1,6 +1,7 @@
 package rookapi
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,6 +59,20 @@ func IDOf(d metav1.Object) (int, bool) {
 func HasRequest(d *appsv1.Deployment) bool {
 	return metav1.HasAnnotation(d.ObjectMeta, AnnotationReplace) ||
 		metav1.HasAnnotation(d.ObjectMeta, AnnotationInProgress)
+}
+
+// rejectedPrefix starts the value of AnnotationReplace once the request is rejected.
+const rejectedPrefix = "rejected: "
+
+// Reject replaces the request with the reason for its rejection. Neither this controller nor any version of Rook acts
+// on that value, so only a new request can start a replacement.
+func Reject(d *appsv1.Deployment, reason string) {
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, AnnotationReplace, rejectedPrefix+reason)
+}
+
+// Rejection returns the reason that Reject stored, and whether there is one.
+func Rejection(d *appsv1.Deployment) (string, bool) {
+	return strings.CutPrefix(d.Annotations[AnnotationReplace], rejectedPrefix)
 }
 
 // An OSD summarizes an OSD's Deployment. The zero value is a Deployment that does not exist.
@@ -170,25 +185,33 @@ type Support int
 
 // The values of Support, in order of Rook version.
 const (
-	// Unsupported is a version before 1.18, or an unknown version.
-	Unsupported Support = iota
+	// Unknown is a build without a version, which may or may not handle AnnotationReplace itself.
+	Unknown Support = iota
+	// Unsupported is a version before 1.18.
+	Unsupported
 	// Supported is 1.18 to 1.20.
 	Supported
-	// Native is 1.21 or later, where Rook handles AnnotationReplace itself.
+	// Native is 1.21 or later, or a master build, where Rook handles AnnotationReplace itself.
 	Native
 )
 
+// masterBuild matches the image tag of Rook's master branch, and the version that the branch reported while 1.21 was
+// in development: its last tag and a commit count.
+var masterBuild = regexp.MustCompile(`^(master$|v?1\.20\.0-alpha\.\d+[.-]\d+)`)
+
 // SupportOf classifies the newest of the versions. They differ while Rook is being upgraded.
 func SupportOf(versions []string) Support {
-	support := Unsupported
+	support := Unknown
 	for _, text := range versions {
 		parsed, err := version.ParseGeneric(text)
 		switch {
-		case err != nil:
-		case parsed.AtLeast(version.MajorMinor(1, 21)):
+		case masterBuild.MatchString(text) || err == nil && parsed.AtLeast(version.MajorMinor(1, 21)):
 			return Native
+		case err != nil || parsed.Major() == 0:
 		case parsed.AtLeast(version.MajorMinor(1, 18)):
 			support = Supported
+		default:
+			support = max(support, Unsupported)
 		}
 	}
 	return support

@@ -28,7 +28,6 @@ func TestHazard(t *testing.T) {
 		true: {
 			"external: {enable: true}",
 			"removeOSDsIfOutAndSafeToRemove: true",
-			"cleanupPolicy: {wipeDevicesFromOtherClusters: true}",
 			"storage: {migration: {confirmation: yes-really-migrate-osds}}",
 			"storage: {store: {updateStore: yes-really-update-store}}",
 			"placement: {all: {tolerations: [{operator: Exists}]}}",
@@ -37,15 +36,58 @@ func TestHazard(t *testing.T) {
 		},
 		false: {
 			"",
+			"cleanupPolicy: {wipeDevicesFromOtherClusters: true}",
+			"healthCheck: {daemonHealth: {osd: {disabled: true}}}",
 			"placement: {mon: {tolerations: [{operator: Exists}]}}",
 			"placement: {all: {tolerations: [{operator: Exists, effect: NoSchedule}, {operator: Exists, key: storage}]}}",
 		},
 	} {
 		for _, spec := range specs {
-			if hazard := cluster(t, spec).Hazard(); (hazard != "") != unsafe {
+			if hazard := cluster(t, spec).Hazard(disks.Layout{LVM: true}); (hazard != "") != unsafe {
 				t.Errorf("%s: %q", spec, hazard)
 			}
 		}
+	}
+}
+
+func TestWipePolicyEndangersOnlyADBVolume(t *testing.T) {
+	g, c := gomega.NewWithT(t), cluster(t, "cleanupPolicy: {wipeDevicesFromOtherClusters: true}")
+	for _, hazard := range []func(disks.Layout) string{c.Hazard, c.NativeHazard} {
+		g.Expect(hazard(disks.Layout{})).To(gomega.BeEmpty())
+		g.Expect(hazard(disks.Layout{LVM: true, DB: "db"})).To(gomega.ContainSubstring("wipeDevicesFromOtherClusters"))
+	}
+}
+
+func TestNativeFlowNeedsTheHealthCheckButNoTaint(t *testing.T) {
+	for spec, unsafe := range map[string]bool{
+		"healthCheck: {daemonHealth: {osd: {disabled: true}}}": true, "removeOSDsIfOutAndSafeToRemove: true": true,
+		"placement: {all: {tolerations: [{operator: Exists}]}}": false,
+	} {
+		if hazard := cluster(t, spec).NativeHazard(disks.Layout{}); (hazard != "") != unsafe {
+			t.Errorf("%s: %q", spec, hazard)
+		}
+	}
+}
+
+func TestSelectorNamesTheSettingThatApplies(t *testing.T) {
+	for storage, want := range map[string]string{
+		"devices: [{name: x}], nodes: [{name: a, deviceFilter: z}]":                   "devices",
+		"useAllNodes: true, devicePathFilter: x, nodes: [{name: a, deviceFilter: z}]": "devicePathFilter",
+		"devicePathFilter: x, nodes: [{name: a, devicePathFilter: z}]":                "nodes[name=a].devicePathFilter",
+		"deviceFilter: x, nodes: [{name: a, deviceFilter: z}]":                        "nodes[name=a].deviceFilter",
+		"useAllNodes: true": "devices",
+	} {
+		if got := cluster(t, "storage: {"+storage+"}").Selector("a").Field; got != "spec.storage."+want {
+			t.Errorf("%s: got %s", storage, got)
+		}
+	}
+}
+
+func TestDeviceEntryCanSplitADisk(t *testing.T) {
+	selector := cluster(t, `storage: {useAllNodes: true,
+  devices: [{name: nvme1n1, config: {osdsPerDevice: "2"}}, {name: nvme2n1}]}`).Selector("a")
+	if !selector.Splits(disks.Disk{Name: "nvme1n1"}) || selector.Splits(disks.Disk{Name: "nvme2n1"}) {
+		t.Errorf("got %+v", selector)
 	}
 }
 
@@ -55,13 +97,16 @@ func TestNodeSettingsOverrideClusterSettings(t *testing.T) {
   {name: a},
   {name: b, useAllDevices: false, deviceFilter: vd, config: {osdsPerDevice: "2"},
    devices: [{name: x, fullpath: /dev/y, config: {metadataDevice: m1, deviceClass: fast}}]}]}`)
-	inherited := disks.Selector{All: true, NameFilter: "sd", MetadataDevices: []string{"m0"}}
+	inherited := disks.Selector{
+		All: true, NameFilter: "sd", MetadataDevices: []string{"m0"},
+		Field: "spec.storage.deviceFilter",
+	}
 	g.Expect(c.Selector("a.example.com", "a")).To(gomega.Equal(inherited))
 	g.Expect(c.Selector("b")).To(gomega.Equal(disks.Selector{
 		NameFilter: "vd", Split: true, MetadataDevices: []string{"m0", "m1"},
-		Devices: []disks.Device{{Reference: "/dev/y", Class: "fast"}},
+		Devices: []disks.Device{{Reference: "/dev/y", Class: "fast", Split: true}}, Field: "spec.storage.nodes[name=b].devices",
 	}))
-	g.Expect(c.Selector("c")).To(gomega.BeZero())
+	g.Expect(c.Selector("c")).To(gomega.Equal(disks.Selector{Field: "spec.storage.nodes[name=c].devices"}))
 	c.Spec.Storage.UseAllNodes = true
 	g.Expect(c.Selector("b")).To(gomega.Equal(inherited))
 }
@@ -90,7 +135,13 @@ func TestNewestVersionDecidesSupport(t *testing.T) {
 		image, label string
 		want         rookapi.Support
 	}{
-		{"rook/ceph:master", "", rookapi.Unsupported},
+		{"rook/ceph:latest", "", rookapi.Unknown},
+		{"rook/ceph:local", "v0.0.0", rookapi.Unknown},
+		{"rook/ceph:master", "v1.20.6", rookapi.Native},
+		{"mirror/ceph", "v1.20.0-alpha.0.803.gd0c3b9ce6", rookapi.Native},
+		{"rook/ceph:v1.20.0-alpha.0.803.gd0c3b9ce6", "v1.20.6", rookapi.Native},
+		{"rook/ceph:v1.20.0-alpha.0", "v1.20.0-beta.0.12.gabc", rookapi.Supported},
+		{"rook/ceph:v1.18.0", "v1.17.9", rookapi.Supported},
 		{"rook/ceph:v1.17.9", "v1.17.9", rookapi.Unsupported},
 		{"mirror:5000/ceph", "v1.18.0", rookapi.Supported},
 		{"rook/ceph:v1.20.6", "v1.20.6", rookapi.Supported},

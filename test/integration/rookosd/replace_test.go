@@ -100,19 +100,24 @@ func TestRejectedRequestChangesNothing(t *testing.T) {
 			deployment, osds := f.deployment(1), f.ceph.OSDs
 			f.Expect(f.untilEvent(1, "Rejected")).To(gomega.ContainSubstring(want))
 			f.expectIdle()
-			f.Expect(f.deployment(1)).To(gomega.Equal(deployment))
+			after := f.deployment(1)
+			f.Expect(after.Annotations).To(gomega.ConsistOf(gomega.MatchRegexp("^rejected: .*" + want)))
+			f.Expect([]any{after.Labels, after.Spec}).To(gomega.HaveExactElements(deployment.Labels, deployment.Spec))
 			f.Expect(f.ceph.OSDs).To(gomega.Equal(osds))
 		})
 	}
 }
 
-func TestRejectedRequestIsRetriedWhenAddedAgain(t *testing.T) {
+func TestRejectionLastsUntilTheAnnotationIsAddedAgain(t *testing.T) {
 	f := newFixture(t)
 	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true}}`)
 	f.request(1)
 	f.untilEvent(1, "Rejected")
 	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
+	f.restart(f.requests.Through)
+	f.annotate(1, "unrelated", `"change"`)
 	f.expectIdle()
+	f.Expect(testutil.CollectAndCount(f.registry)).To(gomega.Equal(1))
 	f.cancel(1)
 	f.request(1)
 	f.untilEvent(1, "Started")
@@ -226,10 +231,11 @@ func TestTwoOSDsOnOneNodeShareTheFence(t *testing.T) {
 	f := newFixture(t)
 	f.request(0)
 	f.requestUntilReady(1)
-	f.swap(0, "nvme0n1")
+	f.swap(0, "sdbusy")
+	f.inventory.Disks[0].Blank, f.inventory.Disks[0].Unavailable = false, "it is mounted"
 	f.swap(1, "sdsmall")
 	f.inventory.Disks[1].Bytes /= 2
-	f.Expect(f.untilEvent(0, "DiskRefused")).To(gomega.ContainSubstring("not selected"))
+	f.Expect(f.untilEvent(0, "DiskRefused")).To(gomega.ContainSubstring("it is mounted"))
 	f.expectNoChange()
 	f.annotate(1, "osd.rook.io/replace-allow-smaller-disk", `"true"`)
 	f.untilEvent(1, "Completed")

@@ -49,6 +49,10 @@ func (c *Cluster) Run(_ context.Context, args ...string) ([]byte, error) {
 				row.(object)["pgs"] = c.OSDs[id].PGs
 			}
 		})
+	case "osd metadata":
+		if target == "" {
+			return c.allMetadata()
+		}
 	case "pg stat":
 		return Recording("pg-stat")
 	}
@@ -95,6 +99,23 @@ func (c *Cluster) dump(dump object) {
 		}
 	}
 	dump["fsid"], dump["osds"] = c.FSID, rows
+}
+
+func (c *Cluster) allMetadata() ([]byte, error) {
+	var all []json.RawMessage
+	for id, osd := range c.OSDs {
+		metadata, err := edit("osd-metadata", func(metadata object) {
+			disk := "loop" + strconv.Itoa(id)
+			metadata["id"], metadata["bluestore_bdev_devices"] = id, disk
+			metadata["bluestore_bdev_partition_path"] = "/dev/" + disk
+			maps.Copy(metadata, osd.Metadata)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, metadata)
+	}
+	return json.Marshal(all)
 }
 
 type object = map[string]any
