@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Exit codes other than zero.
@@ -46,6 +47,7 @@ type app struct {
 	genericiooptions.IOStreams
 	kubeFlags         *genericclioptions.ConfigFlags
 	operatorNamespace string
+	ownerID           owner.ID
 	allNamespaces     bool
 	output            outputFormat
 	printer           *view.Printer
@@ -94,6 +96,8 @@ func (a *app) rootCommand() *cobra.Command {
 		flag.Hidden = !slices.Contains([]string{"namespace", "context", "kubeconfig"}, flag.Name)
 	})
 	flags.StringVar(&a.operatorNamespace, "operator-namespace", "", "Namespace of the operators (default: search all)")
+	flags.StringVar((*string)(&a.ownerID), "owner-id", string(owner.DefaultID),
+		"The operators' owner ID, if you may not read their Deployments")
 	root.SetUsageTemplate(root.UsageTemplate() + "\nThe connection flags of \"kubectl options\" also apply.\n")
 	root.SetFlagErrorFunc(usageError)
 	_ = root.RegisterFlagCompletionFunc("namespace", a.complete(namesOf(corev1.SchemeGroupVersion.WithKind("Namespace"))))
@@ -134,7 +138,7 @@ func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 			return err
 		}
 		defer s.Close()
-		s.OperatorNamespace = a.operatorNamespace
+		s.OperatorNamespace, s.FallbackOwnerID = a.operatorNamespace, a.ownerID
 		return run(command.Context(), s, args)
 	}
 }

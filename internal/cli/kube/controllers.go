@@ -19,6 +19,7 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -75,6 +76,14 @@ func FindOperator(operators []Operator, name, namespace string) (Operator, bool)
 	return Operator{}, false
 }
 
+// OwnerID returns the owner ID of the named controller for the namespace. If the user may not read the controller's
+// Deployment, it returns FallbackOwnerID.
+func (s *Session) OwnerID(ctx context.Context, name, namespace string) owner.ID {
+	operators, _ := s.Operators(ctx)
+	operator, _ := FindOperator(operators, name, namespace)
+	return cmp.Or(owner.ID(operator.Flags["owner-id"]), s.FallbackOwnerID)
+}
+
 var discardEvents = events.Recorder{Events: &clientevents.FakeRecorder{}}
 
 // NATSReconciler returns the cluster controller, wired to c and to port forwarding.
@@ -92,6 +101,7 @@ func (s *Session) NATSReconciler(
 	return &natscontroller.Reconciler{
 		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, System: observe.Pooled(pool),
 		Monitor: monitorapi.Client{HTTP: &http.Client{Transport: dialer.Transport()}},
+		OwnerID: s.OwnerID(ctx, natscontroller.Owner, cluster.GetNamespace()),
 	}, dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
 }
 
@@ -102,7 +112,7 @@ func (s *Session) GarageReconciler(
 	dialer := s.Dialer(cluster.GetNamespace())
 	return &garagecontroller.Reconciler{
 		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, Transport: dialer.Transport(),
-		Pools: s.Clientset.Discovery(),
+		Pools: s.Clientset.Discovery(), OwnerID: s.OwnerID(ctx, garagecontroller.Owner, cluster.GetNamespace()),
 	}, dialer.Prepare(ctx, v1beta2.LabelCluster, cluster.GetName())
 }
 

@@ -27,6 +27,7 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Scheme has the built-in kinds and Holdfast's.
@@ -79,6 +80,8 @@ type Session struct {
 	Namespace string
 	// OperatorNamespace limits the search for the operators' Deployments. It is "" for all.
 	OperatorNamespace string
+	// FallbackOwnerID is the owner ID to assume if the operators' Deployments cannot be read.
+	FallbackOwnerID owner.ID
 
 	tunnels sync.Map // Pod UID to *tunnel
 }
