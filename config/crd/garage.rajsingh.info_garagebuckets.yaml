@@ -73,7 +73,8 @@ spec:
                 description: |-
                   bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
                   GarageReferenceGrant must name this ID. It cannot differ from status.bucketId. An adoption is blocked if the spec
-                  would overwrite the bucket's settings or expire its objects.
+                  would overwrite the bucket's settings or expire its objects. A GarageBucket that is created again takes back its
+                  own bucket without this field or a grant.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[0-9a-f]{64}$
@@ -319,6 +320,17 @@ spec:
               observedGeneration: 0
             description: status is the most recently observed state.
             properties:
+              blockedSettings:
+                description: |-
+                  blockedSettings lists the settings that would have discarded something when the GarageBucket took its bucket back,
+                  each with a digest of its value in the spec. The operator applies such a setting only after it is edited.
+                items:
+                  maxLength: 32
+                  minLength: 1
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: atomic
               bucketId:
                 description: bucketId is Garage's ID of the bucket.
                 maxLength: 64
@@ -374,6 +386,13 @@ spec:
               globalAlias:
                 description: globalAlias is the bucket's current name.
                 maxLength: 63
+                minLength: 1
+                type: string
+              holder:
+                description: |-
+                  holder is the start of the UID of the GarageBucket that this status describes. A status that was restored from a
+                  backup has another, and is rebuilt from Garage.
+                maxLength: 8
                 minLength: 1
                 type: string
               incompleteUploadBytes:

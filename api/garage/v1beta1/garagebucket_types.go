@@ -55,7 +55,8 @@ type GarageBucketSpec struct {
 	ClusterRef ObjectReference `json:"clusterRef,omitzero"`
 	// bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
 	// GarageReferenceGrant must name this ID. It cannot differ from status.bucketId. An adoption is blocked if the spec
-	// would overwrite the bucket's settings or expire its objects.
+	// would overwrite the bucket's settings or expire its objects. A GarageBucket that is created again takes back its
+	// own bucket without this field or a grant.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
@@ -228,6 +229,12 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	BucketID string `json:"bucketId,omitempty"`
+	// holder is the start of the UID of the GarageBucket that this status describes. A status that was restored from a
+	// backup has another, and is rebuilt from Garage.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=8
+	Holder string `json:"holder,omitempty"`
 	// createdAt is when the bucket was created.
 	// +optional
 	CreatedAt *metav1.Time `json:"createdAt,omitempty"`
@@ -284,6 +291,14 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=16
 	ManagedSettings []string `json:"managedSettings,omitempty"`
+	// blockedSettings lists the settings that would have discarded something when the GarageBucket took its bucket back,
+	// each with a digest of its value in the spec. The operator applies such a setting only after it is edited.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=3
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=32
+	BlockedSettings []string `json:"blockedSettings,omitempty"`
 }
 
 // QuotaUsage compares the contents of a bucket with its quotas.

@@ -48,7 +48,7 @@ type GarageKeySpec struct {
 	// +required
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterRef is immutable"
 	ClusterRef ObjectReference `json:"clusterRef,omitzero"`
-	// name is the key's name in Garage. Defaults to metadata.name.
+	// name is the key's name in Garage, to which the operator appends its marker. Defaults to metadata.name.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -70,8 +70,8 @@ type GarageKeySpec struct {
 	// permissions are the permissions that apply to no particular bucket.
 	// +optional
 	Permissions KeyPermissions `json:"permissions,omitzero"`
-	// expiresAt is when Garage stops accepting the key, such as 2030-01-01T00:00:00Z. If unset, the key keeps its
-	// current expiry. A new key has none.
+	// expiresAt is when Garage stops accepting the key, such as 2030-01-01T00:00:00Z. Removing the field removes
+	// the expiry. If this GarageKey never had the field, the key keeps its current expiry. A new key has none.
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=string
@@ -259,6 +259,15 @@ type GarageKeyStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	AccessKeyID string `json:"accessKeyId,omitempty"`
+	// holder is the start of the UID of the GarageKey that this status describes. A status that was restored from a
+	// backup has another, and is rebuilt from Garage.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=8
+	Holder string `json:"holder,omitempty"`
+	// reclaimedAt is when the GarageKey took back an existing key.
+	// +optional
+	ReclaimedAt *metav1.Time `json:"reclaimedAt,omitempty"`
 	// createdAt is when the key was created in Garage.
 	// +optional
 	CreatedAt *metav1.Time `json:"createdAt,omitempty"`
@@ -291,6 +300,9 @@ type GarageKeyStatus struct {
 	// managedCreateBucket reports whether the operator revokes createBucket when it is no longer declared.
 	// +optional
 	ManagedCreateBucket bool `json:"managedCreateBucket,omitempty"`
+	// managedExpiry reports whether the operator removes the key's expiry when expiresAt leaves the spec.
+	// +optional
+	ManagedExpiry bool `json:"managedExpiry,omitempty"`
 	// rotationRevision is the spec.rotation.revision of the current credentials.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

@@ -18,8 +18,10 @@ const (
 	ReasonInvalidSpec = "InvalidSpec"
 	// ReasonBucketConflict (False) means that the bucket's name or ID is already in use.
 	ReasonBucketConflict = "BucketConflict"
-	// ReasonAdoptionBlocked (False) means that adopting the bucket would discard its settings or objects.
+	// ReasonAdoptionBlocked (False) means that adopting or taking back the bucket would discard settings or objects.
 	ReasonAdoptionBlocked = "AdoptionBlocked"
+	// ReasonDisplaced (False) means that another resource has taken over the bucket or key.
+	ReasonDisplaced = "Displaced"
 	// ReasonBucketMissing (False) means that Garage has no bucket with the recorded or requested ID.
 	ReasonBucketMissing = "BucketMissing"
 	// ReasonBucketNotEmpty (False) means that objects block the bucket's deletion.

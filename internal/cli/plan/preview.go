@@ -64,7 +64,7 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 	case *garagev1beta1.GarageBucket:
 		steps, err = p.previewBucket(ctx, object)
 	case *garagev1beta1.GarageKey:
-		steps = key.Preview(object)
+		steps = p.previewKey(ctx, object)
 	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
 		steps, err = discard.Preview(ctx, c, object)
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
@@ -77,12 +77,9 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 }
 
 func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.GarageBucket) (preview.Steps, error) {
-	steps := bucket.Preview(ctx, object, func(ctx context.Context, id string) (adminapi.Bucket, error) {
-		api, err := p.Session.GarageAdmin(ctx, managed.Locate(object, object.Spec.ClusterRef))
-		if err != nil {
-			return adminapi.Bucket{}, err
-		}
-		return api.GetBucket(ctx, id)
+	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageBucket, object)
+	steps := bucket.Preview(ctx, object, identity, func() (bucket.Reader, error) {
+		return p.Session.GarageAdmin(ctx, managed.Locate(object, object.Spec.ClusterRef))
 	})
 	if !steps.Has(preview.Adopt) {
 		return steps, nil
@@ -92,6 +89,17 @@ func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.Garage
 		steps.Note(preview.Update, "GarageReferenceGrant "+grant+" then shares the bucket with other namespaces.")
 	}
 	return steps, err
+}
+
+func (p Planner) previewKey(ctx context.Context, object *garagev1beta1.GarageKey) preview.Steps {
+	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageKey, object)
+	return key.Preview(object, identity, func() ([]adminapi.Key, error) {
+		api, err := p.Session.GarageAdmin(ctx, managed.Locate(object, object.Spec.ClusterRef))
+		if err != nil {
+			return nil, err
+		}
+		return api.ListKeys(ctx)
+	})
 }
 
 // operator returns the installed controller, whose flags affect what it renders.

@@ -19,6 +19,8 @@ type Bucket struct {
 	// Lifecycle is always empty before Garage 2.3.
 	Lifecycle []LifecycleRule
 	Keys      []BucketKey
+	// Markers are the bucket's local aliases on marker keys, which are not in Keys.
+	Markers []Alias
 	// The counters can lag behind recent writes.
 	Objects, Bytes, Uploads, UploadBytes int64
 }
@@ -108,8 +110,20 @@ func readBucket(o *object) Bucket {
 	bucket.Lifecycle, _ = maybe[[]LifecycleRule](o, "lifecycleRules").Get()
 	bucket.Website, _ = maybe[Website](o, "websiteConfig").Get()
 	bucket.Website.Enabled = required[bool](o, "websiteAccess")
+	bucket.Keys = slices.DeleteFunc(bucket.Keys, func(key BucketKey) bool {
+		for _, alias := range key.LocalAliases {
+			bucket.addMarker(key.ID, alias)
+		}
+		return IsMarkerKey(key.ID)
+	})
 	slices.SortFunc(bucket.Keys, func(a, b BucketKey) int { return cmp.Compare(a.ID, b.ID) })
 	return bucket
+}
+
+func (b *Bucket) addMarker(keyID, alias string) {
+	if IsMarkerKey(keyID) {
+		b.Markers = append(b.Markers, Alias{BucketID: b.ID, KeyID: keyID, Local: alias})
+	}
 }
 
 func readCall(endpoint string, query url.Values) call {
@@ -120,11 +134,31 @@ func writeCall(endpoint string, query url.Values) call {
 	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodPost, mutates: true, timeout: quickTimeout}
 }
 
+// ListBuckets returns the ID, the global aliases and the markers of every bucket.
+func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
+	type localAlias struct {
+		KeyID string `json:"accessKeyId"`
+		Alias string `json:"alias"`
+	}
+	return invoke(ctx, c, readCall("ListBuckets", nil), nil, func(o *object) []Bucket {
+		return list(o, o.raw, "the reply", func(o *object) Bucket {
+			bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
+			for _, local := range required[[]localAlias](o, "localAliases") {
+				bucket.addMarker(local.KeyID, local.Alias)
+			}
+			return bucket
+		})
+	})
+}
+
 // ListBucketIDs returns the ID of every bucket.
 func (c *Client) ListBucketIDs(ctx context.Context) ([]string, error) {
-	return invoke(ctx, c, readCall("ListBuckets", nil), nil, func(o *object) []string {
-		return list(o, o.raw, "the reply", func(o *object) string { return required[string](o, "id") })
-	})
+	buckets, err := c.ListBuckets(ctx)
+	ids := make([]string, len(buckets))
+	for i, bucket := range buckets {
+		ids[i] = bucket.ID
+	}
+	return ids, err
 }
 
 // GetBucket returns the bucket with the given ID, or ErrNoSuchBucket.
@@ -137,9 +171,13 @@ func (c *Client) GetBucketByAlias(ctx context.Context, alias string) (Bucket, er
 	return invoke(ctx, c, readCall("GetBucketInfo", url.Values{"globalAlias": {alias}}), nil, readBucket)
 }
 
-// CreateBucket creates a bucket with a global alias, or returns ErrBucketExists.
-func (c *Client) CreateBucket(ctx context.Context, alias string) (Bucket, error) {
-	return invoke(ctx, c, writeCall("CreateBucket", nil), map[string]string{"globalAlias": alias}, readBucket)
+// CreateBucket creates a bucket with a global alias and at most one local alias, or returns ErrBucketExists.
+func (c *Client) CreateBucket(ctx context.Context, alias string, local ...Alias) (Bucket, error) {
+	body := map[string]any{"globalAlias": alias}
+	if len(local) > 0 {
+		body["localAlias"] = map[string]string{"accessKeyId": local[0].KeyID, "alias": local[0].Local}
+	}
+	return invoke(ctx, c, writeCall("CreateBucket", nil), body, readBucket)
 }
 
 // UpdateBucket changes a bucket's settings and returns what Garage stored.

@@ -2,7 +2,10 @@ package adminapi
 
 import (
 	"context"
+	"fmt"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -51,13 +54,27 @@ func readKey(o *object) Key {
 	return key
 }
 
-// ListKeys returns the ID and name of every key.
+// markerKeyPrefix ends with "holdfast" in hexadecimal. Garage before 2.3 accepts only IDs in its own format.
+const markerKeyPrefix = "GK686f6c6466617374"
+
+// MarkerKeyID returns the ID of the nth marker key. Its local aliases record who manages each bucket. It is expired and
+// has no permissions.
+func MarkerKeyID(n int) string { return fmt.Sprintf("%s%08x", markerKeyPrefix, n) }
+
+// IsMarkerKey reports whether the ID is reserved for a marker key.
+func IsMarkerKey(id string) bool { return strings.HasPrefix(id, markerKeyPrefix) }
+
+// ListKeys returns the ID, name and times of every key except the marker keys. Garage lists at most 10,000.
 func (c *Client) ListKeys(ctx context.Context) ([]Key, error) {
-	return invoke(ctx, c, readCall("ListKeys", nil), nil, func(o *object) []Key {
+	keys, err := invoke(ctx, c, readCall("ListKeys", nil), nil, func(o *object) []Key {
 		return list(o, o.raw, "the reply", func(o *object) Key {
-			return Key{ID: required[string](o, "id"), Name: required[string](o, "name")}
+			key := Key{ID: required[string](o, "id"), Name: required[string](o, "name")}
+			key.Created, _ = maybe[time.Time](o, "created").Get()
+			key.Expiration, _ = maybe[time.Time](o, "expiration").Get()
+			return key
 		})
 	})
+	return slices.DeleteFunc(keys, func(key Key) bool { return IsMarkerKey(key.ID) }), err
 }
 
 // GetKey returns a key with its secret, or ErrNoSuchKey.

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -97,14 +98,24 @@ func writeSecret(
 	if err := s.WriteSecret(ctx, live, t.SecretMetadata, corev1.SecretTypeOpaque, data); err != nil {
 		return err
 	}
+	if token.Status.TokenID != "" && len(live.Data[ref.Key]) == 0 {
+		s.Events.Warning(token, nil, "TokenReplaced", "Replace", "Secret "+ref.Name+" had lost its token and has a new one")
+	}
 	token.Status.SecretRef = &v1beta1.ObjectReference{Namespace: token.Namespace, Name: ref.Name}
-	token.Status.TokenID = digest.Of(value)[:12]
+	token.Status.TokenID = fingerprint(value)
 	return nil
 }
 
+func fingerprint(token string) string { return digest.Of(token)[:12] }
+
 func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
-	if token.Status.SecretRef == nil { // a Secret with that name belongs to the user
-		return nil
+	if token.Status.SecretRef == nil {
+		ref := secretRef(token)
+		live, err := s.ReadSecret(ctx, ref.Name)
+		if err != nil || s.Identity().Relation(token, live) == owner.Unrelated { // the Secret belongs to the user
+			return err
+		}
+		token.Status.TokenID = fingerprint(string(live.Data[ref.Key]))
 	}
 	var clusters v1beta2.GarageClusterList
 	if err := s.Live.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
@@ -120,7 +131,7 @@ func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdmi
 	// The token of a cluster with Pods stops working with them.
 	for _, cluster := range clusters.Items {
 		if cluster.Spec.ConnectTo != nil {
-			return s.RecordUnrevoked(ctx, token.Status.TokenID, v1beta1.ObjectReference{Name: cluster.Name},
+			return s.RecordUnrevoked(ctx, token.Status.TokenID, "", v1beta1.ObjectReference{Name: cluster.Name},
 				"the token is in the configuration of servers that the operator does not run")
 		}
 	}

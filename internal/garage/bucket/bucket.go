@@ -3,10 +3,10 @@
 //
 // # Crash safety
 //
-// Garage chooses a bucket's ID, so the ID cannot be journalled first. A bucket is therefore created under a reservation
-// alias that contains the GarageBucket's UID, which is removed only after the ID is in the status. A retry finds its
-// own bucket by that alias, and never mistakes another bucket with the requested name for it. Aliases and settings are
-// journalled before they are applied, and leave the journal after they are removed.
+// Garage chooses a bucket's ID, so the ID cannot be journalled first. A bucket is therefore created together with its
+// marker. A GarageBucket without a status finds its own bucket by that marker, and never mistakes another bucket with
+// the requested name for it. Aliases and settings are journalled before they are applied, and leave the journal after
+// they are removed. The marker repeats that journal.
 package bucket
 
 import (
@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/builder"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -25,9 +24,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
 // Setup registers the reconciler with the manager.
@@ -71,7 +71,7 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 		return err
 	}
 	err := s.configure(ctx)
-	if resource.IgnoreProblem(err) != nil {
+	if resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.IgnoreProblem(err) != nil {
 		s.Buckets.Forget(s.Target, s.observed.ID)
 		return err
 	}
@@ -90,157 +90,55 @@ func (s *syncer) record(observed adminapi.Bucket, err error) error {
 	return err
 }
 
-func aliasOf(bucket *v1beta1.GarageBucket) string {
-	return cmp.Or(bucket.Spec.GlobalAlias, bucket.Name)
-}
-
-func (s *syncer) alias() string { return aliasOf(s.bucket) }
-
-func (s *syncer) reservation() string { return "garage-rsv-" + string(s.bucket.UID) }
-
-// ensureBucket reads, adopts or creates the bucket.
-func (s *syncer) ensureBucket(ctx context.Context) error {
-	id := s.bucket.Status.BucketID
-	switch {
-	case id == "" && s.bucket.Spec.BucketID != "":
-		return s.adopt(ctx, s.bucket.Spec.BucketID)
-	case id == "":
-		return s.create(ctx)
-	}
-	if cached, ok := s.Buckets.Get(s.Target, id, s.Version()); ok {
-		s.observed = cached
-		return nil
-	}
-	if err := s.record(s.Garage.GetBucket(ctx, id)); !errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return err
-	}
-	if !policy.RecreatesBucket(s.bucket) {
-		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage. "+
-			"For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId.", id)
-	}
-	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
-	if err := s.SaveStatus(ctx); err != nil {
-		return err
-	}
-	s.Events.Warning(s.bucket, nil, v1beta1.ReasonBucketMissing, "Recreate",
-		"Bucket "+id+" no longer exists in Garage. It was empty at the last check, so it is created again.")
-	return s.create(ctx)
-}
-
-func (s *syncer) adopt(ctx context.Context, id string) error {
-	if err := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); err != nil {
-		return err
-	}
-	managers, err := s.ListBuckets(ctx, managed.WithBucketID(id))
-	if err != nil {
-		return err
-	}
-	if len(managers) > 0 {
-		return resource.Waiting(v1beta1.ReasonBucketConflict,
-			"GarageBucket %s already manages this bucket. Delete it with deletionPolicy Retain first.",
-			client.ObjectKeyFromObject(&managers[0]))
-	}
-	if err := s.discardReservation(ctx); err != nil {
-		return err
-	}
-	err = s.record(s.Garage.GetBucket(ctx, id))
-	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s. Correct spec.bucketId.", id)
-	}
-	if err = cmp.Or(err, checkAdoption(s.bucket, s.observed)); err == nil {
-		s.Emit("BucketAdopted", "Adopted bucket %s", id)
-	}
-	return err
-}
-
-func (s *syncer) create(ctx context.Context) error {
-	if err := s.recheckRejectedAlias(ctx); err != nil {
-		return err
-	}
-	err := s.record(s.Garage.CreateBucket(ctx, s.reservation()))
-	if errors.Is(err, adminapi.ErrBucketExists) {
-		err = s.record(s.Garage.GetBucketByAlias(ctx, s.reservation()))
-	}
-	if err != nil {
-		return err
-	}
-	switch err := s.addAlias(ctx); {
-	case resource.IgnoreProblem(err) != nil:
-		return err
-	case err != nil:
-		return cmp.Or(s.discardReservation(ctx), err)
-	}
-	s.bucket.Status.ManagedGlobalAliases = slices.Clone(s.observed.GlobalAliases)
-	s.Emit("BucketCreated", "Created bucket %s with ID %s", s.alias(), s.observed.ID)
-	return nil
-}
-
-// recheckRejectedAlias keeps a blocked GarageBucket from creating and deleting a reservation on every retry.
-func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
-	reported := func(reason string) string {
-		return kitstatus.CurrentMessage(s.bucket.Status.Conditions, s.bucket.Generation, v1beta1.ConditionReady, reason)
-	}
-	if message := reported(v1beta1.ReasonInvalidSpec); message != "" {
-		return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", message)
-	}
-	if reported(v1beta1.ReasonBucketConflict) != "" {
-		return s.checkAliasIsFree(ctx)
-	}
-	return nil
-}
-
-func (s *syncer) checkAliasIsFree(ctx context.Context) error {
-	other, err := s.Garage.GetBucketByAlias(ctx, s.alias())
-	if err != nil || slices.Contains(other.GlobalAliases, s.reservation()) {
-		return adminapi.IgnoreNotFound(err)
-	}
-	remedy := "Choose another spec.globalAlias"
-	if s.bucket.Status.BucketID == "" {
-		remedy += ", or adopt that bucket by setting spec.bucketId to " + other.ID
-	}
-	return resource.Stalled(v1beta1.ReasonBucketConflict, "Another bucket is named %s. %s.", s.alias(), remedy)
-}
-
-// discardReservation deletes the bucket of an unfinished creation. If it has objects after all, it is kept.
-func (s *syncer) discardReservation(ctx context.Context) error {
-	reserved, err := s.Garage.GetBucketByAlias(ctx, s.reservation())
-	if err != nil || reserved.ID == s.bucket.Spec.BucketID {
-		return adminapi.IgnoreNotFound(err)
-	}
-	// With a stale cache, the creation may have finished.
-	var live v1beta1.GarageBucket
-	err = s.Live.Get(ctx, client.ObjectKeyFromObject(s.bucket), &live)
-	if err != nil || live.Status.BucketID == reserved.ID {
-		return err
-	}
-	if err := s.Garage.DeleteBucket(ctx, reserved.ID); !errors.Is(err, adminapi.ErrBucketNotEmpty) {
-		return err
-	}
-	return nil
-}
-
 func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	s, id := &syncer{Session: session, bucket: bucket}, bucket.Status.BucketID
-	if id != "" && !policy.DeletesBucket(bucket, nil) {
-		s.Emit("BucketRetained", "Retained the bucket. To manage it again, set spec.bucketId to %s", id)
+	if bucket.Spec.DeletionPolicy != v1beta1.DeletionDelete {
+		if id != "" {
+			s.Emit("BucketRetained", "Retained bucket %s. A GarageBucket with this name takes it back", id)
+		}
 		return nil
 	}
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
 		gone := s.ClusterGone(ctx, bucket.Spec.ClusterRef)
-		if gone == nil && bucket.Spec.DeletionPolicy == v1beta1.DeletionDelete {
+		if gone == nil {
 			return managed.Skippable(err)
 		}
 		s.Events.Warning(bucket, nil, "CleanupSkipped", "Finalize",
-			"Nothing was deleted in Garage: "+cmp.Or(gone, err).Error())
+			"Nothing was deleted in Garage: "+gone.Error())
 		return nil
 	}
-	if id == "" {
-		return s.discardReservation(ctx)
+	switch isHeld, err := s.checkHeld(ctx); {
+	case err != nil:
+		return managed.Skippable(err)
+	case !isHeld:
+		return nil
 	}
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef); err != nil {
-		return err
+		return managed.Skippable(err)
 	}
-	return s.deleteBucket(ctx, id)
+	bucket.Status.BucketID = s.observed.ID
+	return s.deleteBucket(ctx, s.observed.ID)
+}
+
+// checkHeld reports whether the GarageBucket holds a bucket, and observes its ID. A GarageBucket that is being deleted
+// takes nothing back.
+func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
+	all, err := s.Inventory.Buckets(ctx, s.Garage, s.Started)
+	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
+	i := slices.IndexFunc(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id })
+	if i < 0 {
+		return false, err
+	}
+	s.observed = all[i]
+	verdict, _ := s.verdict(s.observed)
+	if s.bucket.Status.BucketID == "" {
+		return verdict == owner.Held && s.hasIdentity(s.observed), nil
+	}
+	if verdict != owner.Held && verdict != owner.Unmarked {
+		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource holds the bucket")
+		return false, nil
+	}
+	return true, nil
 }
 
 func (s *syncer) deleteBucket(ctx context.Context, id string) error {

@@ -10,67 +10,133 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 const updateCause = "the spec declares other settings"
 
-// updateLoss returns what applying the spec discards: the objects that new lifecycle rules expire, and the settings
-// that the GarageBucket did not manage so far.
-func updateLoss(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) loss.Loss {
-	unmanaged := slices.DeleteFunc(declaredSettings(bucket.Spec), func(setting string) bool {
+// updateLoss returns what applying the given settings of the spec discards: the objects that new lifecycle rules
+// expire, and the settings that the GarageBucket did not manage so far.
+func updateLoss(bucket *v1beta1.GarageBucket, observed adminapi.Bucket, settings []string) (lost loss.Loss) {
+	if slices.Contains(settings, marker.SettingLifecycle) {
+		lost = policy.ExpiryLoss(aliasOf(bucket), observed, lifecycle(bucket.Spec.Lifecycle))
+	}
+	unmanaged := slices.DeleteFunc(slices.Clone(settings), func(setting string) bool {
 		return slices.Contains(bucket.Status.ManagedSettings, setting)
 	})
-	return append(policy.ExpiryLoss(aliasOf(bucket), observed, lifecycle(bucket.Spec.Lifecycle)),
-		policy.OverwrittenSettings(observed, pendingUpdate(bucket.Spec, unmanaged, observed))...)
+	return append(lost, policy.OverwrittenSettings(observed, pendingUpdate(bucket.Spec, unmanaged, observed))...)
+}
+
+// withoutCounts describes a loss for a condition. Counts would rewrite the status of a busy bucket.
+func withoutCounts(lost loss.Loss) loss.Loss {
+	for i, item := range lost {
+		if item.Unit != "" {
+			lost[i] = loss.Whole("the "+item.Unit+"s that spec.lifecycle expires in bucket", item.Name)
+		}
+	}
+	return lost
 }
 
 // checkAdoption blocks an adoption that would discard anything. Adopting a bucket is no consent to that.
 func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error {
-	lost := updateLoss(bucket, observed)
+	lost := withoutCounts(updateLoss(bucket, observed, declaredSettings(bucket.Spec)))
 	if len(lost) == 0 {
 		return nil
-	}
-	for i, item := range lost {
-		if item.Unit != "" { // counts would rewrite the status of a busy bucket
-			lost[i] = loss.Whole("the "+item.Unit+"s that spec.lifecycle expires in bucket", item.Name)
-		}
 	}
 	return resource.Stalled(v1beta1.ReasonAdoptionBlocked, "Adopting the bucket would discard %s. Make the spec match "+
 		"the bucket, or remove those fields. You can change them once the GarageBucket is Ready.", lost)
 }
 
-// Preview returns what the operator would do with a changed GarageBucket, beyond an ordinary update. get reads a bucket
-// from Garage.
+// allowedSettings returns the declared settings that may be applied, and a Problem for the others. It unblocks the
+// settings that were edited since the bucket was taken back, or that discard nothing.
+func allowedSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (allowed []string, blocked error) {
+	var lost loss.Loss
+	var fields, remaining []string
+	for _, setting := range declaredSettings(bucket.Spec) {
+		entry, discards := fingerprint(bucket.Spec, setting), updateLoss(bucket, observed, []string{setting})
+		if len(discards) > 0 && slices.Contains(bucket.Status.BlockedSettings, entry) {
+			lost, fields, remaining = append(lost, discards...), append(fields, "spec."+setting), append(remaining, entry)
+		} else {
+			allowed = append(allowed, setting)
+		}
+	}
+	if bucket.Status.BlockedSettings = remaining; len(remaining) == 0 {
+		return allowed, nil
+	}
+	return allowed, resource.Stalled(v1beta1.ReasonAdoptionBlocked, "The bucket was taken back without applying %s, "+
+		"which would discard %s. Make the spec match the bucket. Any later edit of a listed field is applied.",
+		msgfmt.Names(fields), withoutCounts(lost))
+}
+
+// A Reader reads buckets from Garage.
+type Reader interface {
+	ListBuckets(ctx context.Context) ([]adminapi.Bucket, error)
+	GetBucket(ctx context.Context, id string) (adminapi.Bucket, error)
+}
+
+// Preview returns what the operator would do with a changed GarageBucket, beyond an ordinary update.
 func Preview(
-	ctx context.Context, bucket *v1beta1.GarageBucket, get func(context.Context, string) (adminapi.Bucket, error),
+	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, connect func() (Reader, error),
 ) (steps preview.Steps) {
-	id, adopts := cmp.Or(bucket.Status.BucketID, bucket.Spec.BucketID), bucket.Status.BucketID == ""
-	if id == "" || !adopts && bucket.Generation == ptr.Deref(bucket.Status.ObservedGeneration, 0) {
+	bucket, isNew := bucket.DeepCopy(), bucket.Status.BucketID == ""
+	isUnchanged := bucket.Generation == ptr.Deref(bucket.Status.ObservedGeneration, 0)
+	if !isNew && (isUnchanged || len(declaredSettings(bucket.Spec)) == 0) {
 		return nil
 	}
-	var (
-		observed adminapi.Bucket
-		err      error
-	)
-	if len(declaredSettings(bucket.Spec)) > 0 {
-		observed, err = get(ctx, id)
-	}
-	switch blocked := checkAdoption(bucket, observed); {
+	switch observed, err := readForPreview(ctx, bucket, identity, connect); {
 	case err != nil:
 		steps.Note(preview.Unknown, "The bucket cannot be compared with the spec: "+err.Error())
-		if !adopts && len(policy.ExpiryLoss("", adminapi.Bucket{Objects: 1}, lifecycle(bucket.Spec.Lifecycle))) > 0 {
+		if !isNew && len(policy.ExpiryLoss("", adminapi.Bucket{Objects: 1}, lifecycle(bucket.Spec.Lifecycle))) > 0 {
 			steps.Discard("spec.lifecycle expires objects", loss.Loss{loss.Unknown("bucket", aliasOf(bucket), "object")})
 		}
-	case !adopts:
-		steps.Discard(updateCause, updateLoss(bucket, observed))
+	case observed.ID != "":
+		steps = previewChange(bucket, identity, observed)
+	}
+	return steps
+}
+
+func readForPreview(
+	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, connect func() (Reader, error),
+) (adminapi.Bucket, error) {
+	id := cmp.Or(bucket.Status.BucketID, bucket.Spec.BucketID)
+	garage, err := connect()
+	if err == nil && id == "" {
+		var all []adminapi.Bucket
+		all, err = garage.ListBuckets(ctx)
+		id = marker.FindBucket(all, identity, aliasOf(bucket))
+	}
+	if id == "" { // an ordinary creation, or a take-back, which discards nothing
+		return adminapi.Bucket{}, nil
+	}
+	if err != nil {
+		return adminapi.Bucket{}, err
+	}
+	return garage.GetBucket(ctx, id)
+}
+
+func previewChange(bucket *v1beta1.GarageBucket, identity owner.Identity, observed adminapi.Bucket) (steps preview.Steps) {
+	marked := marker.OfBucket(observed)
+	switch blocked := checkAdoption(bucket, observed); {
+	case bucket.Status.BucketID != "":
+	case marked.Identity == identity.Digest():
+		restoreJournal(bucket, observed)
+		steps.Add(preview.Adopt, "an earlier GarageBucket with this name left its bucket", bucket.Name)
+	case marked.Holder != "" && !marked.IsFrom(identity.ID) && bucket.Annotations[owner.AnnotationReclaim] != marked.Holder:
+		return preview.Only(preview.Blocked, "An installation with another owner ID manages the bucket.")
 	case blocked != nil:
-		steps.Note(preview.Blocked, blocked.Error())
+		return preview.Only(preview.Blocked, blocked.Error())
 	default:
 		steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", bucket.Name)
+	}
+	allowed, blocked := allowedSettings(bucket, observed)
+	if steps.Discard(updateCause, updateLoss(bucket, observed, allowed)); blocked != nil {
+		steps.Note(preview.Blocked, blocked.Error())
 	}
 	return steps
 }

@@ -3,7 +3,6 @@ package bucket
 import (
 	"cmp"
 	"context"
-	"errors"
 	"reflect"
 	"slices"
 	"time"
@@ -13,102 +12,106 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// Entries of status.managedSettings.
-const (
-	settingQuotas    = "quotas"
-	settingWebsite   = "website"
-	settingLifecycle = "lifecycle"
-)
-
 // configure journals the bucket's ID and what the spec declares, and then applies it.
 func (s *syncer) configure(ctx context.Context) error {
-	status, declared := &s.bucket.Status, declaredSettings(s.bucket.Spec)
-	lost := updateLoss(s.bucket, s.observed)
+	status := &s.bucket.Status
+	allowed, blocked := allowedSettings(s.bucket, s.observed)
+	lost := updateLoss(s.bucket, s.observed, allowed)
 	existing := slices.DeleteFunc(status.ManagedGlobalAliases, func(alias string) bool {
 		return !slices.Contains(s.observed.GlobalAliases, alias)
 	})
-	status.BucketID = s.observed.ID
+	status.BucketID, status.Holder = s.observed.ID, s.Holder()
 	status.ManagedGlobalAliases = union(existing, s.alias())
-	status.ManagedSettings = union(status.ManagedSettings, declared...)
-	if err := s.SaveStatus(ctx); err != nil {
+	status.ManagedSettings = union(status.ManagedSettings, allowed...)
+	if err := cmp.Or(s.SaveStatus(ctx), s.ClearReclaim(ctx)); err != nil {
 		return err
 	}
-	pending := func() adminapi.BucketUpdate { return pendingUpdate(s.bucket.Spec, status.ManagedSettings, s.observed) }
-	if update := pending(); update != (adminapi.BucketUpdate{}) {
-		if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
-			return err
-		}
-		if !reflect.DeepEqual(pending(), update) { // older servers ignore lifecycle rules
-			s.Emit("BucketUpdated", "Applied the bucket's %s", msgfmt.Names(status.ManagedSettings))
-			s.Events.Discard(s.bucket, nil, updateCause, lost)
-		}
-	}
-	status.ManagedSettings = declared
-	if err := s.syncAliases(ctx); err != nil {
+	if err := s.applySettings(ctx, lost); err != nil {
 		return err
 	}
-	if pending().Lifecycle != nil {
+	status.ManagedSettings = slices.DeleteFunc(status.ManagedSettings, func(setting string) bool {
+		return !slices.Contains(declaredSettings(s.bucket.Spec), setting)
+	})
+	renamed := s.syncAliases(ctx)
+	if resource.IgnoreProblem(renamed) != nil {
+		return renamed
+	}
+	if err := cmp.Or(s.syncMarker(ctx), renamed, blocked); err != nil {
+		return err
+	}
+	if s.pendingUpdate().Lifecycle != nil {
 		return resource.Stalled(v1beta1.ReasonLifecycleUnsupported,
 			"Garage did not store the lifecycle rules. Upgrade to Garage 2.3 or later, or remove spec.lifecycle.")
 	}
 	return nil
 }
 
-func union(list []string, more ...string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(list, more))))
+// syncMarker records the journal in Garage. During a rename, the marker names the alias that is still to be removed.
+func (s *syncer) syncMarker(ctx context.Context) error {
+	status, alias := s.bucket.Status, s.alias()
+	if i := slices.IndexFunc(status.ManagedGlobalAliases, func(old string) bool { return old != alias }); i >= 0 {
+		alias = status.ManagedGlobalAliases[i]
+	}
+	want, has := s.newMarker(alias, status.ManagedSettings), marker.OfBucket(s.observed)
+	if want.Serial = has.Serial; want != has && !s.isFresh { // a copy may have taken the bucket in the meantime
+		s.Buckets.Forget(s.Target, s.observed.ID)
+		return resource.ErrStale
+	}
+	return s.mark(ctx, want)
 }
 
-// syncAliases adds the new alias before it removes the old ones, because a bucket must always have one.
-func (s *syncer) syncAliases(ctx context.Context) error {
-	if !slices.Contains(s.observed.GlobalAliases, s.alias()) {
-		if err := s.addAlias(ctx); err != nil {
-			return err
-		}
-		s.Emit("AliasAdded", "Added the global alias %s", s.alias())
+func (s *syncer) pendingUpdate() adminapi.BucketUpdate {
+	status := s.bucket.Status
+	return pendingUpdate(s.bucket.Spec, slices.DeleteFunc(slices.Clone(status.ManagedSettings), func(setting string) bool {
+		return slices.Contains(status.BlockedSettings, fingerprint(s.bucket.Spec, setting))
+	}), s.observed)
+}
+
+func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
+	update := s.pendingUpdate()
+	if err := s.syncMarker(ctx); err != nil || update == (adminapi.BucketUpdate{}) {
+		return err
 	}
-	for _, old := range s.bucket.Status.ManagedGlobalAliases {
-		if old == s.alias() {
-			continue
-		}
-		alias := adminapi.Alias{BucketID: s.observed.ID, Global: old}
-		if err := s.record(s.Garage.RemoveBucketAlias(ctx, alias)); err != nil {
-			return err
-		}
-		if old != s.reservation() {
-			s.Emit("AliasRemoved", "Removed the global alias %s", old)
-		}
+	if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
+		return err
 	}
-	s.bucket.Status.ManagedGlobalAliases = []string{s.alias()}
+	if !reflect.DeepEqual(s.pendingUpdate(), update) { // older servers ignore lifecycle rules
+		s.Emit("BucketUpdated", "Applied the bucket's %s", msgfmt.Names(s.bucket.Status.ManagedSettings))
+		s.Events.Discard(s.bucket, nil, updateCause, lost)
+	}
 	return nil
 }
 
-func (s *syncer) addAlias(ctx context.Context) error {
-	err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: s.observed.ID, Global: s.alias()}))
-	switch {
-	case errors.Is(err, adminapi.ErrInvalidBucketName):
-		return resource.Stalled(v1beta1.ReasonInvalidSpec,
-			"Garage does not accept the bucket name %s. Choose another spec.globalAlias.", s.alias())
-	case errors.Is(err, adminapi.ErrInvalidRequest):
-		return cmp.Or(s.checkAliasIsFree(ctx), err)
+// fingerprint returns the entry of status.blockedSettings for a setting's current value in the spec.
+func fingerprint(spec v1beta1.GarageBucketSpec, setting string) string {
+	values := map[string]any{
+		marker.SettingLifecycle: spec.Lifecycle, marker.SettingQuotas: spec.Quotas, marker.SettingWebsite: spec.Website,
 	}
-	return err
+	return setting + "=" + digest.Of(values[setting])[:12]
+}
+
+func union(list []string, more ...string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(list, more))))
 }
 
 // declaredSettings returns the settings in the spec, sorted.
 func declaredSettings(spec v1beta1.GarageBucketSpec) []string {
 	var declared []string
 	if spec.Lifecycle != nil {
-		declared = append(declared, settingLifecycle)
+		declared = append(declared, marker.SettingLifecycle)
 	}
 	if spec.Quotas != nil {
-		declared = append(declared, settingQuotas)
+		declared = append(declared, marker.SettingQuotas)
 	}
 	if spec.Website != nil {
-		declared = append(declared, settingWebsite)
+		declared = append(declared, marker.SettingWebsite)
 	}
 	return declared
 }
@@ -119,13 +122,13 @@ func pendingUpdate(spec v1beta1.GarageBucketSpec, settings []string, observed ad
 	differs := func(setting string, want, has any) bool {
 		return slices.Contains(settings, setting) && !equality.Semantic.DeepEqual(want, has)
 	}
-	if want := quotas(spec.Quotas); differs(settingQuotas, want, observed.Quotas) {
+	if want := quotas(spec.Quotas); differs(marker.SettingQuotas, want, observed.Quotas) {
 		update.Quotas = &want
 	}
-	if want := website(spec.Website); differs(settingWebsite, want, observed.Website) {
+	if want := website(spec.Website); differs(marker.SettingWebsite, want, observed.Website) {
 		update.Website = &want
 	}
-	if want := lifecycle(spec.Lifecycle); differs(settingLifecycle, want, observed.Lifecycle) {
+	if want := lifecycle(spec.Lifecycle); differs(marker.SettingLifecycle, want, observed.Lifecycle) {
 		update.Lifecycle = &want
 	}
 	return update

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -22,6 +23,8 @@ func (s *syncer) fillStatus() {
 	status, observed := &s.bucket.Status, s.observed
 	if slices.Contains(observed.GlobalAliases, s.alias()) {
 		status.GlobalAlias = s.alias()
+	} else if !slices.Contains(observed.GlobalAliases, status.GlobalAlias) {
+		status.GlobalAlias = ""
 	}
 	status.CreatedAt, status.Size = managed.Timestamp(observed.Created), formatSize(max(observed.Bytes, 0))
 	status.QuotaUsage = (&v1beta1.QuotaUsage{
@@ -35,8 +38,9 @@ func (s *syncer) fillStatus() {
 	}
 	status.Keys, status.LifecycleRules = nil, nil
 	for _, key := range managed.Listed(observed.Keys) {
+		label, _ := marker.SplitKey(key.Name)
 		status.Keys = append(status.Keys, v1beta1.BucketKey{
-			KeyID: msgfmt.Truncate(key.ID, 253), Name: msgfmt.Truncate(key.Name, 253),
+			KeyID: msgfmt.Truncate(key.ID, 253), Name: msgfmt.Truncate(label, 253),
 			Permissions: v1beta1.Permissions(key.Permissions), LocalAliases: slices.Clone(managed.Listed(key.LocalAliases)),
 		})
 	}

@@ -103,6 +103,14 @@ func defaultS3(cluster *v1beta2.GarageCluster) (string, error) {
 	return admin.Scheme + "://" + net.JoinHostPort(admin.Hostname(), port), nil
 }
 
+// IsLocal reports whether this installation runs the whole Garage cluster, so that no operator in another Kubernetes
+// cluster has it as its own.
+func (t Target) IsLocal() bool {
+	spec := t.Cluster.Spec
+	return spec.ConnectTo == nil && len(spec.RemoteClusters) == 0 &&
+		len(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).BootstrapPeers) == 0
+}
+
 // Region returns the region that S3 clients must sign for.
 func (t Target) Region() string {
 	return cmp.Or(ptr.Deref(t.Cluster.Spec.S3API, v1beta2.S3APISpec{}).Region, "garage")

@@ -32,7 +32,7 @@ const (
 type Pool struct {
 	cached, live client.Reader
 	transport    http.RoundTripper
-	// Both caches are keyed by Connection.member.
+	// Both caches are keyed by Connection.Member.
 	clients, failures *utilcache.Expiring
 }
 
@@ -49,7 +49,8 @@ type Connection struct {
 	*adminapi.Client
 	// HasFallback reports whether another member could serve the request.
 	HasFallback bool
-	member      string
+	// Member identifies the Pod, or the version of the management handle.
+	Member string
 }
 
 // Connect returns a connection to a Target's cluster, without sending a request. It needs one member of the S3 Service,
@@ -94,8 +95,8 @@ func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Con
 
 // MarkFailed makes later connections prefer another member and read the token again.
 func (p *Pool) MarkFailed(connection Connection) {
-	p.failures.Set(connection.member, time.Now(), failureMemory)
-	p.clients.Delete(connection.member)
+	p.failures.Set(connection.Member, time.Now(), failureMemory)
+	p.clients.Delete(connection.Member)
 }
 
 func (p *Pool) lastFailure(pod types.UID) time.Time {
@@ -107,11 +108,11 @@ func (p *Pool) lastFailure(pod types.UID) time.Time {
 func (p *Pool) open(member string, create func() (*adminapi.Client, error)) (Connection, error) {
 	value, _ := p.clients.Get(member)
 	if api, ok := value.(*adminapi.Client); ok {
-		return Connection{Client: api, member: member}, nil
+		return Connection{Client: api, Member: member}, nil
 	}
 	api, err := create()
 	if err == nil {
 		p.clients.Set(member, api, clientLifetime)
 	}
-	return Connection{Client: api, member: member}, err
+	return Connection{Client: api, Member: member}, err
 }

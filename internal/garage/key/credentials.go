@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -18,9 +19,6 @@ import (
 // Garage before 2.3 accepts only credentials in these formats.
 func newAccessKeyID() string { return "GK" + managed.RandomHex(12) }
 func newSecretKey() string   { return managed.RandomHex(32) }
-
-// reservation is the name of an imported key until its ID is journalled.
-func reservation(key *v1beta1.GarageKey) string { return "garage-rsv-" + string(key.UID) }
 
 // ensureKey creates, imports or rotates the key, and journals the access that later steps grant.
 func (s *syncer) ensureKey(ctx context.Context) error {
@@ -32,10 +30,11 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 			return err
 		}
 	case status.AccessKeyID == "":
+		status.RotationRevision = revision
 		if err := s.restoreKey(ctx); err != nil {
 			return err
 		}
-		status.AccessKeyID, status.RotationRevision = cmp.Or(s.observed.ID, newAccessKeyID()), revision
+		status.AccessKeyID = cmp.Or(s.observed.ID, newAccessKeyID())
 	case len(replaced) == 0:
 	case status.PreviousKey != nil:
 		s.declared.note(resource.Waiting(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of "+
@@ -45,9 +44,9 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: status.AccessKeyID}
 		status.AccessKeyID, status.RotationRevision, s.observed = newAccessKeyID(), revision, adminapi.Key{}
 	}
-	status.ManagedGrants, status.ManagedCreateBucket = s.declared.access.List(), s.key.Spec.Permissions.CreateBucket
-	status.SharedBucketIDs = s.sharedBuckets(ctx)
-	if err := s.SaveStatus(ctx); err != nil || s.observed.ID != "" {
+	status.ManagedGrants, status.ManagedCreateBucket = s.declared.journal(s.key), s.key.Spec.Permissions.CreateBucket
+	status.SharedBucketIDs, status.Holder = s.sharedBuckets(ctx), s.Holder()
+	if err := cmp.Or(s.SaveStatus(ctx), s.ClearReclaim(ctx)); err != nil || s.observed.ID != "" {
 		return err
 	}
 	return s.generateKey(ctx)
@@ -57,8 +56,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 // an administrator deleted it, Garage refuses the ID and the key gets new credentials.
 func (s *syncer) generateKey(ctx context.Context) error {
 	id := s.key.Status.AccessKeyID
-	if err := s.createKey(ctx, id, cmp.Or(s.storedSecretKey(), newSecretKey()), s.name()); err != nil ||
-		s.observed.ID != "" {
+	if err := s.createKey(ctx, id, cmp.Or(s.storedSecretKey(), newSecretKey())); err != nil || s.observed.ID != "" {
 		return err
 	}
 	s.key.Status.AccessKeyID = newAccessKeyID()
@@ -66,12 +64,13 @@ func (s *syncer) generateKey(ctx context.Context) error {
 		return err
 	}
 	s.Events.Warning(s.key, nil, "KeyReplaced", "Replace", "Key "+id+" was deleted in Garage and gets new credentials")
-	return s.createKey(ctx, s.key.Status.AccessKeyID, newSecretKey(), s.name())
+	return s.createKey(ctx, s.key.Status.AccessKeyID, newSecretKey())
 }
 
 // createKey leaves s.observed zero if the ID belongs to a deleted key.
-func (s *syncer) createKey(ctx context.Context, id, secret, name string) error {
-	created, err := s.Garage.ImportKey(ctx, id, secret, name)
+func (s *syncer) createKey(ctx context.Context, id, secret string) error {
+	created, err := s.Garage.ImportKey(ctx, id, secret, s.name())
+	s.Inventory.NoteMarked(s.Identity(), err)
 	if errors.Is(err, adminapi.ErrKeyExists) {
 		return s.refresh(ctx, id)
 	}
@@ -103,7 +102,7 @@ func (s *syncer) importKey(ctx context.Context) error {
 	return nil
 }
 
-// restoreKey keeps the credentials in the Secret of a GarageKey that has no status, as after a restore from a backup.
+// restoreKey keeps the credentials in a restored Secret whose key has no marker, or is missing from Garage.
 func (s *syncer) restoreKey(ctx context.Context) error {
 	id, secret := s.stored()
 	if secret == "" {
@@ -128,18 +127,51 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 	if !anyKeyID.MatchString(id) || strings.Contains(id, secret) || garageKeyID.MatchString(secret) {
 		return s.rejectCredentials("the access key ID is malformed, or was swapped with the secret key")
 	}
+	if adminapi.IsMarkerKey(id) {
+		return s.rejectCredentials("the access key ID is reserved for the operator")
+	}
 	if err := s.checkUnmanaged(ctx, id); err != nil {
 		return err
 	}
-	err := s.createKey(ctx, id, secret, reservation(s.key))
+	err := s.createKey(ctx, id, secret)
 	if errors.Is(err, adminapi.ErrInvalidRequest) {
 		return s.rejectCredentials(err.Error())
 	}
-	if err != nil || s.observed.ID == "" {
+	if err != nil || s.observed.ID == "" || s.observed.Name == s.name() {
 		return err
 	}
+	return s.claimExisting(ctx, secret)
+}
+
+// claimExisting proves that the GarageKey may manage the observed key, whose secret key it claims to know.
+func (s *syncer) claimExisting(ctx context.Context, secret string) error {
+	id, imports := s.observed.ID, s.key.Spec.ImportKey != nil
+	label, marked := marker.SplitKey(s.observed.Name)
+	_, suspended := policy.SuspensionOf(s.observed)
+	switch isOwn := marked.Identity == s.Identity(); {
+	case !imports && (suspended || marked.Imported): // a deletion or rotation would destroy the user's credentials
+		s.observed = adminapi.Key{}
+		return nil
+	case isOwn && s.observed.Secret == secret:
+		return s.takeBack(ctx, id)
+	case !imports && !isOwn && marked.Holder != "":
+		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s belongs to another GarageKey.", id)
+	}
+	if err := s.authorizeExisting(ctx, secret); err != nil || marked.Holder == "" {
+		return err
+	}
+	// The earlier resource's permissions stay, like those that an administrator granted.
+	s.observed.Name = marker.Key{
+		Identity: s.Identity(), Holder: s.Holder(), Imported: true,
+		Disabled: marked.Disabled, Expiration: marked.Expiration,
+	}.Name(label)
+	return s.rename(ctx, id, s.observed.Name)
+}
+
+func (s *syncer) authorizeExisting(ctx context.Context, secret string) error {
+	id, marked := s.observed.ID, marker.OfKey(s.observed)
 	// Knowing the secret is not enough for a tenant, who could otherwise revive an expired key and its permissions.
-	if s.observed.Name != reservation(s.key) && !policy.MayResume(s.observed, s.key.Namespace) {
+	if !policy.MayResume(s.observed, s.key.Namespace) {
 		if err := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, id); err != nil {
 			return err
 		}
@@ -147,6 +179,9 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 	if s.observed.Secret != secret {
 		return resource.Stalled(v1beta1.ReasonKeyConflict,
 			"Key %s already exists with a different secret key. Correct the credentials to import.", id)
+	}
+	if marked.Holder != "" && marked.Identity.ID != s.Identity().ID {
+		return s.CheckHandover(v1beta1.ReasonKeyConflict, "key "+id, marked.Holder)
 	}
 	return nil
 }

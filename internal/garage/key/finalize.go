@@ -4,37 +4,44 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // finalize needs no grant, because it only removes access. The garbage collector deletes the Secret.
 func finalize(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-	e, ids := editor{session, key}, managed.KeyIDs(key)
+	e := editor{session, key}
 	if key.Spec.DeletionPolicy == v1beta1.DeletionRetain {
-		if key.Status.Phase == v1beta1.PhaseDeleting {
-			return e.abandon(ctx, "deletionPolicy was set to Retain while the revocation was blocked")
-		}
-		e.Emit("KeyRetained", "Retained key %s and its permissions in Garage", msgfmt.Names(ids))
-		return nil
+		return e.retain(ctx)
 	}
 	if err := e.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
 		if gone := e.ClusterGone(ctx, key.Spec.ClusterRef); gone != nil {
-			return e.abandon(ctx, gone.Error())
+			return e.abandon(ctx, key.Status.Holder, gone.Error())
 		}
 		return managed.Skippable(err)
 	}
-	if key.Spec.ImportKey != nil {
+	switch err := e.prepareDeletion(ctx); {
+	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced:
+		e.Events.Warning(key, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource manages the key")
+		return nil
+	case err != nil || key.Status.AccessKeyID == "":
+		return managed.Skippable(err)
+	case key.Spec.ImportKey != nil:
 		return managed.Skippable(e.suspend(ctx))
 	}
+	ids := managed.KeyIDs(key)
 	var failed error
 	expired := make([]adminapi.Key, len(ids))
 	for i, id := range ids {
@@ -48,19 +55,78 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 	return managed.Skippable(failed)
 }
 
+// prepareDeletion takes back a key that the status does not name, unless an earlier GarageKey retained it.
+func (e editor) prepareDeletion(ctx context.Context) error {
+	if !hasOwnStatus(e.key) {
+		own, err := e.findOwn(ctx, e.key.Status.AccessKeyID, e.Started)
+		if err != nil {
+			return err
+		}
+		if marked := marker.OfKey(own); marked.Retained && marked.Holder != e.Holder() {
+			e.key.Status.AccessKeyID = ""
+		} else if own.ID != "" {
+			return e.takeBack(ctx, own.ID)
+		}
+	}
+	return e.checkHeld(ctx)
+}
+
+// retain never waits for Garage, because Retain is the way out of a blocked deletion.
+func (e editor) retain(ctx context.Context) error {
+	if e.key.Status.Phase == v1beta1.PhaseDeleting {
+		return e.abandon(ctx, "", "deletionPolicy was set to Retain while the revocation was blocked")
+	}
+	if !hasOwnStatus(e.key) {
+		return nil
+	}
+	// The policy may have changed together with the deletion.
+	isApplied := ptr.Deref(e.key.Status.ObservedGeneration, 0) >= e.key.Generation-1 && e.key.Status.Holder != "" &&
+		e.key.Status.Phase == v1beta1.PhaseReady
+	if !isApplied {
+		if err := e.markRetained(ctx); err != nil {
+			e.Events.Warning(e.key, nil, "RetentionNotRecorded", "Finalize", "Unless Garage already has the policy Retain, "+
+				"the key is disabled until a GarageKey with this name exists again: "+err.Error())
+		}
+	}
+	e.Emit("KeyRetained", "Retained key %s and its permissions in Garage", msgfmt.Names(managed.KeyIDs(e.key)))
+	return nil
+}
+
+func (e editor) markRetained(ctx context.Context) error {
+	if err := e.ConnectToRevoke(ctx, e.key.Spec.ClusterRef); err != nil {
+		return err
+	}
+	if err := e.checkHeld(ctx); err != nil {
+		return resource.IgnoreProblem(err)
+	}
+	key, err := e.Garage.GetKey(ctx, e.key.Status.AccessKeyID)
+	if err != nil {
+		return adminapi.IgnoreNotFound(err)
+	}
+	if label, marked := marker.SplitKey(key.Name); marked.Holder != "" && !marked.Retained {
+		marked.Retained = true
+		return e.rename(ctx, key.ID, marked.Name(label))
+	}
+	return nil
+}
+
 // abandon reports the keys that stay valid, in a place that outlives the GarageKey's namespace.
-func (e editor) abandon(ctx context.Context, cause string) error {
+func (e editor) abandon(ctx context.Context, holder, cause string) error {
+	if ready := meta.FindStatusCondition(e.key.Status.Conditions, v1beta1.ConditionReady); ready != nil &&
+		ready.Reason == v1beta1.ReasonDisplaced {
+		return nil
+	}
 	command := "/garage key delete"
 	if e.key.Spec.ImportKey != nil {
 		command = "/garage key set --expires-in 0s"
 		cause += ". The key was imported: expire it instead of deleting it, or it can never be imported again"
 	}
 	for _, id := range managed.KeyIDs(e.key) {
-		if err := e.RecordUnrevoked(ctx, id, e.key.Spec.ClusterRef, cause); err != nil {
+		if err := e.RecordUnrevoked(ctx, id, holder, e.key.Spec.ClusterRef, cause); err != nil {
 			return err
 		}
-		e.Events.Warning(e.key, nil, "KeyNotRevoked", "Finalize", "Key "+id+" stays valid if the cluster's data is "+
-			"used again. Unless a GarageKey manages it then, revoke it with "+command)
+		e.Events.Warning(e.key, nil, "KeyNotRevoked", "Finalize", "Key "+id+" stays valid until the operator "+
+			"reaches the cluster again. If the cluster's data is used without it, revoke the key with "+command)
 	}
 	return nil
 }
@@ -77,45 +143,48 @@ func (e editor) expire(ctx context.Context, id string) (adminapi.Key, error) {
 	return key, adminapi.IgnoreNotFound(err)
 }
 
-// deleteKey deletes an expired key. Garage deletes the key's local aliases with it, so each bucket that would be left
-// without a name gets a global alias first. successor is the access of the key that replaces it.
+// deleteKey deletes an expired key. successor is the access of the key that replaces it.
 func (e editor) deleteKey(ctx context.Context, key adminapi.Key, successor policy.Access) error {
 	if key.ID == "" {
 		return nil
 	}
-	for _, alias := range policy.RescueAliases(key, successor) {
-		_, err := e.Garage.AddBucketAlias(ctx, alias)
-		if isRejected(err) { // anyone can take the name
-			alias.Global = "bucket-" + managed.RandomHex(16)
-			_, err = e.Garage.AddBucketAlias(ctx, alias)
-		}
-		if adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
-			return err
-		}
-		e.Events.Warning(e.key, nil, "BucketRenamed", "Rename", fmt.Sprintf("A bucket was named only by key %s, and "+
-			"is now named %s. To manage it, create a GarageBucket with spec.bucketId %s", key.ID, alias.Global, alias.BucketID))
-	}
-	if err := e.Garage.DeleteKey(ctx, key.ID); err != nil {
+	if err := Delete(ctx, e.Garage.Client, key, successor, e.Events, e.key); err != nil {
 		return err
 	}
 	for _, bucket := range key.Buckets {
 		e.Buckets.Forget(e.Target, bucket.ID)
 	}
-	e.Emit("KeyDeleted", "Deleted key %s", key.ID)
+	return nil
+}
+
+// Delete deletes an expired key, and reports that on the given object. Garage deletes the key's local aliases with it,
+// so each bucket that would be left without a name gets a global alias first.
+func Delete(
+	ctx context.Context, garage *adminapi.Client, key adminapi.Key, successor policy.Access,
+	recorder events.Recorder, object client.Object,
+) error {
+	for _, alias := range policy.RescueAliases(key, successor) {
+		_, err := garage.AddBucketAlias(ctx, alias)
+		if isRejected(err) { // anyone can take the name
+			alias.Global = "bucket-" + managed.RandomHex(16)
+			_, err = garage.AddBucketAlias(ctx, alias)
+		}
+		if adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+			return err
+		}
+		recorder.Warning(object, nil, "BucketRenamed", "Rename", fmt.Sprintf("A bucket was named only by key %s, and is "+
+			"now named %s. To manage it, create a GarageBucket with spec.bucketId %s", key.ID, alias.Global, alias.BucketID))
+	}
+	if err := garage.DeleteKey(ctx, key.ID); err != nil {
+		return err
+	}
+	recorder.Action(object, nil, "KeyDeleted", "Sync", "Deleted key "+key.ID)
 	return nil
 }
 
 // suspend ends the access of an imported key without deleting it, because Garage would never accept its ID again.
 func (e editor) suspend(ctx context.Context) error {
 	id := e.key.Status.AccessKeyID
-	if id == "" {
-		all, err := e.Garage.ListKeys(ctx)
-		i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.Name == reservation(e.key) })
-		if i < 0 {
-			return err
-		}
-		id = all[i].ID
-	}
 	suspension := policy.Suspension{
 		Namespace: e.key.Namespace, Expiration: ptr.Deref(e.key.Status.ExpiresAt, metav1.Time{}).Time,
 	}
@@ -123,7 +192,7 @@ func (e editor) suspend(ctx context.Context) error {
 		Name: suspension.Name(), Expiration: policy.LongAgo,
 		Deny: adminapi.KeyPermissions{CreateBucket: e.key.Status.ManagedCreateBucket},
 	})
-	if err := adminapi.IgnoreTooLarge(err); err != nil {
+	if e.Inventory.NoteMarked(e.Identity(), err); adminapi.IgnoreTooLarge(err) != nil {
 		return adminapi.IgnoreNotFound(err)
 	}
 	// The next GarageKey has no journal of these permissions, and could not revoke them.

@@ -4,8 +4,10 @@
 // # Crash safety
 //
 // A generated access key ID is journalled before the key is created, so a retry creates no second key. Garage stores
-// the secret, from which the Secret is restored. An imported ID is journalled only after ownership is proved, so the
-// key is created under a name that contains the GarageKey's UID and is renamed afterwards.
+// the secret, from which the Secret is restored. An imported ID is journalled only after ownership is proved.
+//
+// The key's name ends with a marker that repeats the journal, and is written before access is granted. A GarageKey
+// without a status finds its key by that marker, becomes its holder, and only then writes the status.
 //
 // A permission is journalled before it is granted, and leaves the journal after it is revoked. Revocation runs first,
 // needs no grant, and decides without a request to Garage. A failed read keeps only the access that depends on it.
@@ -106,13 +108,19 @@ func (s *syncer) observe(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if !hasOwnStatus(s.key) {
+		if err := s.reclaim(ctx); err != nil {
+			return err
+		}
+	}
 	stored := s.storedSecretKey()
 	if cached, ok := s.Keys.Get(s.Target, s.key.Status.AccessKeyID, s.Version(stored)); ok {
 		s.observed = cached
 		s.observed.Secret = stored
-		return nil
+	} else if err := s.refresh(ctx, s.key.Status.AccessKeyID); err != nil {
+		return err
 	}
-	return s.refresh(ctx, s.key.Status.AccessKeyID)
+	return s.verify(ctx)
 }
 
 func (s *syncer) refresh(ctx context.Context, id string) (err error) {
@@ -124,12 +132,17 @@ func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 }
 
 // validate delays a new key until its buckets exist, so that a Pod that waits for the Secret can use it at once.
-func (s *syncer) validate(context.Context) error {
+func (s *syncer) validate(ctx context.Context) error {
 	if s.declared.failed != nil || s.key.Status.AccessKeyID == "" && s.declared.blocked != nil {
 		return cmp.Or(s.declared.failed, s.declared.blocked)
 	}
-	_, err := s.secretData()
-	return cmp.Or(err, s.checkImportSource(), s.CheckOwnSecret(s.secret))
+	if _, err := s.secretData(); err != nil {
+		return err
+	}
+	if err := s.checkImportSource(); err != nil {
+		return err
+	}
+	return s.ClaimSecret(ctx, s.secret)
 }
 
 // checkImportSource preempts the usual advice for a name conflict, which would delete the credentials to import.
@@ -142,16 +155,25 @@ func (s *syncer) checkImportSource() error {
 		"the key. Set spec.secretTemplate.name to another name.", s.secret.Name)
 }
 
-func (s *syncer) name() string { return cmp.Or(s.key.Spec.Name, s.key.Name) }
+// pendingUpdate returns the settings and the marker that differ from Garage's.
+func (s *syncer) pendingUpdate() (update adminapi.KeyUpdate) {
+	update.Allow.CreateBucket = s.key.Spec.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket
+	if name := s.name(); s.observed.Name != name {
+		update.Name = name
+	}
+	if expiration := policy.Expiration(s.key, s.observed); expiration.Unix() != s.observed.Expiration.Unix() {
+		update.Expiration, update.NeverExpires = expiration, expiration.IsZero()
+	}
+	return update
+}
 
 func (s *syncer) updateKey(ctx context.Context) error {
-	spec := s.key.Spec
-	var update adminapi.KeyUpdate
-	update.Allow.CreateBucket = spec.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket
-	if s.observed.Name != s.name() {
-		update.Name = s.name()
+	if !s.isFresh && s.pendingUpdate() != (adminapi.KeyUpdate{}) { // a copy may have taken the key in the meantime
+		if err := s.checkHeld(ctx); err != nil {
+			return err
+		}
 	}
-	expiration := policy.Expiration(spec, s.observed)
+	update, expiration := s.pendingUpdate(), policy.Expiration(s.key, s.observed)
 	// The revocations trust status.expiresAt, so the key must never outlive it, even if a later step fails.
 	if at := s.key.Status.ExpiresAt; at != nil && (expiration.IsZero() || expiration.Unix() > at.Unix()) {
 		s.key.Status.ExpiresAt = nil
@@ -159,20 +181,17 @@ func (s *syncer) updateKey(ctx context.Context) error {
 			return err
 		}
 	}
-	if expiration.Unix() != s.observed.Expiration.Unix() {
-		update.Expiration, update.NeverExpires = expiration, expiration.IsZero()
+	if update != (adminapi.KeyUpdate{}) {
+		updated, err := s.Garage.UpdateKey(ctx, s.observed.ID, update)
+		if s.Inventory.NoteMarked(s.Identity(), err); err != nil {
+			return err
+		}
+		updated.Secret = s.observed.Secret
+		s.observed, s.isFresh = updated, true
+		s.key.Status.ExpiresAt = managed.Timestamp(updated.Expiration)
+		s.Emit("KeyUpdated", "Applied the name, expiry and createBucket permission of key %s", updated.ID)
 	}
-	if update == (adminapi.KeyUpdate{}) {
-		return nil
-	}
-	updated, err := s.Garage.UpdateKey(ctx, s.observed.ID, update)
-	if err != nil {
-		return err
-	}
-	updated.Secret = s.observed.Secret
-	s.observed, s.isFresh = updated, true
-	s.key.Status.ExpiresAt = managed.Timestamp(updated.Expiration)
-	s.Emit("KeyUpdated", "Applied the name, expiry and createBucket permission of key %s", updated.ID)
+	s.key.Status.ManagedExpiry = s.key.Spec.ExpiresAt != nil
 	return nil
 }
 

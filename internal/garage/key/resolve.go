@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,6 +37,12 @@ func (d declaration) obsolete(key *v1beta1.GarageKey) policy.Access {
 	return policy.AccessOf(key.Status.ManagedGrants...).Without(d.access).Without(d.undecided)
 }
 
+// journal returns the declared access, and the journalled access that is still undecided.
+func (d declaration) journal(key *v1beta1.GarageKey) []v1beta1.BucketAccess {
+	kept := policy.AccessOf(key.Status.ManagedGrants...).Without(d.obsolete(key))
+	return policy.AccessOf(append(kept.List(), d.access.List()...)...).List()
+}
+
 func (d *declaration) note(err error) {
 	if resource.IgnoreProblem(err) != nil {
 		d.failed = cmp.Or(d.failed, err)
@@ -51,6 +58,8 @@ type resolver struct {
 	// observed is Garage's report on the key, and isFresh is false if it is from an earlier reconcile.
 	observed adminapi.Key
 	isFresh  bool
+	// isDeniedToBucket is true if a GarageBucket lists the key without a grant.
+	isDeniedToBucket bool
 	// checkpoint runs before each request to Garage, and cancels it by returning an error.
 	checkpoint func(context.Context) error
 }
@@ -93,7 +102,30 @@ func (r *resolver) declare(ctx context.Context) declaration {
 		}
 	}
 	r.keepCandidates(ctx, unresolved)
+	r.keepWhileRestoring(ctx)
 	return r.declaration
+}
+
+// restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
+const restorePatience = 30 * time.Second
+
+// keepWhileRestoring leaves access undecided if a GarageBucket or a grant that declares it may still arrive. A restore
+// creates objects in any order, and must not interrupt running clients.
+func (r *resolver) keepWhileRestoring(ctx context.Context) {
+	at := r.key.Status.ReclaimedAt
+	if at == nil || r.Clock.Since(at.Time) >= restorePatience {
+		return
+	}
+	needsGrant := isDenied(r.blocked) || r.isDeniedToBucket
+	for id, entry := range r.obsolete(r.key) {
+		managers, _ := r.ListBuckets(ctx, managed.WithBucketID(id))
+		if needsGrant || !slices.ContainsFunc(managers, isCreated) {
+			r.undecided.Add(id, entry.Permissions, entry.LocalAliases...)
+			r.RequeueAfter(restorePatience - r.Clock.Since(at.Time))
+			r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The key has access that nothing declares yet. "+
+				"It is revoked unless its GarageBucket arrives within %s of status.reclaimedAt.", restorePatience))
+		}
+	}
 }
 
 // keepCandidates leaves the permissions of unresolved aliases undecided on each bucket that one of them could name and
@@ -186,6 +218,7 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 	self := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 	for _, bucket := range buckets {
 		denied := r.Check(ctx, managed.Reference(v1beta1.KindGarageBucket, &bucket, v1beta1.KindGarageKey, self))
+		r.isDeniedToBucket = r.isDeniedToBucket || isDenied(denied)
 		if isDenied(denied) || !isCreated(bucket) {
 			continue
 		}

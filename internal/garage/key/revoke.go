@@ -40,7 +40,7 @@ func connected(
 	return func(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
 		// An error would set the phase Deleting, from which finalize concludes that Retain skips a blocked revocation.
 		retained := key.DeletionTimestamp != nil && key.Spec.DeletionPolicy == v1beta1.DeletionRetain
-		if key.Status.AccessKeyID == "" || retained {
+		if !hasOwnStatus(key) || retained {
 			return nil
 		}
 		if err := session.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
@@ -91,6 +91,9 @@ func (e editor) endValidity(ctx context.Context) (failed error) {
 		}
 	}
 	for id, at := range policy.Overdue(e.key, e.Clock.Now()) {
+		if err := e.checkHeld(ctx); err != nil {
+			return err
+		}
 		e.Keys.Forget(e.Target, id)
 		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: at})
 		failed = cmp.Or(failed, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)))
@@ -103,6 +106,9 @@ func (e editor) endValidity(ctx context.Context) (failed error) {
 }
 
 func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
+	if err := e.checkHeld(ctx); err != nil {
+		return err
+	}
 	e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
 	for _, id := range managed.KeyIDs(e.key) {
 		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Deny: adminapi.KeyPermissions{CreateBucket: true}})
@@ -120,6 +126,12 @@ const revocationTurn = 3 * time.Second
 // revoke removes access from the current and the previous key, and then from the journal. It continues after an error
 // and takes the buckets in random order, because one bucket must not keep the others accessible.
 func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed error) {
+	if len(obsolete) == 0 {
+		return nil
+	}
+	if err := e.checkHeld(ctx); err != nil {
+		return err
+	}
 	started, done := time.Now(), policy.Access{}
 	interrupted := false
 	for id, entry := range obsolete {

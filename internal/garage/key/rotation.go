@@ -2,18 +2,37 @@ package key
 
 import (
 	"context"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 const rotationCause = "spec.rotation.revision changed"
 
-// Preview returns what applying the GarageKey would discard.
-func Preview(key *v1beta1.GarageKey) (steps preview.Steps) {
+// Preview returns what applying the GarageKey would take back or discard. list returns the keys in Garage. If it fails,
+// as it does before the cluster exists, a new GarageKey is predicted to create a key.
+func Preview(
+	key *v1beta1.GarageKey, identity owner.Identity, list func() ([]adminapi.Key, error),
+) (steps preview.Steps) {
+	if key.Status.AccessKeyID == "" {
+		all, err := list()
+		if err != nil && key.Spec.Rotation.Revision != "" {
+			steps.Note(preview.Unknown, "A key that is taken back is rotated if it has another revision: "+err.Error())
+		}
+		own := withIdentity(all, identity, key.Spec)
+		id := marker.Current(own, "")
+		if i := slices.IndexFunc(own, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
+			key = key.DeepCopy()
+			key.Status.AccessKeyID, key.Status.RotationRevision = id, marker.OfKey(own[i]).Revision
+			steps.Add(preview.Adopt, "an earlier GarageKey with this name left key "+id, key.Name)
+		}
+	}
 	steps.Discard(rotationCause, policy.RotationLoss(key))
 	return steps
 }

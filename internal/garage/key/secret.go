@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -85,7 +85,7 @@ func (s *syncer) writeSecret(ctx context.Context) error {
 	}
 	if ref := s.key.Status.SecretRef; ref != nil && ref.Name != s.secret.Name {
 		old, err := s.ReadSecret(ctx, ref.Name)
-		if err == nil && metav1.IsControlledBy(old, s.key) {
+		if err == nil && s.Identity().Relation(s.key, old) != owner.Unrelated {
 			err = s.Applier.Delete(ctx, old, apply.At(old))
 		}
 		if err != nil {

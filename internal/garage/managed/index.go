@@ -40,6 +40,9 @@ func WithBucketName(name client.ObjectKey) client.ListOption {
 	return linked(linkBucket + name.String())
 }
 
+// WithAlias selects the GarageBuckets whose bucket has a global alias.
+func WithAlias(alias string) client.ListOption { return linked(linkAlias + alias) }
+
 // WithKeyID selects the GarageKeys that manage a key.
 func WithKeyID(id string) client.ListOption { return linked(linkKeyID + id) }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,6 +37,7 @@ type Services struct {
 	Pool      *connect.Pool
 	Buckets   *Observations[adminapi.Bucket]
 	Keys      *Observations[adminapi.Key]
+	Inventory *Inventory
 	Unrevoked unrevoked.Recorder
 }
 
@@ -55,13 +57,16 @@ type Kind[T Object] struct {
 	Revoke []func(context.Context, *Session, T) error
 }
 
+// EventReclaimed is the reason of the event for a bucket or key that was taken back.
+const EventReclaimed = "Reclaimed"
+
 var eventRules = events.Rules{
 	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionPermissionsConfigured},
 	Warnings: []string{
 		v1beta1.ReasonReconcileFailed, v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonInvalidSpec,
 		v1beta1.ReasonBucketConflict, v1beta1.ReasonBucketMissing, v1beta1.ReasonBucketNotEmpty,
 		v1beta1.ReasonLifecycleUnsupported, v1beta1.ReasonKeyConflict, v1beta1.ReasonKeyExpired, v1beta1.ReasonTokenInUse,
-		v1beta1.ReasonAdoptionBlocked,
+		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced,
 	},
 }
 
@@ -78,7 +83,7 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 		if object.GetDeletionTimestamp() != nil && !controllerutil.ContainsFinalizer(object, kind.Finalizer) {
 			kind.Forget(client.ObjectKeyFromObject(object))
 		}
-		s := &Session{Session: loop, Services: env.Services, kind: kind.Name, object: object}
+		s := &Session{Session: loop, Services: env.Services, Started: time.Now(), kind: kind.Name, object: object}
 		return resource.Handler{
 			Sync: func(ctx context.Context) error { return kind.takeTurn(ctx, s, turns, "sync", kind.Sync) },
 			Finalize: func(ctx context.Context) error {

@@ -31,12 +31,16 @@ func (s *Session) ReadSecret(ctx context.Context, name string) (*corev1.Secret, 
 	return secret, nil
 }
 
-// CheckOwnSecret returns an apply.ForeignError if the Secret exists and the object does not control it.
-func (s *Session) CheckOwnSecret(live *corev1.Secret) error {
-	if live.UID != "" && !metav1.IsControlledBy(live, s.object) {
-		return &apply.ForeignError{Kind: "Secret", Namespace: live.Namespace, Name: live.Name}
+// ClaimSecret takes back the Secret if it is the object's orphan. It returns an apply.ForeignError if the Secret exists
+// and belongs to something else.
+func (s *Session) ClaimSecret(ctx context.Context, live *corev1.Secret) error {
+	if live.UID == "" {
+		return nil
 	}
-	return nil
+	if controlled, err := s.Applier.Reclaim(ctx, s.object, live); controlled || err != nil {
+		return err
+	}
+	return &apply.ForeignError{Kind: "Secret", Namespace: live.Namespace, Name: live.Name}
 }
 
 // WriteSecret creates or updates the Secret that ReadSecret returned as live. It fails if the Secret changed since.
@@ -44,7 +48,7 @@ func (s *Session) WriteSecret(
 	ctx context.Context, live *corev1.Secret, metadata v1beta1.SecretMetadata, secretType corev1.SecretType,
 	data map[string][]byte,
 ) error {
-	if err := s.CheckOwnSecret(live); err != nil {
+	if err := s.ClaimSecret(ctx, live); err != nil {
 		return err
 	}
 	desired := &corev1.Secret{

@@ -29,6 +29,8 @@ type Session struct {
 	// Target and Garage are set by Connect.
 	Target connect.Target
 	Garage connect.Connection
+	// Started is when the reconcile began.
+	Started time.Time
 
 	kind            string
 	object          Object
@@ -87,10 +89,13 @@ func Skippable(err error) error {
 	return err
 }
 
-// RecordUnrevoked reports a credential of the object that stays valid. Call it before the finalizer is removed.
-func (s *Session) RecordUnrevoked(ctx context.Context, id string, cluster v1beta1.ObjectReference, cause string) error {
+// RecordUnrevoked reports a credential of the object that stays valid. Call it before the finalizer is removed. With a
+// holder, the record also asks for the key's deletion when the cluster returns.
+func (s *Session) RecordUnrevoked(
+	ctx context.Context, id, holder string, cluster v1beta1.ObjectReference, cause string,
+) error {
 	return s.Unrevoked.Record(ctx, unrevoked.Credential{
-		Kind: s.kind, Namespace: s.object.GetNamespace(), Name: s.object.GetName(), ID: id,
+		Kind: s.kind, Namespace: s.object.GetNamespace(), Name: s.object.GetName(), ID: id, Holder: holder,
 		Server: "GarageCluster " + Locate(s.object, cluster).String(), Cause: cause,
 	})
 }

@@ -55,6 +55,7 @@ func SetupResources(
 			Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
 			Buckets:   managed.NewObservations[adminapi.Bucket](driftPeriod),
 			Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
+			Inventory: managed.NewInventory(),
 			Unrevoked: unrevoked.Recorder{Client: clusters.Client, Events: clusters.Events},
 			Applier: &apply.Applier{
 				Client: clusters.Client, Reader: clusters.Live, OwnerID: clusters.OwnerID,

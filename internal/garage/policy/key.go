@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
@@ -106,14 +107,17 @@ func MayResume(key adminapi.Key, namespace string) bool {
 }
 
 // Expiration returns the expiry that the key should have, or zero for none.
-func Expiration(spec v1beta1.GarageKeySpec, key adminapi.Key) time.Time {
-	switch suspension, suspended := SuspensionOf(key); {
-	case spec.NeverExpires:
+func Expiration(resource *v1beta1.GarageKey, key adminapi.Key) time.Time {
+	suspension, suspended := SuspensionOf(key)
+	switch marked := marker.OfKey(key); {
+	case resource.Spec.ExpiresAt != nil:
+		return resource.Spec.ExpiresAt.UTC()
+	case resource.Spec.NeverExpires || resource.Status.ManagedExpiry:
 		return time.Time{}
-	case spec.ExpiresAt != nil:
-		return spec.ExpiresAt.UTC()
 	case suspended:
 		return suspension.Expiration
+	case marked.Disabled:
+		return marked.Expiration
 	}
 	return key.Expiration
 }

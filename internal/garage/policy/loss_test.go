@@ -84,7 +84,7 @@ func TestMayResume(t *testing.T) {
 func TestSuspensionKeepsTheExpiry(t *testing.T) {
 	for _, want := range []time.Time{{}, time.Unix(5000, 0)} {
 		key := adminapi.Key{Name: Suspension{Namespace: "a", Expiration: want}.Name(), Expiration: time.Unix(1, 0)}
-		if got := Expiration(v1beta1.GarageKeySpec{}, key); !got.Equal(want) {
+		if got := Expiration(&v1beta1.GarageKey{}, key); !got.Equal(want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

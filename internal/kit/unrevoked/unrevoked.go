@@ -48,6 +48,8 @@ type Credential struct {
 	Kind, Namespace, Name string
 	// ID is the public identifier, such as an access key ID or a public NKey.
 	ID string
+	// Holder, if set, is the incarnation of the resource whose deletion is still to be carried out.
+	Holder string
 	// Server names the cluster or account that accepts the credential.
 	Server string
 	// Cause is a clause that explains why the credential was not revoked.
@@ -66,7 +68,7 @@ type Recorder struct {
 // Record creates the record of a credential, unless it exists. Call it before removing the resource's finalizer, and
 // keep the finalizer if it returns an error.
 func (r Recorder) Record(ctx context.Context, c Credential) error {
-	hash := digest.Of([]string{c.Namespace, c.Name, c.ID, c.Server})[:16]
+	hash := digest.Of([]string{c.Namespace, c.Name, c.ID + c.Holder, c.Server})[:16]
 	record := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: r.namespace(), Labels: map[string]string{Label: c.Namespace},
@@ -75,6 +77,9 @@ func (r Recorder) Record(ctx context.Context, c Credential) error {
 		Data: map[string]string{
 			"kind": c.Kind, "namespace": c.Namespace, "name": c.Name, "id": c.ID, "server": c.Server, "cause": c.Cause,
 		},
+	}
+	if c.Holder != "" {
+		record.Data["holder"] = c.Holder
 	}
 	for key, value := range record.Data {
 		record.Data[key] = msgfmt.Truncate(redact.Text(value), maxValue)

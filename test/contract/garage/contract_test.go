@@ -130,8 +130,9 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 		}
 	}
 	// The fake has no buckets or keys to compare. Those are tested on real servers in test/integration/garageresources.
-	for call := range strings.FieldsSeq(`CreateBucket GetBucket GetBucketByAlias ListBucketIDs UpdateBucket DeleteBucket
-		AddBucketAlias RemoveBucketAlias AllowBucketKey DenyBucketKey ImportKey GetKey ListKeys UpdateKey DeleteKey`) {
+	for call := range strings.FieldsSeq(`CreateBucket GetBucket GetBucketByAlias ListBuckets ListBucketIDs UpdateBucket
+		DeleteBucket AddBucketAlias RemoveBucketAlias AllowBucketKey DenyBucketKey ImportKey GetKey ListKeys
+		UpdateKey DeleteKey`) {
 		called[call] = true
 	}
 	methods := map[string]bool{}

@@ -106,12 +106,10 @@ func BenchmarkBuckets(b *testing.B) {
 }
 
 func provisionDirectly(ctx context.Context, api *adminapi.Client, name string) error {
-	bucket, created := api.CreateBucket(ctx, "reserved-"+name)
-	_, added := api.AddBucketAlias(ctx, adminapi.Alias{BucketID: bucket.ID, Global: name})
-	_, removed := api.RemoveBucketAlias(ctx, adminapi.Alias{BucketID: bucket.ID, Global: "reserved-" + name})
+	bucket, created := api.CreateBucket(ctx, name)
 	key, imported := api.ImportKey(ctx, "GK"+managed.RandomHex(12), managed.RandomHex(32), name)
 	_, allowed := api.AllowBucketKey(ctx, adminapi.PermissionChange{
 		BucketID: bucket.ID, KeyID: key.ID, Permissions: adminapi.Permissions{Read: true},
 	})
-	return errors.Join(created, added, removed, imported, allowed)
+	return errors.Join(created, imported, allowed)
 }

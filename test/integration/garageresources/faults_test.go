@@ -50,7 +50,7 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 		Anytime: func(_, object string) bool { return !strings.HasSuffix(object, "/status") },
 		// Status writes are distinguished by the journal fields that they contain.
 		Part: func(_ string, body []byte) (part string, ours bool) {
-			for _, field := range []string{"garage-rsv-", "managedGrants", "previousKey", "replacedAt", "createdAt"} {
+			for _, field := range []string{"holder", "managedGrants", "previousKey", "replacedAt", "createdAt"} {
 				if strings.Contains(string(body), field) {
 					part += field + " "
 				}
@@ -139,15 +139,18 @@ func startLosingResponses(f *fixture, injector *crashinject.Injector) (stop func
 func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 	t.Parallel()
 	var (
-		broken atomic.Bool
-		seen   sync.Map
+		broken, created atomic.Bool
+		seen            sync.Map
 	)
 	f := newFixture(t, 0)
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
 		response, err := http.DefaultTransport.RoundTrip(request)
 		_, repeated := seen.LoadOrStore(endpointOf(request), true)
 		firstWrite := !repeated && request.Method == http.MethodPost
-		if err == nil && (firstWrite || broken.Load()) && endpointOf(request) != "GetClusterHealth" {
+		// The lists stay readable until the unfinished objects exist.
+		isSpared := endpointOf(request) == "GetClusterHealth" ||
+			strings.HasPrefix(endpointOf(request), "List") && !created.Load()
+		if err == nil && (firstWrite || broken.Load()) && !isSpared {
 			response.StatusCode = http.StatusNotFound
 		}
 		return response, err
@@ -166,9 +169,12 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id))
 
 	// Deleting objects whose creation never finished leaves only the imported key behind, expired.
-	f.apply(bucketKind, "unfinished", "")
+	f.apply(bucketKind, "unfinished", "deletionPolicy: Delete")
 	imported := "GK" + managed.RandomHex(12)
 	f.apply(keyKind, "unfinished", inlineKey, imported, managed.RandomHex(32))
+	f.Eventually(f.admin.ListBucketIDs).WithArguments(t.Context()).Should(gomega.HaveLen(2))
+	f.Eventually(f.admin.ListKeys).WithArguments(t.Context()).Should(gomega.HaveLen(2))
+	created.Store(true)
 	for _, kind := range []string{bucketKind, keyKind} {
 		f.await(kind, "unfinished", v1beta1.ReasonReconcileFailed)
 		f.delete(kind, "unfinished")
@@ -196,11 +202,17 @@ func TestCallsAndSteadyState(t *testing.T) {
 		return http.DefaultTransport.RoundTrip(request)
 	}))
 	f.startServer()
-	f.ready(bucketKind, "photos", "")
-	f.Expect(calls.Swap(0)).To(gomega.BeEquivalentTo(3))
-	f.ready(keyKind, "app", readWrite)
-	f.Eventually(func() []v1beta1.BucketKey { return f.bucket("photos").Keys }).Should(gomega.HaveLen(1))
-	f.Expect(calls.Swap(0)).To(gomega.BeEquivalentTo(2))
+	// The first objects also list what exists, and create the marker key.
+	for _, name := range []string{"first", "photos"} {
+		calls.Store(0)
+		f.ready(bucketKind, name, "")
+		perBucket := calls.Swap(0)
+		f.ready(keyKind, name, "bucketPermissions: [{bucketRef: {name: %s}, read: true}]", name)
+		f.Eventually(func() []v1beta1.BucketKey { return f.bucket(name).Keys }).Should(gomega.HaveLen(1))
+		if perKey := calls.Swap(0); name == "photos" {
+			f.Expect([]int32{perBucket, perKey}).To(gomega.Equal([]int32{1, 2}))
+		}
+	}
 
 	requests.Take()
 	secretReads := 0 // each reconcile of the key or the handle makes one

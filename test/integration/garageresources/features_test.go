@@ -236,7 +236,7 @@ func TestKeySecretAndSettings(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", readWrite+"name: Photo app, permissions: {createBucket: true}")
 	app, original := f.s3("app", "photos"), f.secret("app")
-	f.Expect(f.observed("photos").Keys[0].Name).To(gomega.Equal("Photo app"))
+	f.Expect(f.observed("photos").Keys[0].Name).To(gomega.HavePrefix("Photo app [holdfast "))
 	f.must(f.s3("app", "created").put("", ""))
 	f.delete("Secret", "app")
 	f.Eventually(f.secret).WithArguments("app").Should(gomega.Equal(original))

@@ -139,6 +139,11 @@ func (f *fixture) startServer() {
 	f.useServer(realgarage.StartSingle(f.T, program, map[string]any{
 		"s3_web": map[string]any{"bind_addr": f.web, "root_domain": ".web.example"},
 	}))
+	f.applyHandle()
+}
+
+func (f *fixture) applyHandle() {
+	f.Helper()
 	f.apply(clusterKind, "garage", `connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}},
 		webApi: {rootDomain: .web.example}`, f.server.Admin)
 	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)

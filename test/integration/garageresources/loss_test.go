@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -101,24 +100,6 @@ func TestImportedKeySurvivesRecreation(t *testing.T) {
 	f.deleteAndWait(clusterKind, "garage")
 	eve.deleteAndWait(keyKind, "again")
 	eve.awaitEvent("KeyNotRevoked", "--expires-in")
-}
-
-func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
-	t.Parallel()
-	f := startHandle(t, 0)
-	f.ready(keyKind, "app", "deletionPolicy: Retain")
-	before := f.secret("app")
-	f.deleteAndWait(keyKind, "app")
-	f.apply(keyKind, "app", "")
-	f.Expect(f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)).To(gomega.ContainSubstring("To adopt a Secret"))
-	secret := read(f, "app", f.object("Secret", "app"))
-	secret.SetOwnerReferences([]metav1.OwnerReference{
-		*metav1.NewControllerRef(read(f, "app", &v1beta1.GarageKey{}), v1beta1.GroupVersion.WithKind(keyKind)),
-	})
-	f.must(f.env.Client.Update(t.Context(), secret))
-	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
-	f.Expect(f.secret("app")).To(gomega.Equal(before))
-	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
 }
 
 func TestAdoptionDiscardsNothing(t *testing.T) {

@@ -35,8 +35,11 @@ func TestTenantIsolation(t *testing.T) {
 	// Eve's own handle gives her a GarageBucket with Alice's bucket ID in its status, as a fake server could.
 	eve.createSecret("token", f.secret("token"))
 	eve.apply(clusterKind, "own", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
-	eve.ready(bucketKind, "forged", `clusterRef: {name: own}, bucketId: %q, globalAlias: photos,
+	eve.apply(bucketKind, "forged", `clusterRef: {name: own}, bucketId: %q, globalAlias: photos,
 		keyPermissions: [{keyRef: {name: all}, read: true}]`, id)
+	eve.await(bucketKind, "forged", v1beta1.ReasonBucketConflict)
+	f.must(f.env.Client.Status().Patch(t.Context(), eve.object(bucketKind, "forged"), mergePatch(
+		`{"status":{"bucketId":"`+id+`","globalAlias":"photos","createdAt":"2020-01-01T00:00:00Z"}}`)))
 
 	reading := func(target string) string { return "bucketPermissions: [{read: true, " + target + "}]" }
 	for name, attack := range map[string]struct{ kind, spec, reason string }{

@@ -179,8 +179,8 @@ spec:
                 type: string
               expiresAt:
                 description: |-
-                  expiresAt is when Garage stops accepting the key, such as 2030-01-01T00:00:00Z. If unset, the key keeps its
-                  current expiry. A new key has none.
+                  expiresAt is when Garage stops accepting the key, such as 2030-01-01T00:00:00Z. Removing the field removes
+                  the expiry. If this GarageKey never had the field, the key keeps its current expiry. A new key has none.
                 format: date-time
                 pattern: ^[2-9][0-9-]{9}T[0-9:]{8}(\.[0-9]{1,9})?(Z|[+-][01][0-9]:[0-5][0-9])$
                 type: string
@@ -244,7 +244,8 @@ spec:
                     : has(self.accessKeyId) && has(self.secretAccessKey) && !has(self.accessKeyIdKey)
                     && !has(self.secretAccessKeyKey)'
               name:
-                description: name is the key's name in Garage. Defaults to metadata.name.
+                description: name is the key's name in Garage, to which the operator
+                  appends its marker. Defaults to metadata.name.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -507,9 +508,20 @@ spec:
                 description: expiresAt is when Garage stops accepting the key.
                 format: date-time
                 type: string
+              holder:
+                description: |-
+                  holder is the start of the UID of the GarageKey that this status describes. A status that was restored from a
+                  backup has another, and is rebuilt from Garage.
+                maxLength: 8
+                minLength: 1
+                type: string
               managedCreateBucket:
                 description: managedCreateBucket reports whether the operator revokes
                   createBucket when it is no longer declared.
+                type: boolean
+              managedExpiry:
+                description: managedExpiry reports whether the operator removes the
+                  key's expiry when expiresAt leaves the spec.
                 type: boolean
               managedGrants:
                 description: managedGrants lists the permissions and local aliases
@@ -594,6 +606,11 @@ spec:
                 required:
                 - accessKeyId
                 type: object
+              reclaimedAt:
+                description: reclaimedAt is when the GarageKey took back an existing
+                  key.
+                format: date-time
+                type: string
               rotationRevision:
                 description: rotationRevision is the spec.rotation.revision of the
                   current credentials.

@@ -1,0 +1,112 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+const (
+	// aliasPoll is the retry interval while another GarageBucket is giving up the alias.
+	aliasPoll = 3 * time.Second
+	// maxSwap is the largest number of buckets that can exchange their names at once.
+	maxSwap = 64
+)
+
+func aliasOf(bucket *v1beta1.GarageBucket) string {
+	return cmp.Or(bucket.Spec.GlobalAlias, bucket.Name)
+}
+
+func (s *syncer) alias() string { return aliasOf(s.bucket) }
+
+// syncAliases adds the new alias before it removes the old ones, so that the bucket keeps a name if that fails.
+func (s *syncer) syncAliases(ctx context.Context) error {
+	if !slices.Contains(s.observed.GlobalAliases, s.alias()) {
+		err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: s.observed.ID, Global: s.alias()}))
+		if err = s.explainAlias(ctx, err); resource.ReasonOf(err) == v1beta1.ReasonBucketConflict && s.isSwapping(ctx) {
+			return cmp.Or(s.removeOldAliases(ctx), err)
+		}
+		if err != nil {
+			return err
+		}
+		s.Emit("AliasAdded", "Added the global alias %s", s.alias())
+	}
+	return s.removeOldAliases(ctx)
+}
+
+func (s *syncer) removeOldAliases(ctx context.Context) error {
+	for _, old := range s.bucket.Status.ManagedGlobalAliases {
+		if old == s.alias() {
+			continue
+		}
+		if err := s.record(s.Garage.RemoveBucketAlias(ctx, adminapi.Alias{BucketID: s.observed.ID, Global: old})); err != nil {
+			return err
+		}
+		s.Emit("AliasRemoved", "Removed the global alias %s", old)
+	}
+	s.bucket.Status.ManagedGlobalAliases = []string{s.alias()}
+	return nil
+}
+
+// leaving returns the GarageBucket that has the alias but declares another, or nil.
+func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucket {
+	holders, _ := s.ListBuckets(ctx, managed.WithAlias(alias))
+	if len(holders) == 0 || aliasOf(&holders[0]) == alias {
+		return nil
+	}
+	return &holders[0]
+}
+
+// isSwapping reports whether the bucket waits for a name in a cycle of renames, which ends only if one gives up its own.
+func (s *syncer) isSwapping(ctx context.Context) bool {
+	next := s.bucket
+	for range maxSwap {
+		if next = s.leaving(ctx, aliasOf(next)); next == nil || next.UID == s.bucket.UID {
+			return next != nil
+		}
+	}
+	return false
+}
+
+// explainAlias converts the error of a request that gives the bucket its global alias.
+func (s *syncer) explainAlias(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, adminapi.ErrInvalidBucketName),
+		errors.Is(err, adminapi.ErrInvalidRequest) && strings.Contains(err.Error(), "Invalid bucket name"):
+		return resource.Stalled(v1beta1.ReasonInvalidSpec,
+			"Garage does not accept the bucket name %s. Choose another spec.globalAlias.", s.alias())
+	case errors.Is(err, adminapi.ErrBucketExists), errors.Is(err, adminapi.ErrInvalidRequest):
+		return cmp.Or(s.checkAliasIsFree(ctx), err)
+	}
+	return err
+}
+
+func (s *syncer) checkAliasIsFree(ctx context.Context) error {
+	if other := s.leaving(ctx, s.alias()); other != nil {
+		return resource.Waiting(v1beta1.ReasonBucketConflict, "Waiting for GarageBucket %s to give up the name %s.",
+			client.ObjectKeyFromObject(other), s.alias()).After(aliasPoll)
+	}
+	other, err := s.Garage.GetBucketByAlias(ctx, s.alias())
+	if err != nil {
+		return adminapi.IgnoreNotFound(err)
+	}
+	remedy := "Choose another spec.globalAlias"
+	if s.bucket.Status.BucketID == "" {
+		if s.hasIdentity(other) { // the list was out of date
+			s.Inventory.NoteMarked(s.Identity(), nil)
+			return resource.ErrStale
+		}
+		remedy += ", or adopt that bucket by setting spec.bucketId to " + other.ID
+	}
+	return resource.Stalled(v1beta1.ReasonBucketConflict, "Another bucket is named %s. %s.", s.alias(), remedy)
+}

@@ -1,0 +1,210 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// ensureBucket reads, takes back, adopts or creates the bucket.
+func (s *syncer) ensureBucket(ctx context.Context) error {
+	id := s.bucket.Status.BucketID
+	switch {
+	case id == "" && s.bucket.Spec.BucketID != "":
+		return s.adopt(ctx, s.bucket.Spec.BucketID)
+	case id == "":
+		if found, err := s.find(ctx, s.Inventory.LastMarked(s.Identity())); err != nil {
+			return err
+		} else if found {
+			return s.hold(ctx)
+		}
+		return s.create(ctx)
+	}
+	if cached, ok := s.Buckets.Get(s.Target, id, s.Version()); ok {
+		s.observed = cached
+		return s.hold(ctx)
+	}
+	switch err := s.record(s.Garage.GetBucket(ctx, id)); {
+	case errors.Is(err, adminapi.ErrNoSuchBucket):
+		return s.replaceMissing(ctx, id)
+	case err != nil:
+		return err
+	}
+	return s.hold(ctx)
+}
+
+// find reads the bucket with the GarageBucket's identity, if a list that is newer than the given time has one.
+func (s *syncer) find(ctx context.Context, after time.Time) (found bool, err error) {
+	all, err := s.Inventory.Buckets(ctx, s.Garage, after)
+	id := marker.FindBucket(all, s.Identity(), s.alias())
+	if id == "" {
+		return false, err
+	}
+	err = s.record(s.Garage.GetBucket(ctx, id))
+	return err == nil && s.hasIdentity(s.observed), adminapi.IgnoreNotFound(err)
+}
+
+func (s *syncer) hasIdentity(bucket adminapi.Bucket) bool {
+	return marker.OfBucket(bucket).Identity == s.Identity().Digest()
+}
+
+func (s *syncer) verdict(bucket adminapi.Bucket) (owner.Verdict, error) {
+	marked := marker.OfBucket(bucket)
+	verdict := s.Verdict(marked.Identity, marked.Holder, s.bucket.Status.Holder)
+	return verdict, s.CheckVerdict(verdict, "bucket "+bucket.ID, marked.Holder)
+}
+
+// hold checks that the GarageBucket may change the observed bucket, and takes it back if the status has no journal.
+func (s *syncer) hold(ctx context.Context) error {
+	status := &s.bucket.Status
+	verdict, err := s.verdict(s.observed)
+	isCurrent := verdict == owner.Held && status.Holder == s.Holder() && status.BucketID == s.observed.ID
+	if err != nil || isCurrent || verdict == owner.Unmarked {
+		return err
+	}
+	if verdict == owner.Reclaimable {
+		marked := marker.OfBucket(s.observed)
+		marked.Holder = s.Holder()
+		if err := s.CheckCurrent(ctx); err != nil {
+			return err
+		}
+		if err := s.mark(ctx, marked); err != nil {
+			return err
+		}
+		s.Emit(managed.EventReclaimed, "Took back bucket %s", s.observed.ID)
+	}
+	restoreJournal(s.bucket, s.observed)
+	return nil
+}
+
+// restoreJournal copies the marker's records to the status, and blocks the settings that would discard anything.
+func restoreJournal(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) {
+	status, marked := &bucket.Status, marker.OfBucket(observed)
+	status.ManagedSettings, status.ManagedGlobalAliases = marked.Settings(), marked.Aliases(observed)
+	status.BlockedSettings = nil
+	for _, setting := range declaredSettings(bucket.Spec) {
+		status.BlockedSettings = append(status.BlockedSettings, fingerprint(bucket.Spec, setting))
+	}
+}
+
+// newMarker returns the marker for the given journal of settings.
+func (s *syncer) newMarker(alias string, settings []string) marker.Bucket {
+	return marker.NewBucket(s.Identity(), s.Holder(), alias, settings)
+}
+
+// mark makes the given marker the bucket's only one.
+func (s *syncer) mark(ctx context.Context, want marker.Bucket) error {
+	has := marker.OfBucket(s.observed)
+	if want.Serial = has.Serial; want != has {
+		want.Serial = max(has.Serial+1, s.Clock.Now().Unix())
+		err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {
+			alias := adminapi.Alias{BucketID: s.observed.ID, KeyID: key, Local: want.String()}
+			return s.record(s.Garage.AddBucketAlias(ctx, alias))
+		})
+		if s.Inventory.NoteMarked(s.Identity(), err); err != nil {
+			return err
+		}
+	}
+	for _, old := range s.observed.Markers {
+		if old.Local != want.String() {
+			if err := s.record(s.Garage.RemoveBucketAlias(ctx, old)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *syncer) replaceMissing(ctx context.Context, id string) error {
+	if s.bucket.Spec.BucketID == "" { // the status may be older than the bucket that replaced this one
+		if found, err := s.find(ctx, s.Inventory.LastMarked(s.Identity())); err != nil {
+			return err
+		} else if found {
+			return s.hold(ctx)
+		}
+	}
+	if !policy.RecreatesBucket(s.bucket) {
+		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage. "+
+			"For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId.", id)
+	}
+	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
+	if err := s.SaveStatus(ctx); err != nil {
+		return err
+	}
+	s.Events.Warning(s.bucket, nil, v1beta1.ReasonBucketMissing, "Recreate",
+		"Bucket "+id+" no longer exists in Garage. It was empty at the last check, so it is created again.")
+	return s.create(ctx)
+}
+
+func (s *syncer) adopt(ctx context.Context, id string) error {
+	if denied := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); denied != nil {
+		all, err := s.Inventory.Buckets(ctx, s.Garage, s.Inventory.LastMarked(s.Identity()))
+		if !slices.ContainsFunc(all, func(b adminapi.Bucket) bool { return b.ID == id && s.hasIdentity(b) }) {
+			return cmp.Or(err, denied)
+		}
+	}
+	switch err := s.record(s.Garage.GetBucket(ctx, id)); {
+	case errors.Is(err, adminapi.ErrNoSuchBucket):
+		return resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s. Correct spec.bucketId.", id)
+	case err != nil:
+		return err
+	case s.hasIdentity(s.observed):
+		return s.hold(ctx)
+	}
+	err := cmp.Or(s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id), s.checkUnmanaged(ctx),
+		checkAdoption(s.bucket, s.observed))
+	if err == nil {
+		err = s.mark(ctx, s.newMarker(s.alias(), declaredSettings(s.bucket.Spec)))
+	}
+	if err == nil {
+		s.Emit("BucketAdopted", "Adopted bucket %s", id)
+	}
+	return err
+}
+
+// checkUnmanaged returns a Problem if adopting the observed bucket would take it from a living GarageBucket.
+func (s *syncer) checkUnmanaged(ctx context.Context) error {
+	var others v1beta1.GarageBucketList
+	if err := s.Client.List(ctx, &others, managed.WithBucketID(s.observed.ID)); err != nil {
+		return err
+	}
+	marked := marker.OfBucket(s.observed)
+	for _, other := range others.Items {
+		if marker.Holder(&other) == marked.Holder || s.InCluster(ctx, &other, other.Spec.ClusterRef) {
+			return resource.Waiting(v1beta1.ReasonBucketConflict,
+				"GarageBucket %s already manages this bucket. Delete it with deletionPolicy Retain first.",
+				client.ObjectKeyFromObject(&other))
+		}
+	}
+	if marked.Holder != "" && !marked.IsFrom(s.OwnerID) {
+		return s.CheckHandover(v1beta1.ReasonBucketConflict, "bucket "+s.observed.ID, marked.Holder)
+	}
+	return nil
+}
+
+// create creates the bucket together with its name and its marker.
+func (s *syncer) create(ctx context.Context) error {
+	marked := s.newMarker(s.alias(), declaredSettings(s.bucket.Spec))
+	marked.Serial = s.Clock.Now().Unix()
+	err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {
+		return s.record(s.Garage.CreateBucket(ctx, s.alias(), adminapi.Alias{KeyID: key, Local: marked.String()}))
+	})
+	s.Inventory.NoteMarked(s.Identity(), err)
+	if err != nil {
+		return s.explainAlias(ctx, err)
+	}
+	s.Emit("BucketCreated", "Created bucket %s with ID %s", s.alias(), s.observed.ID)
+	return nil
+}

@@ -1,0 +1,187 @@
+package key
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// hasOwnStatus reports whether the status names a key and was not restored from another incarnation. A status without a
+// holder predates markers.
+func hasOwnStatus(key *v1beta1.GarageKey) bool {
+	return key.Status.AccessKeyID != "" && (key.Status.Holder == "" || key.Status.Holder == marker.Holder(key))
+}
+
+func (e editor) label() string { return cmp.Or(e.key.Spec.Name, e.key.Name) }
+
+// name returns the current key's name in Garage, whose marker repeats the journal.
+func (e editor) name() string {
+	spec, status := e.key.Spec, e.key.Status
+	marked := marker.Key{
+		Identity: e.Identity(), Holder: e.Holder(), Local: e.Target.IsLocal(),
+		Retained: spec.DeletionPolicy == v1beta1.DeletionRetain, Imported: spec.ImportKey != nil,
+		CreateBucket: status.ManagedCreateBucket, Grants: marker.GrantsOf(status.ManagedGrants),
+		Revision: status.RotationRevision,
+	}
+	if status.PreviousKey != nil {
+		marked.Previous = status.PreviousKey.AccessKeyID
+	}
+	return marked.Name(e.label())
+}
+
+// verdict decides about a key that the status names, and returns a Problem if another resource holds it.
+func (e editor) verdict(key adminapi.Key) (owner.Verdict, error) {
+	marked := marker.OfKey(key)
+	if marked.Holder == "" || key.Name == e.label() { // before markers, spec.name was the whole name
+		return owner.Unmarked, nil
+	}
+	verdict := e.Verdict(marked.Identity.Digest(), marked.Holder, e.key.Status.Holder)
+	return verdict, e.CheckVerdict(verdict, "key "+e.key.Status.AccessKeyID, marked.Holder)
+}
+
+// checkHeld returns a Problem if another resource has taken the key. It reads the list of keys, because a tenant can
+// make the reply about its own key slow or too large.
+func (e editor) checkHeld(ctx context.Context) error {
+	all, err := e.Inventory.Keys(ctx, e.Garage, e.Started)
+	if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.ID == e.key.Status.AccessKeyID }); i >= 0 {
+		_, err = e.verdict(all[i])
+	}
+	return adminapi.IgnoreTooLarge(err)
+}
+
+// withIdentity returns the keys that carry the identity and whose credentials have the origin that the spec asks for.
+func withIdentity(all []adminapi.Key, identity owner.Identity, spec v1beta1.GarageKeySpec) []adminapi.Key {
+	return slices.DeleteFunc(slices.Clone(all), func(key adminapi.Key) bool {
+		marked := marker.OfKey(key)
+		return marked.Identity != identity || marked.Imported != (spec.ImportKey != nil)
+	})
+}
+
+// findOwn returns the listed key that the GarageKey would take back, or the zero value. A Secret only chooses between
+// several keys with the identity. The list is newer than the given time.
+func (e editor) findOwn(ctx context.Context, inSecret string, after time.Time) (adminapi.Key, error) {
+	all, err := e.Inventory.Keys(ctx, e.Garage, after)
+	own := withIdentity(all, e.Identity(), e.key.Spec)
+	id := marker.Current(own, inSecret)
+	if id != "" && e.key.Spec.ImportKey != nil {
+		id, _, err = e.readImport(ctx)
+	}
+	i := slices.IndexFunc(own, func(key adminapi.Key) bool {
+		return key.ID == id || e.key.Spec.ImportKey != nil && marker.OfKey(key).Holder == e.Holder()
+	})
+	if i < 0 {
+		return adminapi.Key{}, resource.IgnoreProblem(err)
+	}
+	return own[i], nil
+}
+
+// takeBack makes the GarageKey the holder of a key with its identity, and rebuilds the status from the marker. It
+// returns ErrStale, so that the next reconcile starts with the revocations.
+func (e editor) takeBack(ctx context.Context, id string) error {
+	unlock := e.Inventory.TryLock(e.Identity())
+	if unlock == nil {
+		return resource.ErrStale
+	}
+	defer unlock()
+	if err := cmp.Or(e.CheckCurrent(ctx), e.AddFinalizer(ctx)); err != nil {
+		return err
+	}
+	key, err := e.Garage.GetKey(ctx, id)
+	if adminapi.IgnoreNotFound(err) != nil {
+		return err
+	}
+	label, marked := marker.SplitKey(key.Name)
+	if marked.Identity != e.Identity() { // the list is out of date
+		e.Inventory.NoteMarked(e.Identity(), nil)
+		return resource.ErrStale
+	}
+	previous, err := e.previousKey(ctx, marked.Previous)
+	if err != nil {
+		return err
+	}
+	if marked.Holder != e.Holder() {
+		marked.Holder = e.Holder()
+		if err := e.rename(ctx, id, marked.Name(label)); err != nil {
+			return err
+		}
+		e.Emit(managed.EventReclaimed, "Took back key %s", id)
+	}
+	e.key.Status = v1beta1.GarageKeyStatus{
+		ResourceStatus: e.key.Status.ResourceStatus, SecretRef: e.key.Status.SecretRef,
+		AccessKeyID: id, Holder: e.Holder(), ReclaimedAt: managed.Timestamp(e.Clock.Now()),
+		ManagedGrants: policy.AccessOf(marked.Grants.Journal(key)...).List(), ManagedCreateBucket: marked.CreateBucket,
+		RotationRevision: marked.Revision, PreviousKey: previous,
+	}
+	e.key.Status.SharedBucketIDs = e.sharedBuckets(ctx)
+	return cmp.Or(e.SaveStatus(ctx), e.ClearReclaim(ctx), resource.ErrStale)
+}
+
+func (e editor) rename(ctx context.Context, id, name string) error {
+	e.Keys.Forget(e.Target, id)
+	_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Name: name})
+	e.Inventory.NoteMarked(e.Identity(), err)
+	return adminapi.IgnoreTooLarge(err)
+}
+
+// previousKey returns the state of the rotation that replaces the given key, or nil if that key is gone.
+func (e editor) previousKey(ctx context.Context, id string) (previous *v1beta1.PreviousKey, err error) {
+	if id == "" {
+		return previous, nil
+	}
+	key, err := e.Garage.GetKey(ctx, id)
+	if adminapi.IgnoreTooLarge(err) != nil {
+		return previous, adminapi.IgnoreNotFound(err)
+	}
+	started := policy.OverlapStart(e.key.Spec, key.Expiration, e.Clock.Now())
+	return &v1beta1.PreviousKey{AccessKeyID: id, ReplacedAt: managed.Timestamp(started)}, nil
+}
+
+// reclaim takes back the key of a GarageKey whose status is missing or restored.
+func (s *syncer) reclaim(ctx context.Context) error {
+	inSecret, _ := s.stored()
+	own, err := s.findOwn(ctx, inSecret, s.Inventory.LastMarked(s.Identity()))
+	if err != nil || own.ID == "" {
+		return err
+	}
+	return s.takeBack(ctx, own.ID)
+}
+
+// verify checks that the GarageKey still holds the observed key.
+func (s *syncer) verify(ctx context.Context) error {
+	status := &s.key.Status
+	if status.AccessKeyID == "" {
+		return nil
+	}
+	key, err := s.observed, error(nil)
+	if key.ID == "" && s.key.Spec.ImportKey == nil { // a copy may have rotated the key
+		key, err = s.findOwn(ctx, "", s.Started)
+		if err != nil || slices.Contains(managed.KeyIDs(s.key), key.ID) || marker.OfKey(key).Disabled {
+			key = adminapi.Key{}
+		}
+	}
+	verdict, displaced := s.verdict(key)
+	if err := cmp.Or(err, displaced); err != nil {
+		return err
+	}
+	if verdict == owner.Reclaimable {
+		s.Inventory.NoteMarked(s.Identity(), nil)
+		if err := s.reclaim(ctx); err != nil {
+			return err
+		}
+		return s.takeBack(ctx, key.ID)
+	}
+	isRestored := !hasOwnStatus(s.key)
+	if status.Holder = s.Holder(); isRestored {
+		return cmp.Or(s.SaveStatus(ctx), resource.ErrStale)
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package managed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+const (
+	// listingLifetime is how long a marker that another Kubernetes cluster wrote can stay unnoticed by a new resource.
+	listingLifetime = time.Minute
+	// maxMarkerKeys bounds the search for a marker key that was not deleted.
+	maxMarkerKeys = 256
+)
+
+// An Inventory shares the lists of a cluster's buckets and keys between reconciles, so that creating many resources
+// does not list them each time. It is safe for concurrent use, and losing it is safe.
+type Inventory struct {
+	mu sync.Mutex
+	// members has a *memberState for each connection, and marked has the time of the last write for each identity.
+	members, marked *utilcache.Expiring
+	locked          sync.Map
+}
+
+// NewInventory returns an empty Inventory.
+func NewInventory() *Inventory {
+	return &Inventory{members: utilcache.NewExpiring(), marked: utilcache.NewExpiring()}
+}
+
+type memberState struct {
+	keys    listing[adminapi.Key]
+	buckets listing[adminapi.Bucket]
+
+	mu        sync.Mutex
+	markerKey string
+}
+
+type listing[T any] struct {
+	mu                sync.Mutex
+	items             []T
+	err               error
+	started, finished time.Time
+}
+
+// get returns a list that was requested after the given time. Callers that waited for a request share its failure.
+func (l *listing[T]) get(ctx context.Context, after time.Time, list func(context.Context) ([]T, error)) ([]T, error) {
+	arrived := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isRecent := l.started.After(after) && arrived.Sub(l.started) < listingLifetime
+	if l.err == nil && !isRecent || l.err != nil && l.finished.Before(arrived) {
+		l.started = time.Now()
+		l.items, l.err = list(ctx)
+		l.finished = time.Now()
+	}
+	return l.items, l.err
+}
+
+func (i *Inventory) member(garage connect.Connection) *memberState {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	state, known := i.members.Get(garage.Member)
+	if !known {
+		state = &memberState{}
+	}
+	i.members.Set(garage.Member, state, time.Hour)
+	return state.(*memberState)
+}
+
+// Keys returns a list of all keys that was requested after the given time. The caller must not modify it.
+func (i *Inventory) Keys(ctx context.Context, garage connect.Connection, after time.Time) ([]adminapi.Key, error) {
+	return i.member(garage).keys.get(ctx, after, garage.ListKeys)
+}
+
+// Buckets is like Keys, for buckets.
+func (i *Inventory) Buckets(
+	ctx context.Context, garage connect.Connection, after time.Time,
+) ([]adminapi.Bucket, error) {
+	return i.member(garage).buckets.get(ctx, after, garage.ListBuckets)
+}
+
+// NoteMarked records the end of a request that writes a marker with the identity, and its error.
+func (i *Inventory) NoteMarked(identity owner.Identity, err error) {
+	if failure, failed := errors.AsType[*adminapi.Error](err); !failed || failure.MayHaveHappened() {
+		i.marked.Set(identity, time.Now(), listingLifetime)
+	}
+}
+
+// LastMarked returns the time after which a list has every marker that this process wrote for the identity.
+func (i *Inventory) LastMarked(identity owner.Identity) time.Time {
+	value, _ := i.marked.Get(identity)
+	at, _ := value.(time.Time)
+	return at
+}
+
+// TryLock keeps a resource from taking back a key while that key is revoked as an orphan. It returns nil if the
+// identity is already locked.
+func (i *Inventory) TryLock(identity owner.Identity) (unlock func()) {
+	if _, taken := i.locked.LoadOrStore(identity, true); taken {
+		return nil
+	}
+	return func() { i.locked.Delete(identity) }
+}
+
+// WithMarkerKey calls write with the ID of the key whose local aliases mark buckets. It creates that key if necessary,
+// and replaces it if an administrator has deleted it.
+func (i *Inventory) WithMarkerKey(ctx context.Context, garage connect.Connection, write func(id string) error) error {
+	state, deleted := i.member(garage), ""
+	for {
+		id, err := state.ensureMarkerKey(ctx, garage, deleted)
+		if err != nil {
+			return err
+		}
+		if err := write(id); deleted != "" || !errors.Is(err, adminapi.ErrNoSuchKey) {
+			return err
+		}
+		deleted = id
+	}
+}
+
+// ensureMarkerKey discards the key's secret. Garage never accepts the ID of a deleted key again, so it tries each ID.
+func (m *memberState) ensureMarkerKey(ctx context.Context, garage connect.Connection, deleted string) (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.markerKey != "" && m.markerKey != deleted {
+		return m.markerKey, nil
+	}
+	for n := range maxMarkerKeys {
+		id := adminapi.MarkerKeyID(n)
+		_, err := garage.ImportKey(ctx, id, RandomHex(32), "Holdfast bucket markers (do not delete)")
+		if err == nil || errors.Is(err, adminapi.ErrKeyExists) {
+			_, err = garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
+		}
+		if err = adminapi.IgnoreTooLarge(err); err == nil {
+			m.markerKey = id
+		}
+		if !errors.Is(err, adminapi.ErrNoSuchKey) {
+			return id, err
+		}
+	}
+	return "", fmt.Errorf("the key that marks buckets was deleted %d times in Garage", maxMarkerKeys)
+}

@@ -1,0 +1,317 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+// lose removes an object without running its finalizer, as a disaster does, and returns what a backup would have.
+func (f *fixture) lose(kind, name string) *unstructured.Unstructured {
+	f.Helper()
+	object := read(f, name, f.object(kind, name))
+	f.delete(kind, name)
+	if len(object.GetFinalizers()) > 0 {
+		f.patch(f.object(kind, name), `{"metadata":{"finalizers":null}}`)
+	}
+	return object
+}
+
+// restore creates an object from a backup, with a new UID and without owner references or a status.
+func (f *fixture) restore(saved *unstructured.Unstructured) *unstructured.Unstructured {
+	f.Helper()
+	object := saved.DeepCopy()
+	for _, field := range []string{"uid", "resourceVersion", "ownerReferences", "managedFields"} {
+		unstructured.RemoveNestedField(object.Object, "metadata", field)
+	}
+	f.must(f.env.Client.Create(f.Context(), object))
+	return object
+}
+
+func (f *fixture) garageKey(id string) adminapi.Key {
+	f.Helper()
+	key, err := f.admin.GetKey(f.Context(), id)
+	f.must(err)
+	return key
+}
+
+func (f *fixture) editMarker(id string, edit func(*marker.Key)) {
+	f.Helper()
+	label, marked := marker.SplitKey(f.garageKey(id).Name)
+	edit(&marked)
+	f.Expect(f.admin.UpdateKey(f.Context(), id, adminapi.KeyUpdate{Name: marked.Name(label)})).Error().To(gomega.Succeed())
+}
+
+// markBucket adds a newer marker, as an operator in another Kubernetes cluster does.
+func (f *fixture) markBucket(alias string, identity owner.Identity, holder string) {
+	f.Helper()
+	bucket, marked := f.observed(alias), marker.NewBucket(identity, holder, alias, nil)
+	marked.Serial = marker.OfBucket(bucket).Serial + 1
+	f.Expect(f.admin.AddBucketAlias(f.Context(), adminapi.Alias{
+		BucketID: bucket.ID, KeyID: bucket.Markers[0].KeyID, Local: marked.String(),
+	})).Error().To(gomega.Succeed())
+}
+
+func (f *fixture) identity(id owner.ID, kind, name string) owner.Identity {
+	return id.Of(kind, f.object(kind, name))
+}
+
+func TestTenantTakesBackItsBucket(t *testing.T) {
+	t.Parallel()
+	const rule = "lifecycle: {rules: [{id: all, expirationDays: %d}]}"
+	f := startHandle(t, 2)
+	alice, eve := f.startTenants()
+	alice.ready(keyKind, "app", readWrite)
+	app, id := alice.s3("app", "photos"), alice.bucket("photos").BucketID
+	f.must(app.write())
+
+	alice.deleteAndWait(bucketKind, "photos")
+	eve.apply(bucketKind, "photos", "")
+	eve.await(bucketKind, "photos", v1beta1.ReasonBucketConflict)
+	eve.deleteAndWait(bucketKind, "photos")
+	alice.ready(bucketKind, "photos", "website: {enabled: true}")
+	alice.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	alice.awaitEvent(managed.EventReclaimed, id)
+	f.Eventually(app.Get).WithArguments(t.Context(), f.server, "object").Should(gomega.BeEquivalentTo("content"))
+	f.Expect(alice.bucket("photos").Keys).NotTo(gomega.ContainElement(gomega.HaveField("KeyID", adminapi.MarkerKeyID(0))))
+	f.Expect(f.garageKey(adminapi.MarkerKeyID(0)).Expiration).To(gomega.BeTemporally("<", time.Now()))
+
+	// The manifest changed while the GarageBucket did not exist. Only the rule that expires objects is not applied.
+	f.Eventually(func() int64 { return f.observed("photos").Objects }).Should(gomega.BeEquivalentTo(1))
+	alice.deleteAndWait(bucketKind, "photos")
+	alice.apply(bucketKind, "photos", "bucketId: %q, globalAlias: pictures, quotas: {maxObjects: 9}, "+rule, id, 1)
+	f.Expect(alice.await(bucketKind, "photos", v1beta1.ReasonAdoptionBlocked)).To(gomega.ContainSubstring("spec.lifecycle"))
+	f.Expect(f.observed("pictures")).To(gomega.And(
+		gomega.HaveField("GlobalAliases", gomega.HaveLen(1)), gomega.HaveField("Website.Enabled", false),
+		gomega.HaveField("Lifecycle", gomega.BeEmpty()), gomega.HaveField("Quotas.MaxObjects", gomega.Not(gomega.BeNil())),
+		gomega.HaveField("Markers", gomega.HaveLen(1))))
+	f.Eventually(alice.s3("app", "pictures").list).Should(gomega.Succeed())
+	alice.ready(bucketKind, "photos", "globalAlias: pictures, "+rule, 2)
+	alice.awaitEvent(events.ReasonDiscarding, "up to 1 object")
+
+	// An administrator deletes the marker key, and with it every marker.
+	f.must(f.admin.DeleteKey(t.Context(), adminapi.MarkerKeyID(0)))
+	alice.requestDriftCheck(bucketKind, "photos")
+	f.Eventually(func() []adminapi.Alias { return f.observed("pictures").Markers }).Should(gomega.HaveLen(1))
+	alice.deleteAndWait(bucketKind, "photos")
+	alice.ready(bucketKind, "photos", "")
+	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.ConsistOf(id))
+}
+
+func TestKeyRecordsSurviveTheStatus(t *testing.T) {
+	t.Parallel()
+	const (
+		expiry   = `expiresAt: "2099-01-01T00:00:00Z", `
+		rotation = "rotation: {revision: a}, "
+	)
+	var denials atomic.Int32
+	f := newFixture(t, 0)
+	transport := roundTripper(func(request *http.Request) (*http.Response, error) {
+		if endpointOf(request) == "DenyBucketKey" {
+			denials.Add(1)
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	})
+	stop := f.startOperator(nil, transport)
+	f.startServer()
+	f.ready(bucketKind, "photos", "localAliases: [{keyRef: app, alias: mine}]")
+	f.ready(bucketKind, "videos", "keyPermissions: [{keyRef: {name: app}, read: true}]")
+	f.ready(keyKind, "app", readWrite+expiry+"permissions: {createBucket: true}")
+	first := f.s3("app", "photos")
+	staleKey := read(f, "app", f.object(keyKind, "app"))
+	f.ready(keyKind, "app", readWrite+expiry+rotation+"permissions: {createBucket: true}")
+	second, before, secret := f.s3("app", "photos"), f.key("app"), f.secret("app")
+	f.Expect(f.admin.AllowBucketKey(t.Context(), adminapi.PermissionChange{
+		BucketID: f.bucket("videos").BucketID, KeyID: second.AccessKey, Permissions: adminapi.Permissions{Write: true},
+	})).Error().To(gomega.Succeed())
+	importedID, importedSecret := "GK"+managed.RandomHex(12), managed.RandomHex(32)
+	f.ready(keyKind, "imported", inlineKey+readWrite, importedID, importedSecret)
+
+	// The key comes back before its buckets, and its clients are not interrupted.
+	stop()
+	saved := []*unstructured.Unstructured{f.lose(bucketKind, "photos"), f.lose(bucketKind, "videos")}
+	f.restore(f.lose(keyKind, "app"))
+	f.lose(keyKind, "imported")
+	f.delete("Secret", "app")
+	stop = f.startOperator(nil, transport)
+	f.await(keyKind, "app", v1beta1.ReasonBucketNotReady)
+	for _, bucket := range saved {
+		f.restore(bucket)
+	}
+	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	f.Expect(denials.Load()).To(gomega.BeZero())
+	f.Expect(f.secret("app")).To(gomega.Equal(secret))
+	f.Expect(f.key("app").PreviousKey).To(gomega.Equal(before.PreviousKey))
+	f.Expect(f.key("app").ManagedGrants).To(gomega.Equal(before.ManagedGrants))
+
+	// Access is removed from the manifests during an outage, and the backup has the status from before the rotation.
+	stop()
+	f.lose(keyKind, "app")
+	f.patch(f.object(bucketKind, "photos"), `{"spec":{"localAliases":null}}`)
+	f.apply(keyKind, "app", readOnly+rotation)
+	restored := read(f, "app", f.object(keyKind, "app"))
+	restored.Object["status"] = staleKey.Object["status"]
+	f.must(f.env.Client.Status().Update(t.Context(), restored))
+	f.apply(keyKind, "imported", inlineKey+readOnly, importedID, importedSecret)
+	f.startOperator(nil, transport)
+	f.await(keyKind, "imported", v1beta1.ReasonKeyReady)
+	f.Eventually(f.s3("app", "mine").list).Should(failWith("NoSuchBucket"))
+	f.Expect([]error{first.write(), second.write(), f.s3("imported", "photos").write(), f.s3("app", "new").put("", "")}).
+		To(gomega.HaveEach(beForbidden()))
+	f.must(errors.Join(first.list(), second.list(), f.s3("app", "videos").write()))
+	f.Expect(f.garageKey(second.AccessKey).Expiration.Year()).To(gomega.Equal(2099))
+	f.ready(keyKind, "app", readOnly+"rotation: {revision: a, overlapSeconds: 0}")
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.ConsistOf(
+		gomega.HaveField("ID", second.AccessKey), gomega.HaveField("ID", importedID)))
+
+	// A deletion revokes a key that the status does not name.
+	f.must(f.env.Client.Status().Patch(t.Context(), f.object(keyKind, "app"), mergePatch(`{"status":null}`)))
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(second.list()).To(beForbidden())
+}
+
+func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(bucketKind, "photos", "")
+	for _, policy := range []string{"Retain", "Delete"} {
+		f.ready(keyKind, "app", readWrite+"deletionPolicy: %s", policy)
+		before, saved := f.secret("app"), read(f, "app", f.object("Secret", "app"))
+		if policy == "Delete" { // the key stays because its cluster is deleted first
+			f.deleteAndWait(bucketKind, "photos")
+			f.deleteAndWait(clusterKind, "garage")
+		}
+		f.deleteAndWait(keyKind, "app")
+		f.delete("Secret", "app") // as the garbage collector does
+		f.restore(saved)
+		f.apply(keyKind, "app", readWrite)
+		f.applyHandle()
+		f.ready(bucketKind, "photos", "")
+		f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+		f.Expect(f.secret("app")).To(gomega.Equal(before), policy)
+		f.must(f.s3("app", "photos").write())
+		f.Expect(metav1.IsControlledBy(read(f, "app", &corev1.Secret{}), read(f, "app", &v1beta1.GarageKey{}))).
+			To(gomega.BeTrue())
+		f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
+	}
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.BeEmpty())
+}
+
+func TestForgeryTakesNothing(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 2)
+	alice, eve := f.startTenants()
+	alice.ready(keyKind, "app", readWrite+"deletionPolicy: Retain")
+	victim, name := alice.secret("app"), f.garageKey(alice.key("app").AccessKeyID).Name
+	alice.deleteAndWait(keyKind, "app")
+
+	// Eve's Secret has Alice's credentials, and her key's name ends like a marker of Alice's.
+	eve.createSecret("app", victim)
+	eve.annotate("Secret", "app", owner.AnnotationAdopt, "GarageKey/app")
+	eve.apply(keyKind, "app", "")
+	eve.await(keyKind, "app", v1beta1.ReasonKeyConflict)
+	eve.deleteAndWait(keyKind, "app")
+	f.Expect(f.garageKey(victim["access-key-id"]).Name).To(gomega.Equal(name))
+	forged := marker.Key{Identity: alice.identity("", keyKind, "next"), Holder: "00000000"}.Name("next")
+	eve.ready(keyKind, "bait", "name: %q", forged)
+	alice.ready(keyKind, "next", "")
+	f.Expect(alice.key("next").AccessKeyID).NotTo(gomega.Equal(eve.key("bait").AccessKeyID))
+	for n := range 2 {
+		eve.apply(keyKind, fmt.Sprint("marker", n), inlineKey, adminapi.MarkerKeyID(n), managed.RandomHex(32))
+		eve.await(keyKind, fmt.Sprint("marker", n), v1beta1.ReasonInvalidSpec)
+	}
+
+	// Another installation left a bucket and a key under the same names.
+	id := alice.bucket("photos").BucketID
+	alice.deleteAndWait(bucketKind, "photos")
+	f.markBucket("photos", alice.identity("other", bucketKind, "photos"), "00000000")
+	f.editMarker(victim["access-key-id"], func(m *marker.Key) { m.Identity.ID = "other" })
+	alice.delete("Secret", "app")
+	alice.apply(bucketKind, "photos", "")
+	alice.await(bucketKind, "photos", v1beta1.ReasonBucketConflict)
+	alice.ready(keyKind, "app", "")
+	f.Expect(alice.key("app").AccessKeyID).NotTo(gomega.Equal(victim["access-key-id"]))
+	f.apply(bucketKind, "photos", "bucketId: %q", id)
+	f.Expect(f.await(bucketKind, "photos", v1beta1.ReasonBucketConflict)).To(gomega.HaveSuffix("reclaim=00000000"))
+	f.annotate(bucketKind, "photos", owner.AnnotationReclaim, "00000000")
+	f.await(bucketKind, "photos", v1beta1.ReasonBucketReady)
+}
+
+// The test writes the markers of a copy in another Kubernetes cluster.
+func TestDisplacedCopyDeletesNothing(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	kinds := map[string]string{bucketKind: "photos", keyKind: "app"}
+	f.ready(bucketKind, "photos", "deletionPolicy: Delete")
+	f.ready(keyKind, "app", readWrite)
+	app := f.s3("app", "photos")
+	displace := func() {
+		f.markBucket("photos", f.identity("", bucketKind, "photos"), "00000000")
+		f.editMarker(app.AccessKey, func(m *marker.Key) { m.Holder = "00000000" })
+	}
+
+	displace()
+	f.apply(keyKind, "app", readOnly)
+	f.apply(bucketKind, "photos", "deletionPolicy: Delete, quotas: {maxObjects: 0}")
+	for kind, name := range kinds {
+		f.Expect(f.await(kind, name, v1beta1.ReasonDisplaced)).To(gomega.HaveSuffix("reclaim=00000000"))
+	}
+	f.must(errors.Join(app.write(), app.Delete(t.Context(), f.server, "object")))
+	for kind, name := range kinds {
+		f.annotate(kind, name, owner.AnnotationReclaim, "00000000")
+		f.await(kind, name, kind[len("Garage"):]+"Ready")
+		f.Expect(read(f, name, f.object(kind, name)).GetAnnotations()).NotTo(gomega.HaveKey(owner.AnnotationReclaim))
+	}
+	f.Expect(app.write()).To(beForbidden())
+
+	// The deletions come before any drift check.
+	displace()
+	f.deleteAndWait(keyKind, "app")
+	f.deleteAndWait(bucketKind, "photos")
+	f.must(app.list())
+	f.Expect(f.unrevoked()).To(gomega.BeEmpty())
+}
+
+func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	secret, bucket := f.secret("app"), f.observed("photos")
+	stop()
+	f.Expect(f.admin.RemoveBucketAlias(t.Context(), bucket.Markers[0])).Error().To(gomega.Succeed())
+	f.Expect(f.admin.UpdateKey(t.Context(), secret["access-key-id"], adminapi.KeyUpdate{Name: "app"})).
+		Error().To(gomega.Succeed())
+	f.patch(f.object("Secret", "app"), `{"metadata":{"annotations":{"`+owner.Annotation+`":null}}}`)
+	for kind, name := range map[string]string{bucketKind: "photos", keyKind: "app"} {
+		f.must(f.env.Client.Status().Patch(t.Context(), f.object(kind, name), mergePatch(`{"status":{"holder":null}}`)))
+	}
+
+	f.startOperator(nil, nil)
+	f.Eventually(func() string { return marker.OfBucket(f.observed("photos")).Identity }).
+		Should(gomega.Equal(f.identity("", bucketKind, "photos").Digest()))
+	f.Eventually(func() owner.Identity { return marker.OfKey(f.garageKey(secret["access-key-id"])).Identity }).
+		Should(gomega.Equal(f.identity("", keyKind, "app")))
+	f.Expect(read(f, "app", &corev1.Secret{}).Annotations).To(gomega.HaveKey(owner.Annotation))
+	f.Expect(f.secret("app")).To(gomega.Equal(secret))
+}
