@@ -1,5 +1,5 @@
-# Rejects foreground and orphan deletion of a NatsCluster with JetStream. Foreground deletion removes the servers
-# before the finalizer can check for streams. Orphan deletion leaves the servers unmanaged.
+# Rejects foreground deletion of a NatsCluster with JetStream, which removes the servers before the finalizer can check
+# for streams.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -17,14 +17,13 @@ spec:
     expression: |-
       has(request.options) && has(request.options.propagationPolicy) ? string(request.options.propagationPolicy) :
       has(request.options) && has(request.options.orphanDependents) && request.options.orphanDependents ? 'Orphan' :
-      'foregroundDeletion' in oldObject.metadata.?finalizers.orValue([]) ? 'Foreground' :
-      'orphan' in oldObject.metadata.?finalizers.orValue([]) ? 'Orphan' : ''
+      'foregroundDeletion' in oldObject.metadata.?finalizers.orValue([]) ? 'Foreground' : ''
   - name: protected
     expression: "'cluster.nats.mikluko.io/jetstream-data' in oldObject.metadata.?finalizers.orValue([])"
   - name: forced
     expression: "'cluster.nats.mikluko.io/force-delete' in oldObject.metadata.?annotations.orValue({})"
   validations:
-  - expression: "!(variables.policy in ['Foreground', 'Orphan']) || !variables.protected || variables.forced"
+  - expression: "variables.policy != 'Foreground' || !variables.protected || variables.forced"
     reason: Forbidden
     messageExpression: |-
       'NatsCluster ' + oldObject.metadata.name + ' may have streams, and propagation policy ' + variables.policy +

@@ -22,7 +22,7 @@ func TestLostServerGetsTheAcknowledgementThatTheControllerExpects(t *testing.T) 
 		cluster.Spec.Auth = &v1beta1.Auth{SystemCredentials: &natsv1beta1.Credentials{}}
 		pvc.Name, pvc.UID, pvc.Labels = "data-q-1-0", "volume", labels
 		api := fake.NewClientBuilder().WithObjects(pvc).Build()
-		servers, known := observe.Read(t.Context(), api, cluster).Get()
+		servers, known := observe.Read(t.Context(), api, "", cluster).Get()
 		request := &Request{Cluster: &status.Cluster{Object: cluster}}
 		request, err := request.replaceServer(t.Context(), api, &status.Member{Name: "q-1"}, Options{Lost: true})
 		if err != nil || !known {

@@ -48,7 +48,9 @@ func TestDeletionGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
-	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To delete the cluster anyway, " +
+	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To keep the cluster, apply its " +
+		"manifest again; with a tool other than kubectl or Flux, first run kubectl delete natscluster demo -n " +
+		l.namespace + " --cascade=orphan. To delete the cluster anyway, " +
 		"run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
 	if diff := cmp.Diff(want, condition(blocked, v1beta1.ConditionDeleting).Message); diff != "" {
 		t.Error(diff)
@@ -123,8 +125,8 @@ func TestDeletionInTheForeground(t *testing.T) {
 		{OrphanDependents: new(true)}, // deprecated, but the API server still accepts it
 	} {
 		l.Expect(l.client.Delete(t.Context(), l.cluster("demo"), &client.DeleteOptions{
-			Raw: orphan, PropagationPolicy: orphan.PropagationPolicy,
-		})).To(gomega.Satisfy(apierrors.IsForbidden))
+			Raw: orphan, PropagationPolicy: orphan.PropagationPolicy, DryRun: []string{metav1.DryRunAll},
+		})).To(gomega.Succeed())
 	}
 	if err := l.client.Delete(t.Context(), l.cluster("demo"), client.DryRunAll); err != nil {
 		t.Errorf("in the background: %v", err)

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -49,6 +50,8 @@ const (
 	// controllerNamespace is the value of Reconciler.Namespace.
 	controllerNamespace = "holdfast"
 )
+
+var exporter = render.ExporterDefaults{Repository: "natsio/prometheus-nats-exporter", Tag: "0.20.2"}
 
 // lab is a test's own namespace with its controller and simulated kubelet.
 type lab struct {
@@ -95,6 +98,8 @@ func (l *lab) startKubelet() {
 type controllerOptions struct {
 	// everywhere watches all namespaces with a ClusterRole. Parallel tests must not use it.
 	everywhere bool
+	// ownerID is the installation.
+	ownerID owner.ID
 	// also is an additional namespace to watch.
 	also string
 	// monitor, clock and transport replace the real ones.
@@ -146,12 +151,12 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clustercontroller.Reconciler {
 	pool := l.systemPool()
 	reconciler := &clustercontroller.Reconciler{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: o.monitor, Clock: o.clock,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: o.monitor, Clock: o.clock, OwnerID: o.ownerID,
 		System: observe.Pooled(pool), Disconnect: pool.Forget,
 		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: l.log.logger()},
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,
-		Exporter:  render.ExporterDefaults{Repository: "natsio/prometheus-nats-exporter", Tag: "0.20.2"},
+		Exporter:  exporter,
 	}
 	if o.system != nil {
 		reconciler.System = o.system(reconciler.System)

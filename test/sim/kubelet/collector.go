@@ -3,12 +3,14 @@ package kubelet
 import (
 	"context"
 	"errors"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
 
 // collected lists the kinds that are garbage-collected with their owner.
@@ -73,6 +75,9 @@ func (k *Kubelet) isGone(ctx context.Context, owner *metav1.OwnerReference) (boo
 		object := metadataOf(schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind))
 		err := reader.Get(ctx, types.NamespacedName{Namespace: k.namespace, Name: owner.Name}, object)
 		switch {
+		case err == nil && object.UID == owner.UID && slices.Contains(object.Finalizers, metav1.FinalizerOrphanDependents):
+			object.SetGroupVersionKind(schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind))
+			return false, k.orphan(ctx, object)
 		case err == nil && object.UID == owner.UID:
 			return false, foregroundRefused(object)
 		case err != nil && !apierrors.IsNotFound(err):
@@ -82,13 +87,37 @@ func (k *Kubelet) isGone(ctx context.Context, owner *metav1.OwnerReference) (boo
 	return true, nil
 }
 
-// foregroundRefused returns an error for foreground or orphan deletion, which is not simulated and would never finish.
-func foregroundRefused(owner *metav1.PartialObjectMetadata) error {
-	for _, finalizer := range owner.Finalizers {
-		if finalizer == metav1.FinalizerDeleteDependents || finalizer == metav1.FinalizerOrphanDependents {
-			return errors.New(owner.Kind + " " + owner.Name + " was deleted with " + finalizer +
-				": only background deletion is simulated")
+// orphan removes the references to owner, and then the finalizer that waits for that.
+func (k *Kubelet) orphan(ctx context.Context, owner *metav1.PartialObjectMetadata) error {
+	isOwner := func(reference metav1.OwnerReference) bool { return reference.UID == owner.UID }
+	for _, gvk := range collected {
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(gvk)
+		if err := k.client.List(ctx, list, client.InNamespace(k.namespace)); err != nil {
+			return err
 		}
+		for _, object := range list.Items {
+			if !slices.ContainsFunc(object.OwnerReferences, isOwner) {
+				continue
+			}
+			object.SetGroupVersionKind(gvk)
+			next := object.DeepCopy()
+			next.OwnerReferences = slices.DeleteFunc(next.OwnerReferences, isOwner)
+			if err := k.client.Patch(ctx, next, client.MergeFrom(&object)); client.IgnoreNotFound(err) != nil {
+				return err
+			}
+		}
+	}
+	next := owner.DeepCopy()
+	controllerutil.RemoveFinalizer(next, metav1.FinalizerOrphanDependents)
+	return client.IgnoreNotFound(
+		k.client.Patch(ctx, next, client.MergeFromWithOptions(owner, client.MergeFromWithOptimisticLock{})))
+}
+
+// foregroundRefused returns an error for foreground deletion, which is not simulated and would never finish.
+func foregroundRefused(owner *metav1.PartialObjectMetadata) error {
+	if slices.Contains(owner.Finalizers, metav1.FinalizerDeleteDependents) {
+		return errors.New(owner.Kind + " " + owner.Name + " was deleted in the foreground, which is not simulated")
 	}
 	return nil
 }

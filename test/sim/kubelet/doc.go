@@ -16,5 +16,5 @@
 //   - StatefulSets have at most one replica. PVCs bind immediately to a directory with no size limit. Expansion takes
 //     half a second and passes through FileSystemResizePending. StorageClasses matter only to API server admission.
 //   - A crashed server restarts immediately the first time, then after 1, 2 and 4 seconds.
-//   - Only background deletion of owners is supported.
+//   - Foreground deletion is not supported. An orphan deletion finishes only if the owner has a dependent.
 package kubelet

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -35,6 +36,11 @@ func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *snaps
 	step := k.ownClaims(ctx, set, pod, w)
 	switch {
 	case step != nil: // PVC ownership must be updated before the Pod is deleted
+	case foreign && adoptable(set, w) != nil:
+		adopted := adoptable(set, w).DeepCopy()
+		adopted.OwnerReferences = append(adopted.OwnerReferences,
+			*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")))
+		step = k.client.Update(ctx, adopted)
 	case foreign:
 		step = fmt.Errorf("the Pod %s-0 exists and has another controller", set.Name)
 	case pod == nil && replicas == 1:
@@ -62,6 +68,17 @@ func podOf(set *appsv1.StatefulSet, w *snapshot) (pod *corev1.Pod, foreign bool)
 		return nil, true
 	}
 	return &w.pods.Items[i], false
+}
+
+// adoptable returns the StatefulSet's Pod if it has no controller and matches the selector, or nil.
+func adoptable(set *appsv1.StatefulSet, w *snapshot) *corev1.Pod {
+	for i := range w.pods.Items {
+		if pod := &w.pods.Items[i]; pod.Name == set.Name+"-0" && metav1.GetControllerOf(pod) == nil &&
+			labels.SelectorFromSet(set.Spec.Selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
+			return pod
+		}
+	}
+	return nil
 }
 
 func outdated(set *appsv1.StatefulSet, pod *corev1.Pod, revision string) bool {

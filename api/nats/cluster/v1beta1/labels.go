@@ -46,6 +46,11 @@ const (
 	AnnotationRestartPod = "cluster.nats.mikluko.io/restart-pod"
 	// AnnotationForceDelete allows a NatsCluster to be deleted although it still has streams. Its value is ignored.
 	AnnotationForceDelete = "cluster.nats.mikluko.io/force-delete"
+	// AnnotationDeletionPending is the UID of a NatsCluster whose deletion can be cancelled by applying its manifest.
+	AnnotationDeletionPending = "cluster.nats.mikluko.io/deletion-pending"
+	// AnnotationHistory is a copy of a server's safety records as JSON, which outlives the status. It is on the server's
+	// PVC, or on its StatefulSet if it has none.
+	AnnotationHistory = "cluster.nats.mikluko.io/history"
 	// AnnotationAllowMetaGroupChange on a NatsCluster overrides a check that protects the meta group of a supercluster.
 	// Its value is a comma-separated list of join:MEMBER, leave:MEMBER and start:UID, which the Progressing message
 	// provides. If two meta groups meet, the streams of one are deleted.

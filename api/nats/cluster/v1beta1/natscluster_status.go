@@ -34,6 +34,16 @@ type NatsClusterStatus struct {
 	// neverReady is true until the first server becomes ready. Until then, every field of the spec can be corrected.
 	// +optional
 	NeverReady *bool `json:"neverReady,omitempty"`
+	// retainedData is true while neverReady is, if a PVC has data from an earlier NatsCluster.
+	// +optional
+	RetainedData *bool `json:"retainedData,omitempty"`
+	// leftoverPVCs lists the PVCs of removed servers that were not deleted, because they lack the server's labels.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=128
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=253
+	LeftoverPVCs []string `json:"leftoverPVCs,omitempty"`
 	// endpoints are the addresses of the NATS cluster.
 	// +optional
 	Endpoints Endpoints `json:"endpoints,omitzero"`

@@ -705,6 +705,16 @@ func (in *NatsClusterStatus) DeepCopyInto(out *NatsClusterStatus) {
 		*out = new(bool)
 		**out = **in
 	}
+	if in.RetainedData != nil {
+		in, out := &in.RetainedData, &out.RetainedData
+		*out = new(bool)
+		**out = **in
+	}
+	if in.LeftoverPVCs != nil {
+		in, out := &in.LeftoverPVCs, &out.LeftoverPVCs
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	out.Endpoints = in.Endpoints
 	out.Config = in.Config
 	if in.Rollout != nil {

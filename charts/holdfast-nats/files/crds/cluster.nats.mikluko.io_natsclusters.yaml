@@ -2033,6 +2033,16 @@ spec:
                 - connectionNamespace
                 - connectionName
                 x-kubernetes-list-type: map
+              leftoverPVCs:
+                description: leftoverPVCs lists the PVCs of removed servers that were
+                  not deleted, because they lack the server's labels.
+                items:
+                  maxLength: 253
+                  minLength: 1
+                  type: string
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: set
               neverReady:
                 description: neverReady is true until the first server becomes ready.
                   Until then, every field of the spec can be corrected.
@@ -2116,6 +2126,10 @@ spec:
                 format: int32
                 minimum: 0
                 type: integer
+              retainedData:
+                description: retainedData is true while neverReady is, if a PVC has
+                  data from an earlier NatsCluster.
+                type: boolean
               rollout:
                 description: rollout records the rolling restart in progress. It is
                   absent otherwise.

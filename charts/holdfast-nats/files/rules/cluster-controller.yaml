@@ -1,7 +1,8 @@
 # RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
+# Kubernetes cannot cancel a deletion, so the controller creates a NatsCluster again if it is applied while it waits.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
-  verbs: [get, list, watch, patch]
+  verbs: [get, list, watch, create, patch]
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters/status]
   verbs: [update]

@@ -41,7 +41,7 @@ const (
 // all foreign objects together.
 func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (Result, outcome.Outcome) {
 	if env.DryRun {
-		plan := Decide(readInput(ctx, env.Live, env.Live, cluster), env.Clock.Now())
+		plan := Decide(readInput(ctx, env.Applier, cluster), env.Clock.Now())
 		if err := apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign); len(plan.Foreign) > 0 {
 			return plan.Result, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
 		}
@@ -91,11 +91,9 @@ func Ensure(
 	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time,
 ) (Result, error) {
 	for range maxSteps {
-		in := readInput(ctx, applier.Client, applier.Reader, cluster)
-		if in.SelfSigned != nil {
-			if secret, _ := in.SelfSigned.TLS.Secret.Get(); secret != nil {
-				in.SelfSigned.Edited = !applier.Owns(secret, "data", corev1.TLSCertKey)
-			}
+		in := readInput(ctx, applier, cluster)
+		if err := in.SelfSigned.reclaim(ctx, applier, cluster); err != nil {
+			return Result{}, err
 		}
 		plan := Decide(in, now)
 		if len(plan.Foreign) > 0 {
@@ -111,6 +109,24 @@ func Ensure(
 	return Result{}, fmt.Errorf(
 		"the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
+}
+
+// reclaim takes back the Secrets and sets Edited. s may be nil.
+func (s *SelfSigned) reclaim(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster) error {
+	if s == nil {
+		return nil
+	}
+	if secret, _ := s.TLS.Secret.Get(); secret != nil {
+		s.Edited = !applier.Intact(secret, "data", corev1.TLSCertKey)
+	}
+	for _, of := range []Reference{s.CA, s.TLS} {
+		if secret, _ := of.Secret.Get(); secret != nil {
+			if _, err := applier.Reclaim(ctx, cluster, secret); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // act writes one Secret. The write fails if the Secret changed after it was read.
@@ -139,6 +155,10 @@ func act(
 	}
 	note := actionNotes[action.Kind] + " in Secret " + name
 	recorder.Action(cluster, secret, "RouteCertificateUpdated", string(action.Kind), note)
+	if mounted, _ := in.SelfSigned.TLS.Secret.Get(); action.Kind == CreateCA && mounted != nil {
+		recorder.Warning(cluster, secret, "RouteCALost", string(action.Kind), "The key in Secret "+name+
+			" was missing and has been replaced. The servers restart one at a time to trust the new CA.")
+	}
 	return nil
 }
 

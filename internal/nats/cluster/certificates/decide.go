@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -139,7 +138,7 @@ func (in Input) decideSelfSigned(plan *Plan, now time.Time) {
 				fmt.Sprintf("Secret %s cannot be read: %s", of.Name, of.Secret.Why()))
 			return
 		}
-		if secret != nil && !in.controls(secret) {
+		if secret != nil && !in.Owns(secret) {
 			plan.Foreign = append(plan.Foreign, of.Name)
 		}
 	}
@@ -196,13 +195,6 @@ func (in Input) renew(ca authority, current bundle, now time.Time) *Action {
 		return ca.issue(nil, now)
 	}
 	return ca.issue(current.otherCAs(ca, now), now)
-}
-
-// controls reports whether this NatsCluster controls the Secret. Comparing UIDs excludes a deleted namesake.
-func (in Input) controls(secret *corev1.Secret) bool {
-	return slices.ContainsFunc(secret.OwnerReferences, func(o metav1.OwnerReference) bool {
-		return o.Controller != nil && *o.Controller && o.UID == in.UID
-	})
 }
 
 // bootstrapCA plans the first CA. If servers are already running, both Secrets were lost and a new CA would isolate

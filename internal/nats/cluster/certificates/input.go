@@ -4,21 +4,23 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // Input is the observed state that Decide uses.
 type Input struct {
-	// Cluster and UID identify the NatsCluster. UID is compared with the Secrets' owner references.
+	// Cluster is the name of the NatsCluster.
 	Cluster string
-	UID     types.UID
+	// Owns reports whether a Secret is the cluster's own.
+	Owns func(*corev1.Secret) bool
 	// Replicas is the number of planned servers.
 	Replicas int
 	// Client and Routes are the Secrets that the spec references, or nil if unset.
@@ -49,20 +51,20 @@ type SelfSigned struct {
 	Servers fact.Fact[observe.Servers]
 }
 
-func caSecretName(cluster string) string { return cluster + "-routes-ca" }
-
 // readInput reads the Secrets from the API server and the servers from the cache.
-func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) Input {
+func readInput(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster) Input {
 	read := func(name string) Reference {
 		return Reference{
-			Name: name, Secret: fact.Object[corev1.Secret](ctx, live,
+			Name: name, Secret: fact.Object[corev1.Secret](ctx, applier.Reader,
 				client.ObjectKey{Namespace: cluster.Namespace, Name: name}),
 		}
 	}
 	spec := cluster.Spec
 	in := Input{
-		Cluster:     cluster.Name,
-		UID:         cluster.UID,
+		Cluster: cluster.Name,
+		Owns: func(secret *corev1.Secret) bool {
+			return applier.Identity(cluster).Relation(cluster, secret) != owner.Unrelated
+		},
 		Replicas:    int(spec.Replicas),
 		RouteDomain: render.RouteDomain(cluster),
 		Listeners:   map[string]Reference{},
@@ -87,9 +89,9 @@ func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1
 		return in
 	}
 	in.SelfSigned = &SelfSigned{
-		CA:      read(caSecretName(cluster.Name)),
+		CA:      read(render.RoutesCASecretName(cluster.Name)),
 		TLS:     read(render.RoutesSecretName(cluster.Name)),
-		Servers: observe.Read(ctx, cached, cluster),
+		Servers: observe.Read(ctx, applier.Client, applier.OwnerID, cluster),
 	}
 	return in
 }

@@ -85,7 +85,10 @@ func (l *lab) input() Input {
 		known = fact.Unknown[observe.Servers](l.unknown)
 	}
 	return Input{
-		Cluster: "demo", UID: testUID, Replicas: 3, RouteDomain: testDomain,
+		Cluster: "demo", Replicas: 3, RouteDomain: testDomain,
+		Owns: func(secret *corev1.Secret) bool {
+			return metav1.IsControlledBy(secret, &metav1.ObjectMeta{UID: testUID})
+		},
 		SelfSigned: &SelfSigned{
 			CA:      Reference{Name: caName, Secret: fact.Known(l.ca)},
 			TLS:     Reference{Name: tlsName, Secret: fact.Known(l.tls)},

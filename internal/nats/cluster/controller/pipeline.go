@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/encryption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -45,7 +46,7 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 		Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest, OwnerID: r.OwnerID,
 	}
 	failure := kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation,
-		v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)
+		v1beta1.ConditionProgressing, v1beta1.ReasonReconcileFailed)
 	return &reconciliation{
 		Reconciler: r, cluster: cluster, report: status.Report{Cluster: cluster, Failure: kitstatus.Failure{Before: failure}},
 		env: step.Env{
@@ -59,8 +60,14 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 	if !rc.env.DryRun { // first, so that no other step can delay it
 		rc.report.Withdrawal = withdraw.Run(ctx, rc.env, rc.cluster)
 	}
+	cancellation := deletion.Cancel(ctx, rc.env, rc.cluster) // before the slow observation, to notice an early apply
+	if cancellation.Kind() == outcome.KindWait {
+		return cancellation
+	}
 	snap := rc.env.NATS.Snapshot(ctx, rc.Client)
-	rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled
+	if rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled; cancellation.Stops() {
+		return cancellation
+	}
 	if rc.report.Deletion, out = deletion.Run(ctx, rc.env, snap); out.Stops() { // before any server is created
 		return out
 	}
@@ -74,6 +81,9 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 func (rc *reconciliation) converge(
 	ctx context.Context, snap observe.Snapshot,
 ) (certs certificates.Result, _ outcome.Outcome) {
+	if out := reclaim.Run(ctx, rc.env, snap); out.Stops() {
+		return certs, out
+	}
 	budget, out := rc.protect(ctx, snap)
 	if out.Stops() {
 		return certs, out
@@ -143,6 +153,9 @@ func (rc *reconciliation) resolve(ctx context.Context, snap observe.Snapshot) (s
 	rc.report.Resolved, spec.LeafRemotes, spec.Preloads = remotes, remotes.Remotes, remotes.Preloads
 	spec.supercluster = links.Supercluster(rc.cluster, remotes, connections)
 	if spec.SecretConfig, out = workload.ReadExtraConfig(ctx, rc.Live, rc.cluster); out.Stops() {
+		return spec, out
+	}
+	if spec.ExtraFiles, out = workload.ReadExtraFiles(ctx, rc.Live, snap); out.Stops() {
 		return spec, out
 	}
 	var blocker *workload.Blocker

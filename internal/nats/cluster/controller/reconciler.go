@@ -3,6 +3,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -79,6 +80,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
 	rc := newReconciliation(r, cluster.DeepCopy())
 	rc.env.DryRun = true
+	rc.cluster.UID = cmp.Or(rc.cluster.UID, "preview") // owner references need one
 	out := rc.explain(rc.run(ctx))
 	return status.Preview(rc.report, out.Kind() == outcome.KindFailed)
 }
@@ -90,5 +92,5 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta1.NatsCluster)
 
 // Observer returns a new observer of the cluster's servers.
 func (r *Reconciler) Observer(cluster *v1beta1.NatsCluster) *observe.Observer {
-	return &observe.Observer{Cluster: cluster, Live: r.Live, Monitor: r.Monitor, Accounts: r.System}
+	return &observe.Observer{Cluster: cluster, OwnerID: r.OwnerID, Live: r.Live, Monitor: r.Monitor, Accounts: r.System}
 }

@@ -6,6 +6,9 @@
 // the only replica of a stream, so it blocks deletion. So does a server that has not loaded an account or a stream, and
 // one with only its PVC left while others run.
 //
+// A waiting deletion can be cancelled without stopping a server. Applying the manifest again makes Cancel replace the
+// NatsCluster with a new one, which takes the objects back (ADR 0039). An orphan deletion finishes at once.
+//
 // Deleted servers remain in the meta group. A member of a supercluster therefore also waits until the online servers of
 // the other members are a majority of that group.
 //
@@ -13,6 +16,8 @@
 //
 // Crash: each action is one write, derived from observed state. Stale cache: the servers' objects are read from the API
 // server, and the write has a resourceVersion precondition. Two leaders: that precondition fails one of them.
+//
+// A crash in Cancel either repeats it, or leaves running servers that the next apply takes back.
 //
 // Three cases are not covered: a stream created between the last observation and the write, another member that was
 // deleted but still runs, and foreground deletion, where Kubernetes deletes dependents regardless of finalizers.
@@ -53,6 +58,8 @@ type Input struct {
 	NeverReady bool
 	// Forced is true if the force-delete annotation is set.
 	Forced bool
+	// Orphaned is true if the servers have StatefulSets but the cluster controls none, so that its deletion stops none.
+	Orphaned bool
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
 	// EverUp marks the servers that status records as having run.
@@ -92,7 +99,7 @@ func Decide(in Input) Plan {
 		return Plan{Action: RemoveFinalizer}
 	case !in.Deleting || !in.HasFinalizer:
 		return Plan{}
-	case in.Forced:
+	case in.Forced, in.Orphaned:
 		return Plan{Action: RemoveFinalizer}
 	}
 	return in.checkServers()
@@ -171,17 +178,22 @@ func (in Input) checkStreams() Plan {
 	}
 	return Plan{
 		Reason: v1beta1.ReasonJetStreamDataRemains,
-		Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. To delete the cluster anyway, run: %s",
-			count, in.Cluster, msgfmt.Names(streams), in.forceCommand()),
+		Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. %s",
+			count, in.Cluster, msgfmt.Names(streams), in.waysOut()),
 	}
 }
 
 func (in Input) notObserved(why string) Plan {
 	return Plan{
-		Reason: v1beta1.ReasonObservationFailed,
-		Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. To delete the cluster anyway, run: %s",
-			in.Cluster, why, in.forceCommand()),
+		Reason:  v1beta1.ReasonObservationFailed,
+		Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. %s", in.Cluster, why, in.waysOut()),
 	}
+}
+
+func (in Input) waysOut() string {
+	return fmt.Sprintf("To keep the cluster, apply its manifest again; with a tool other than kubectl or Flux, first "+
+		"run kubectl delete natscluster %s -n %s --cascade=orphan. To delete the cluster anyway, run: %s",
+		in.Cluster, in.Namespace, in.forceCommand())
 }
 
 func (in Input) forceCommand() string {
@@ -217,11 +229,11 @@ const CauseForced = "the deletion is forced"
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcome.Outcome) {
 	cluster, in := snap.Cluster, newInput(ctx, env, snap)
 	plan := Decide(in)
-	if plan.Action == RemoveFinalizer && in.Deleting && in.Forced {
+	if plan.Action == RemoveFinalizer && in.Deleting && in.Forced && !in.Orphaned {
 		plan.Loss = forcedLoss(snap)
 	}
 	if plan.Action != "" && !env.DryRun {
-		if err := act(ctx, env, cluster, plan, in.Forced); err != nil {
+		if err := act(ctx, env, cluster, plan, in); err != nil {
 			return plan, outcome.Failed(err)
 		}
 	}
@@ -243,8 +255,10 @@ func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 		Deleting:     !cluster.DeletionTimestamp.IsZero(),
 		Forced:       metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationForceDelete),
 	}
-	if in.Deleting && in.HasFinalizer && !in.Forced {
-		observed, err := env.NATS.Groups(ctx, snap.Known())
+	in.Orphaned = in.Deleting && orphaned(snap)
+	if in.Deleting && in.HasFinalizer && !in.Forced && !in.Orphaned {
+		// A prune deletes the system credentials together with the cluster.
+		observed, err := env.NATS.GroupsAnyway(ctx, snap.Known())
 		if in.Streams, in.Settled = observed.Streams(), settled.Judge(observed); err != nil {
 			in.Streams = fact.Unknown[[]string](err.Error())
 		}
@@ -252,21 +266,38 @@ func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 	return in
 }
 
+// orphaned returns Input.Orphaned.
+func orphaned(snap observe.Snapshot) bool {
+	found := false
+	for _, server := range snap.Known() {
+		if server.StatefulSet != nil && metav1.IsControlledBy(server.StatefulSet, snap.Cluster) {
+			return false
+		}
+		found = found || server.StatefulSet != nil || server.OtherSet != nil
+	}
+	// Until the garbage collector has finished, another request could still delete the remaining objects.
+	return found && !slices.Contains(snap.Cluster.Finalizers, metav1.FinalizerOrphanDependents)
+}
+
 // dependentsReleased reports whether the garbage collector is deleting or orphaning the cluster's objects.
 func dependentsReleased(snap observe.Snapshot) bool {
 	return slices.Contains(snap.Cluster.Finalizers, metav1.FinalizerDeleteDependents) ||
 		slices.Contains(snap.Cluster.Finalizers, metav1.FinalizerOrphanDependents) ||
-		slices.ContainsFunc(snap.Known(), func(s observe.Server) bool { return s.Pod != nil && s.StatefulSet == nil })
+		slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
+			return s.Pod != nil && (s.StatefulSet == nil || !metav1.IsControlledBy(s.StatefulSet, snap.Cluster))
+		})
 }
 
 // act changes the finalizer with a resourceVersion precondition and updates cluster in place.
-func act(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, plan Plan, forced bool) error {
+func act(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, plan Plan, in Input) error {
 	change := controllerutil.RemoveFinalizer
 	reason, note := "FinalizerRemoved", "Removed the finalizer: no server is serving streams"
 	if plan.Action == AddFinalizer {
 		change = controllerutil.AddFinalizer
 		reason, note = "FinalizerAdded", "Added the finalizer that blocks deletion while streams exist"
-	} else if forced {
+	} else if in.Orphaned {
+		note = "Removed the finalizer: the servers keep running, and a NatsCluster with this name takes them back"
+	} else if in.Forced {
 		reason = "DeletionForced"
 		note = "Removed the finalizer without checking for streams, as requested by " + v1beta1.AnnotationForceDelete
 	}

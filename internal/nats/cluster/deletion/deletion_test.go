@@ -38,7 +38,9 @@ func deleted(changes ...func(*Input)) Input {
 }
 
 func TestDecide(t *testing.T) {
-	const order = "kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-delete="
+	const order = "To keep the cluster, apply its manifest again; with a tool other than kubectl or Flux, first run " +
+		"kubectl delete natscluster demo -n apps --cascade=orphan. To delete the cluster anyway, run: " +
+		"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-delete="
 	streams := func(names ...string) func(*Input) { return func(in *Input) { in.Streams = fact.Known(names) } }
 	silent := func(in *Input) { in.Streams = fact.Unknown[[]string]("demo-1 does not answer") }
 	servers := func(list ...observe.Server) func(*Input) {
@@ -58,12 +60,12 @@ func TestDecide(t *testing.T) {
 	release, remains := Plan{Action: RemoveFinalizer}, func(message string) Plan {
 		return Plan{
 			Reason:  v1beta1.ReasonJetStreamDataRemains,
-			Message: message + ". Move or delete the streams. To delete the cluster anyway, run: " + order,
+			Message: message + ". Move or delete the streams. " + order,
 		}
 	}
 	unknown := func(why string) Plan {
 		return Plan{Reason: v1beta1.ReasonObservationFailed, Message: "Cannot list the streams on NATS cluster demo: " + why +
-			". To delete the cluster anyway, run: " + order}
+			". " + order}
 	}
 	for name, tc := range map[string]struct {
 		world Input
@@ -87,8 +89,9 @@ func TestDecide(t *testing.T) {
 		"unknown servers": {
 			deleted(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list"),
 		},
-		"unknown, forced": {deleted(silent, forced), release},
-		"streams, forced": {deleted(streams("a"), forced), release},
+		"unknown, forced":   {deleted(silent, forced), release},
+		"streams, orphaned": {deleted(streams("a"), func(in *Input) { in.Orphaned = true }), release},
+		"streams, forced":   {deleted(streams("a"), forced), release},
 		"no server left": {
 			deleted(silent, servers(observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}})), release,
 		},

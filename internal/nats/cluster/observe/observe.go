@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
@@ -36,6 +37,9 @@ type Server struct {
 	ConfigMap   *corev1.ConfigMap
 	Pod         *corev1.Pod
 	PVC         *corev1.PersistentVolumeClaim
+	// OtherSet and OtherPVC have the server's name, but are not the cluster's to use.
+	OtherSet *appsv1.StatefulSet
+	OtherPVC *corev1.PersistentVolumeClaim
 	// MissingSecret names a mounted Secret that does not exist. It is set only while the server is stopped.
 	MissingSecret string
 	// Cause is what Kubernetes reports about a missing or stopped Pod, or "". FindCauses sets it.
@@ -92,8 +96,15 @@ func LastSeen(cluster *v1beta1.NatsCluster, server string) v1beta1.ServerStatus 
 	return v1beta1.ServerStatus{}
 }
 
-// Read lists the servers' objects by label. It omits StatefulSets and ConfigMaps that the cluster does not control.
-func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster) fact.Fact[Servers] {
+// Owns reports whether the cluster controls the object or can take it back. It is false for an object that is still
+// controlled by a deleted namesake, because the garbage collector is about to delete it.
+func Owns(id owner.ID, cluster *v1beta1.NatsCluster, object metav1.Object) bool {
+	relation := id.Of(v1beta1.KindNatsCluster, cluster).Relation(cluster, object)
+	return relation == owner.Controlled || relation == owner.Orphaned && metav1.GetControllerOfNoCopy(object) == nil
+}
+
+// Read lists the servers' objects by label. It omits those that do not belong to the cluster in the installation id.
+func Read(ctx context.Context, reader client.Reader, id owner.ID, cluster *v1beta1.NatsCluster) fact.Fact[Servers] {
 	var (
 		sets       appsv1.StatefulSetList
 		configs    corev1.ConfigMapList
@@ -119,12 +130,14 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 		return byOrdinal[ordinal]
 	}
 	for i := range sets.Items {
-		if set := &sets.Items[i]; metav1.IsControlledBy(set, cluster) {
+		if set := &sets.Items[i]; Owns(id, cluster, set) {
 			at(set.Name, "", "").StatefulSet = set
+		} else {
+			at(set.Name, "", "").OtherSet = set
 		}
 	}
 	for i := range configs.Items {
-		if config := &configs.Items[i]; metav1.IsControlledBy(config, cluster) {
+		if config := &configs.Items[i]; Owns(id, cluster, config) {
 			at(config.Name, "", "-config").ConfigMap = config
 		}
 	}
@@ -132,7 +145,7 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 		at(pods.Items[i].Name, "", "-0").Pod = hideConfigErrors(&pods.Items[i])
 	}
 	for i := range pvcs.Items {
-		at(pvcs.Items[i].Name, "data-", "-0").PVC = &pvcs.Items[i]
+		at(pvcs.Items[i].Name, "data-", "-0").setPVC(id, cluster, &pvcs.Items[i])
 	}
 	servers := make(Servers, 0, len(byOrdinal))
 	for _, server := range byOrdinal {
@@ -178,9 +191,9 @@ func (s Servers) FindCauses(ctx context.Context, live client.Reader) {
 // ReadNamed is like Read, but also finds StatefulSets and Pods that lost their labels. It sends two extra requests for
 // each named server that appears to have neither.
 func ReadNamed(
-	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, names []string,
+	ctx context.Context, reader client.Reader, id owner.ID, cluster *v1beta1.NatsCluster, names []string,
 ) fact.Fact[Servers] {
-	listed := Read(ctx, reader, cluster)
+	listed := Read(ctx, reader, id, cluster)
 	servers, known := listed.Get()
 	if !known {
 		return listed
@@ -199,36 +212,6 @@ func ReadNamed(
 	}
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	return fact.Known(servers)
-}
-
-// FindPVCs adds unlabelled PVCs to the named servers that have no StatefulSet yet, because a new StatefulSet reuses any
-// PVC with the right name. It treats a PVC without the controller's annotations as pre-provisioned and skips it.
-func FindPVCs(
-	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers Servers, names []string,
-) fact.Fact[Servers] {
-	found := slices.Clone(servers)
-	for _, name := range names {
-		server := servers.Get(name)
-		if server.StatefulSet != nil || server.PVC != nil {
-			continue
-		}
-		pvc := &corev1.PersistentVolumeClaim{}
-		switch err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}, pvc); {
-		case apierrors.IsNotFound(err):
-			continue
-		case err != nil:
-			return fact.Unknown[Servers](fmt.Sprintf("cannot read the PVC of %s: %v", name, err))
-		}
-		if cmp.Or(pvc.Annotations[v1beta1.AnnotationStandalone], pvc.Annotations[v1beta1.AnnotationSystemAccount],
-			pvc.Annotations[v1beta1.AnnotationEncryptionKey]) == "" {
-			continue
-		}
-		server.PVC = pvc
-		server.Ordinal, _ = ordinalOf(name, cluster.Name+"-", "")
-		found = append(slices.DeleteFunc(found, func(s Server) bool { return s.Name == name }), server)
-	}
-	slices.SortFunc(found, func(a, b Server) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
-	return fact.Known(found)
 }
 
 func (s *Server) readNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster) error {
@@ -367,9 +350,10 @@ func (s Server) AwaitsRestart() bool {
 // PodRefused reports whether the API server refuses to create the Pod or its PVC.
 func (s Server) PodRefused() bool { return s.Pod == nil && s.Cause != "" }
 
-// PVCUnbound reports whether the PVC has never had a volume, and therefore has no data.
+// PVCUnbound reports whether the PVC has never had a volume, and is not waiting for a restore tool to fill one.
 func (s Server) PVCUnbound() bool {
-	return s.PVC != nil && s.PVC.Status.Phase == corev1.ClaimPending && s.PVC.Spec.VolumeName == "" && !s.HasRun()
+	return s.PVC != nil && s.PVC.Status.Phase == corev1.ClaimPending && s.PVC.Spec.VolumeName == "" && !s.HasRun() &&
+		!s.History().HasData()
 }
 
 // NotServing returns why the Pod is not ready, or "". Unlike NotReady, it accepts an outdated template.

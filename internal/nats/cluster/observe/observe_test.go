@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 var demo = &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo", UID: types.UID("u1")}}
@@ -54,7 +55,7 @@ func TestRead(t *testing.T) {
 		&corev1.PersistentVolumeClaim{ObjectMeta: meta("demo-2-0", "")},
 	}
 	api := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(objects...).Build()
-	servers, known := Read(t.Context(), api, demo).Get()
+	servers, known := Read(t.Context(), api, "", demo).Get()
 	if !known {
 		t.Fatal("the servers are unknown")
 	}
@@ -68,6 +69,7 @@ func TestRead(t *testing.T) {
 		got = append(got, shape{s.Name, s.Ordinal, s.StatefulSet != nil, s.ConfigMap != nil, s.Pod != nil, s.PVC != nil})
 	}
 	want := []shape{
+		{"demo-0", 0, false, false, false, false}, {"demo-1", 1, false, false, false, false},
 		{"demo-2", 2, true, true, true, true}, {"demo-3", 3, false, false, false, true},
 		{"demo-10", 10, true, false, false, false},
 	}
@@ -100,7 +102,7 @@ func TestReadNamed(t *testing.T) {
 			return c.Get(ctx, key, into, opts...)
 		},
 	})
-	servers, _ := ReadNamed(t.Context(), counted, demo, []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}).Get()
+	servers, _ := ReadNamed(t.Context(), counted, "", demo, []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}).Get()
 	var got []string
 	for _, s := range servers {
 		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil,
@@ -129,31 +131,42 @@ func TestReadNamed(t *testing.T) {
 				return c.Get(ctx, key, into, opts...)
 			},
 		})
-		if _, known := ReadNamed(t.Context(), fails, demo, []string{"demo-2"}).Get(); known {
+		if _, known := ReadNamed(t.Context(), fails, "", demo, []string{"demo-2"}).Get(); known {
 			t.Errorf("servers are known although reading %s failed", silent)
 		}
 	}
 }
 
-// An unlabelled PVC is found by name before its server is created.
+// An unlabelled PVC is found, and belongs to the cluster only if it shows that.
 func TestFindPVCs(t *testing.T) {
-	bare := &corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-1-0", "")}
-	bare.Labels, bare.Annotations = nil, map[string]string{v1beta1.AnnotationStandalone: "true"}
-	made := &corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-2-0", "")} // by hand
-	made.Labels = nil
-	api := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(bare, made).Build()
-	there := Servers{{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}}, {Name: "demo-3", Ordinal: 3}}
-	servers, known := FindPVCs(t.Context(), api, demo, there, []string{"demo-0", "demo-1", "demo-2", "demo-3"}).Get()
-	if !known || len(servers) != 3 || servers[1].Name != "demo-1" || servers[1].Ordinal != 1 ||
-		servers[1].PVC == nil || servers[2].PVC != nil {
-		t.Errorf("%+v, known: %t", servers, known)
+	cluster, build := demo.DeepCopy(), fake.NewClientBuilder().WithScheme(scheme(t))
+	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	for i, annotations := range []map[string]string{
+		{v1beta1.AnnotationStandalone: "true"},
+		{owner.Annotation: "default/NatsCluster/ns/demo"},
+		{owner.Annotation: "other/NatsCluster/ns/demo", v1beta1.AnnotationStandalone: "true"},
+		nil,
+	} {
+		build.WithObjects(&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: fmt.Sprintf("data-demo-%d-0", i), Annotations: annotations,
+		}})
+	}
+	api := build.Build()
+	servers, known := FindPVCs(t.Context(), api, "", cluster, nil).Get()
+	if !known || len(servers) != 4 {
+		t.Fatalf("%+v, known: %t", servers, known)
+	}
+	for i, server := range servers {
+		if own := i < 2; server.Ordinal != i || (server.PVC != nil) != own || (server.OtherPVC != nil) == own {
+			t.Errorf("%+v", server)
+		}
 	}
 	fails := interceptor.NewClient(api, interceptor.Funcs{
-		Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error {
 			return errors.New("no answer")
 		},
 	})
-	if _, known := FindPVCs(t.Context(), fails, demo, there, []string{"demo-1"}).Get(); known {
+	if _, known := FindPVCs(t.Context(), fails, "", cluster, nil).Get(); known {
 		t.Error("PVCs are known although the read failed")
 	}
 }
@@ -170,7 +183,7 @@ func TestReadFailsAsUnknown(t *testing.T) {
 				return c.List(ctx, list, opts...)
 			},
 		})
-		if _, known := Read(t.Context(), api, demo).Get(); known {
+		if _, known := Read(t.Context(), api, "", demo).Get(); known {
 			t.Errorf("known although %T could not be listed", kind)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -18,6 +19,7 @@ import (
 // problem would then be reported as unresponsive servers.
 type Observer struct {
 	Cluster  *v1beta1.NatsCluster
+	OwnerID  owner.ID
 	Live     client.Reader
 	Monitor  settled.MonitorAPI
 	Accounts SystemAccounts
@@ -30,20 +32,23 @@ type Observer struct {
 // Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
 // and also reads objects by name, so that a stale cache or a missing label cannot release the finalizer.
 func (o *Observer) Snapshot(ctx context.Context, reader client.Reader) Snapshot {
+	if o.Cluster.DeletionTimestamp.IsZero() {
+		return o.snapshot(ctx, o.withPVCs(ctx, Read(ctx, reader, o.OwnerID, o.Cluster)))
+	}
 	names := render.ServerNames(o.Cluster)
-	if !o.Cluster.DeletionTimestamp.IsZero() {
-		for _, server := range o.Cluster.Status.Servers {
-			if !slices.Contains(names, server.Name) {
-				names = append(names, server.Name)
-			}
+	for _, server := range o.Cluster.Status.Servers {
+		if !slices.Contains(names, server.Name) {
+			names = append(names, server.Name)
 		}
-		return o.snapshot(ctx, ReadNamed(ctx, o.Live, o.Cluster, names))
 	}
-	snap := o.snapshot(ctx, Read(ctx, reader, o.Cluster))
-	if servers, known := snap.Servers.Get(); known && o.Cluster.Spec.JetStream != nil {
-		snap.Servers = FindPVCs(ctx, o.Live, o.Cluster, servers, names)
+	return o.snapshot(ctx, o.withPVCs(ctx, ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, names)))
+}
+
+func (o *Observer) withPVCs(ctx context.Context, read fact.Fact[Servers]) fact.Fact[Servers] {
+	if servers, known := read.Get(); known {
+		return FindPVCs(ctx, o.Live, o.OwnerID, o.Cluster, servers)
 	}
-	return snap
+	return read
 }
 
 func (o *Observer) snapshot(ctx context.Context, read fact.Fact[Servers]) Snapshot {
@@ -56,8 +61,8 @@ func (o *Observer) snapshot(ctx context.Context, read fact.Fact[Servers]) Snapsh
 // The StatefulSets are read before the NatsCluster. If the NatsCluster is unchanged, no other leader has begun a step,
 // and a step begun later invalidates the StatefulSet's resourceVersion.
 func (o *Observer) Reread(ctx context.Context) Snapshot {
-	snap := o.snapshot(ctx, Read(ctx, o.Live, o.Cluster))
-	if snap.Servers = o.confirmPods(ctx, snap.Servers); !o.Unchanged(ctx) {
+	snap := o.snapshot(ctx, Read(ctx, o.Live, o.OwnerID, o.Cluster))
+	if snap.Servers = o.withPVCs(ctx, o.confirmPods(ctx, snap.Servers)); !o.Unchanged(ctx) {
 		snap.Servers = fact.Unknown[Servers]("the NatsCluster changed during the reconcile")
 	}
 	return snap
@@ -74,7 +79,7 @@ func (o *Observer) Unchanged(ctx context.Context) bool {
 // unknown if an observed Pod was deleted or replaced.
 func (o *Observer) confirmPods(ctx context.Context, observed fact.Fact[Servers]) fact.Fact[Servers] {
 	before, _ := observed.Get()
-	read := Read(ctx, o.Live, o.Cluster)
+	read := Read(ctx, o.Live, o.OwnerID, o.Cluster)
 	now, known := read.Get()
 	now.FindCauses(ctx, o.Live)
 	for _, server := range before {
@@ -118,6 +123,21 @@ func (o *Observer) Groups(ctx context.Context, servers Servers) (observed settle
 	err = o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
 		observed = settled.Audit(ctx, api, targets)
 	})
+	return observed, err
+}
+
+// GroupsAnyway is like Groups, but uses the monitoring ports if the system account fails.
+func (o *Observer) GroupsAnyway(ctx context.Context, servers Servers) (settled.Observation, error) {
+	observed, err := o.Groups(ctx, servers)
+	if _, known := observed.Streams().Get(); err == nil && known || !o.HasSystemUser() {
+		return observed, err
+	}
+	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+	defer cancel()
+	monitored := settled.Audit(ctx, o.Monitor, targetsOf(servers, false))
+	if _, known := monitored.Streams().Get(); known {
+		return monitored, nil
+	}
 	return observed, err
 }
 

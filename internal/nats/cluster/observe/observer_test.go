@@ -22,7 +22,7 @@ func TestConfirmPodsDetectsReplacement(t *testing.T) {
 		}
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo"}}
-	observed := Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
+	observed := Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), "", cluster)
 	for name, c := range map[string]struct {
 		now   []client.Object
 		known bool

@@ -3,6 +3,8 @@ package observe
 import (
 	"slices"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -35,7 +37,7 @@ func (s Snapshot) EverUp() map[string]bool {
 
 // NeverReady reports whether no server is or has been ready. A leader or stored messages also prove that one has.
 func (s Snapshot) NeverReady() bool {
-	if status := s.Cluster.Status; status.ObservedGeneration != 0 && status.NeverReady == nil {
+	if status := s.Cluster.Status; !ptr.Deref(status.NeverReady, status.ObservedGeneration == 0) {
 		return false
 	}
 	servers, known := s.Servers.Get()
@@ -70,7 +72,7 @@ func (s Snapshot) InPhase(phases ...v1beta1.RemovalPhase) string {
 
 // Edited reports whether the server's ConfigMap was edited manually and may not match the running process.
 func (s Server) Edited(applier *apply.Applier) bool {
-	return s.ConfigMap != nil && !applier.Owns(s.ConfigMap, "data", render.ConfigKey)
+	return s.ConfigMap != nil && !applier.Intact(s.ConfigMap, "data", render.ConfigKey)
 }
 
 // Unfinished reports whether an earlier reconcile did not complete the server's creation. This is common, because the
@@ -84,6 +86,7 @@ func (s Server) Unfinished(applier *apply.Applier, revision string) bool {
 // NeverStarted reports whether the server's Pod is refused or has never started, and its PVC is not older than its
 // StatefulSet. If it has never reported a version either, it has no data, so the user can revert a failed scale-up.
 func (s Server) NeverStarted() bool {
-	retained := s.PVC != nil && s.StatefulSet != nil && s.PVC.CreationTimestamp.Before(&s.StatefulSet.CreationTimestamp)
+	retained := s.History().HasData() ||
+		s.PVC != nil && s.StatefulSet != nil && s.PVC.CreationTimestamp.Before(&s.StatefulSet.CreationTimestamp)
 	return (s.Pod != nil || s.PodRefused()) && !s.HasRun() && !retained
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -29,6 +30,9 @@ type Actor struct {
 
 // Run applies the changes that need no restart. It continues after an error on one server.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output) (Plan, outcome.Outcome) {
+	if err := resume(ctx, env, snap, rendered); err != nil {
+		return Plan{}, step.Fail(snap.Cluster, err)
+	}
 	in, now := NewInput(env, snap, rendered), env.Clock.Now()
 	plan := Decide(in, now)
 	if env.DryRun {
@@ -40,6 +44,22 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered rend
 		errs = append(errs, actor.applyChange(ctx, snap.Cluster, in, change, now))
 	}
 	return plan, step.Fail(snap.Cluster, errors.Join(errs...))
+}
+
+// resume keeps the StatefulSets of an earlier NatsCluster from counting as changed if their spec is the rendered one.
+func resume(ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output) error {
+	for _, wanted := range rendered.Servers {
+		set := snap.Known().Get(wanted.Name).StatefulSet
+		if set == nil || !env.Applier.Inherited(snap.Cluster, set) {
+			continue
+		}
+		// The rollout reports a template that the API server rejects.
+		if err := env.Applier.Resume(ctx, snap.Cluster, wanted.StatefulSetLike(set), set); !apierrors.IsInvalid(err) &&
+			err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Renew reloads the servers whose mounted certificates were renewed, and writes no object. in.Rendered needs only the

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
@@ -46,10 +43,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Plan, outcome.O
 	if len(cluster.Status.Removals)+len(snap.Surplus())+len(a.Outdated) == 0 && cluster.Status.SpareServer == "" {
 		return requested, outcome.Continue()
 	}
-	in, err := a.observe(ctx, snap)
-	if err != nil {
-		return requested, outcome.Failed(err)
-	}
+	in := a.observe(ctx, snap)
 	in.RestartDue = a.RestartDue
 	plan := Decide(in, now)
 	if a.DryRun {
@@ -98,21 +92,11 @@ func (a Actor) input(snap observe.Snapshot) Input {
 }
 
 // observe returns the Input with the current placement of all groups.
-func (a Actor) observe(ctx context.Context, snap observe.Snapshot) (Input, error) {
-	in, deleting := a.input(snap), snap.InPhase(v1beta1.RemovalDeleting)
-	if i := slices.IndexFunc(in.Servers, func(s observe.Server) bool { return s.Name == deleting }); i >= 0 {
-		// Read the PVC by name, because a new StatefulSet would reuse one that has no labels.
-		key := client.ObjectKey{Namespace: in.Cluster.Namespace, Name: "data-" + deleting + "-0"}
-		read := fact.Object[corev1.PersistentVolumeClaim](ctx, a.Live, key)
-		pvc, known := read.Get()
-		if !known {
-			return in, errors.New(read.Why())
-		}
-		in.Servers[i].PVC = pvc
-	}
+func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
+	in := a.input(snap)
 	observed, _ := a.NATS.Groups(ctx, in.Servers) // after an error there is no meta leader, and the verdict has the cause
 	in.Placement = observed.Placement()
-	return in, nil
+	return in
 }
 
 // cordon tags the server's current configuration and then reloads it. The reload step does not cover a surplus server,
@@ -142,10 +126,7 @@ func (a Actor) confirm(ctx context.Context, plan *Plan, now metav1.Time) outcome
 	if _, known := fresh.Servers.Get(); !known {
 		return outcome.Continue()
 	}
-	in, err := a.observe(ctx, fresh)
-	if err != nil {
-		return outcome.Failed(err)
-	}
+	in := a.observe(ctx, fresh)
 	// The observation takes time, during which another leader may have moved on.
 	if Decide(in, now).Action != plan.Action || !a.NATS.Unchanged(ctx) {
 		return outcome.Continue()

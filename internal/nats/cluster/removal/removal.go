@@ -28,6 +28,7 @@ package removal
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -287,8 +288,10 @@ func (v *view) deleteObjects() Plan {
 		return Plan{Waiting: fmt.Sprintf("waiting for Pod %s to shut down", server.Pod.Name)}
 	case server.PVCTerminating():
 		return Plan{Waiting: fmt.Sprintf("waiting for PVC %s to be deleted", server.PVC.Name)}
-	case server.PVC != nil:
-		return v.deletePVC()
+	case server.PVCLabelled(v.Cluster.Name):
+		return Plan{Action: DeletePVC}
+	case server.PVC != nil && v.planned(): // the new server would start on it
+		return Plan{ForeignPVC: true, Waiting: LeftoverMessage(v.Cluster.Namespace, []string{server.PVC.Name})}
 	case server.ConfigMap != nil:
 		return Plan{Action: DeleteConfigMap}
 	case v.planned():
@@ -297,13 +300,11 @@ func (v *view) deleteObjects() Plan {
 	return v.finish()
 }
 
-func (v *view) deletePVC() Plan {
-	pvc := v.server.PVC
-	if pvc.Labels[v1beta1.LabelCluster] == v.Cluster.Name && pvc.Labels[v1beta1.LabelServer] == v.server.Name {
-		return Plan{Action: DeletePVC}
-	}
-	return Plan{ForeignPVC: true, Waiting: fmt.Sprintf("PVC %s lacks the labels of the removed server %s, so the "+
-		"controller does not delete it. Run: kubectl delete pvc %s -n %s", pvc.Name, v.server.Name, pvc.Name, pvc.Namespace)}
+// LeftoverMessage describes the PVCs of removed servers that the controller must not delete.
+func LeftoverMessage(namespace string, pvcs []string) string {
+	return fmt.Sprintf("The controller does not delete PVCs that lack their server's labels: %s. Their streams were "+
+		"moved or given up when the server was removed. Run: kubectl delete pvc %s -n %s",
+		msgfmt.Names(pvcs), strings.Join(pvcs, " "), namespace)
 }
 
 func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -107,10 +108,14 @@ func (p *plan) planSecretFile(secret object) {
 	}
 	file = append(file, p.keys.encode()...)
 	p.extraKey = digest.Of([]any{p.cluster.UID, file})[:digestLength] + ".conf"
-	p.secrets = append(p.secrets, Secret(p.cluster, p.extraSecretName(), map[string][]byte{p.extraKey: file}))
+	for _, key := range slices.Sorted(maps.Keys(p.extraFiles)) { // an earlier incarnation used another UID
+		if bytes.Equal(p.extraFiles[key], file) {
+			p.extraKey = key
+			break
+		}
+	}
+	p.secrets = append(p.secrets, Secret(p.cluster, ExtraSecretName(p.cluster.Name), map[string][]byte{p.extraKey: file}))
 }
-
-func (p plan) extraSecretName() string { return p.cluster.Name + "-" + volumeExtra }
 
 // configFile returns the file that nats-server is started with.
 func (p plan) configFile() string {

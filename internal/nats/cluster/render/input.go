@@ -40,6 +40,8 @@ type Input struct {
 	Preloads map[string]string
 	// SecretConfig is the value that spec.extraConfig.secretKeyRef selects.
 	SecretConfig []byte
+	// ExtraFiles is the present content of the Secret ExtraSecretName.
+	ExtraFiles map[string][]byte
 	// Keys are the values that spec.jetstream.encryption selects.
 	Keys Keys
 }

@@ -76,6 +76,12 @@ func ServerNames(cluster *v1beta1.NatsCluster) []string {
 // RoutesSecretName returns the name of the Secret for the self-signed route certificate.
 func RoutesSecretName(cluster string) string { return cluster + "-routes-tls" }
 
+// RoutesCASecretName returns the name of the Secret for the CA of the self-signed route certificate.
+func RoutesCASecretName(cluster string) string { return cluster + "-routes-ca" }
+
+// ExtraSecretName returns the name of the Secret for the settings that must not be in a ConfigMap.
+func ExtraSecretName(cluster string) string { return cluster + "-" + volumeExtra }
+
 // RoutesSecret returns the name of the route certificate Secret, or "" if route TLS is disabled.
 func RoutesSecret(cluster *v1beta1.NatsCluster) string {
 	routes := cluster.Spec.Routes.TLS

@@ -146,7 +146,7 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 		}
 	}
 	if p.extraKey != "" {
-		source := secretVolume(&Certificate{SecretName: p.extraSecretName()}, p.extraKey)
+		source := secretVolume(&Certificate{SecretName: ExtraSecretName(p.cluster.Name)}, p.extraKey)
 		source.Secret.Items[0].Path = fileExtra
 		add(volumeExtra, dirExtra, true, source)
 	}

@@ -38,6 +38,8 @@ type plan struct {
 	// secrets have the files of leaf remotes and of the extra configuration. extraKey names the latter, or is "".
 	secrets  []client.Object
 	extraKey string
+	// extraFiles is Input.ExtraFiles.
+	extraFiles map[string][]byte
 	// remotes is the value of AnnotationLeafRemotes.
 	remotes string
 	// keys are the encryption keys, from Input.Keys or the inline configuration.
@@ -134,6 +136,7 @@ func planOf(in Input) (plan, error) {
 		listeners:           Listeners(in.Cluster),
 		listenerTLS:         listenerCertificates(in),
 		preloads:            in.Preloads,
+		extraFiles:          in.ExtraFiles,
 	}
 	if spec.TLS != nil {
 		p.clientTLS = orPlaceholder(in.ClientTLS, ClientSecret(in.Cluster))

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 )
 
@@ -34,6 +35,9 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 	switch {
 	case r.Failure.Text != "":
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, r.Failure.Text)
+	case len(next.LeftoverPVCs) > 0:
+		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed,
+			removal.LeftoverMessage(r.Cluster.Namespace, next.LeftoverPVCs))
 	case r.Blocker != nil && r.Blocker.Reason == v1beta1.ReasonGatewayWithoutTLS:
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, r.Blocker.Reason, r.Blocker.Message)
 	case !known:
@@ -366,7 +370,7 @@ func blocksFirstElection(r Report, server observe.Server) bool {
 	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
 	servers, _ := r.Servers.Get()
 	retained := slices.ContainsFunc(servers, func(s observe.Server) bool {
-		return s.PVC != nil && s.PVC.CreationTimestamp.Time.Before(r.Cluster.CreationTimestamp.Time)
+		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
 	})
 	return r.Cluster.Spec.JetStream != nil && !known && !retained && r.Settled.MetaLeader == "" && !server.HasRun() &&
 		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool {

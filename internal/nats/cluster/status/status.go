@@ -82,12 +82,9 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		next.Servers = serverEntries(r, servers)
 		next.Replicas = new(int32(len(servers.Existing())))
 		next.ReadyReplicas = new(int32(countReady(next.Servers)))
-		next.Version = commonVersion(r, next)
+		next.Version, next.LeftoverPVCs = commonVersion(r, next), leftoverPVCs(r.Cluster, servers)
 	}
-	next.NeverReady = nil
-	if r.snapshot().NeverReady() {
-		next.NeverReady = new(true)
-	}
+	next.NeverReady, next.RetainedData = neverReady(r)
 	if r.Removal != nil {
 		next.Removals, next.SpareServer = r.Removal.Journal, r.Removal.Spare
 	}
@@ -115,6 +112,29 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	}
 	next.Conditions = kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, wanted...)
 	return next
+}
+
+// neverReady returns status.neverReady and status.retainedData.
+func neverReady(r Report) (never, retained *bool) {
+	snap := r.snapshot()
+	switch {
+	case !snap.NeverReady():
+		return nil, nil
+	case slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
+		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
+	}):
+		return new(true), new(true)
+	}
+	return new(true), nil
+}
+
+func leftoverPVCs(cluster *v1beta1.NatsCluster, servers observe.Servers) (names []string) {
+	for _, server := range servers {
+		if server.Leftover(cluster.Name) && server.Pod == nil {
+			names = append(names, server.PVC.Name)
+		}
+	}
+	return names
 }
 
 func (r Report) snapshot() observe.Snapshot {
@@ -288,7 +308,7 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 	case r.busy(rolling, now):
 		return step.WhenBusy
 	case r.Removal != nil, rolling, !r.Settled.Settled, len(r.Settled.MissingRoutes("")) > 0, r.Blocker != nil,
-		r.Deletion.Reason != "", len(r.Expansion.Refused) > 0, linksDown(r.Cluster):
+		r.Deletion.Reason != "", len(r.Expansion.Refused)+len(r.Cluster.Status.LeftoverPVCs) > 0, linksDown(r.Cluster):
 		return step.WhenUnsettled
 	}
 	return cmp.Or(resync, step.WhenSettled)

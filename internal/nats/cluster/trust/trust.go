@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -47,6 +48,8 @@ type Input struct {
 	Version string
 	// Running maps each server to the system account in its ConfigMap.
 	Running map[string]string
+	// RunningOperators lists the operator JWTs in the servers' ConfigMaps, by ordinal.
+	RunningOperators []string
 }
 
 // Claims is the result of decoding a JWT and verifying its signature.
@@ -81,9 +84,8 @@ func Read(
 ) Input {
 	ref := cluster.Spec.Auth.TrustRef
 	key := client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}
-	in := Input{
-		Name: key.String(), Version: cluster.Spec.Version, Running: running(servers),
-	}
+	in := Input{Name: key.String(), Version: cluster.Spec.Version}
+	in.Running, in.RunningOperators = running(servers)
 	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: cluster.Namespace}
 	to := grants.Referent{
 		Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust,
@@ -128,9 +130,9 @@ func (c *Claims[T]) read(decode func(string) (*T, error)) {
 	c.Claims = claims
 }
 
-// running returns the system account in each server's ConfigMap.
-func running(servers fact.Fact[observe.Servers]) map[string]string {
-	found := map[string]string{}
+// running returns the system account and the operator JWT in each server's ConfigMap.
+func running(servers fact.Fact[observe.Servers]) (found map[string]string, operators []string) {
+	found = map[string]string{}
 	known, _ := servers.Get()
 	for _, server := range known.Existing() {
 		if server.ConfigMap == nil {
@@ -138,12 +140,31 @@ func running(servers fact.Fact[observe.Servers]) map[string]string {
 		}
 		var config struct {
 			SystemAccount string `json:"system_account"`
+			Operator      string `json:"operator"`
 		}
 		if json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) == nil && config.SystemAccount != "" {
 			found[server.Name] = config.SystemAccount
+			operators = append(operators, config.Operator)
 		}
 	}
-	return found
+	return found, operators
+}
+
+// operatorJWT returns the JWT to render. It keeps one that a server has if the new one was only signed again, as
+// happens when the NatsOperator loses its status, because a change restarts the servers.
+func (in Input) operatorJWT() string {
+	if slices.Contains(in.RunningOperators, in.Operator.Token) {
+		return in.Operator.Token
+	}
+	for _, token := range in.RunningOperators {
+		if claims, err := jwt.DecodeOperatorClaims(token); err == nil {
+			claims.ID, claims.IssuedAt = in.Operator.Claims.ID, in.Operator.Claims.IssuedAt
+			if reflect.DeepEqual(claims, in.Operator.Claims) {
+				return token
+			}
+		}
+	}
+	return in.Operator.Token
 }
 
 // Plan is the trust configuration to render, or the reason why reconciliation is blocked.
@@ -193,7 +214,7 @@ func Decide(in Input, now time.Time) Plan {
 			name, msgfmt.Names(others), in.Running[others[0]])
 	}
 	return Plan{Trust: &render.Trust{
-		OperatorJWT:      in.Operator.Token,
+		OperatorJWT:      in.operatorJWT(),
 		SystemAccount:    in.SystemAccount.Claims.Subject,
 		SystemAccountJWT: in.SystemAccount.Token,
 	}}

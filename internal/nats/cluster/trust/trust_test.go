@@ -170,3 +170,25 @@ func TestDecide(t *testing.T) {
 		})
 	}
 }
+
+func TestOperatorJWTChangesOnlyWithItsClaims(t *testing.T) {
+	key, err := nkeys.CreateOperator()
+	if err != nil {
+		t.Fatal(err)
+	}
+	public, _ := key.PublicKey()
+	running, err := jwt.NewOperatorClaims(public).Encode(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := Input{RunningOperators: []string{running}, Operator: Claims[jwt.OperatorClaims]{Token: running}}
+	in.Operator.read(jwt.DecodeOperatorClaims)
+	in.Operator.Token, in.Operator.Claims.ID, in.Operator.Claims.IssuedAt = "new", "other", 1
+	if in.operatorJWT() != running {
+		t.Error("a JWT that was only signed again replaces the running one")
+	}
+	in.Operator.Claims.SigningKeys.Add(public)
+	if in.operatorJWT() != "new" {
+		t.Error("a JWT with another signing key is not used")
+	}
+}

@@ -74,7 +74,7 @@ type Result struct {
 // Run performs every action that is due. It continues after an error, and sends no request to a server unless a
 // connection may be open.
 func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
-	servers, known := observe.Read(ctx, s.Applier.Client, s.Cluster).Get()
+	servers, known := observe.Read(ctx, s.Applier.Client, s.Applier.OwnerID, s.Cluster).Get()
 	if !known {
 		return Result{}, errors.New("cannot list the servers' objects")
 	}

@@ -34,18 +34,23 @@ func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output, plan Plan, certs certificates.Result,
 ) (Result, outcome.Outcome) {
 	result := Result{Certificates: certs}
+	foreign := apply.ForeignErrors("PersistentVolumeClaim", snap.Cluster.Namespace, plan.ForeignPVCs)
 	switch {
 	case plan.Blocker != nil:
 		return result, plan.Blocker.Outcome()
 	case plan.Unknown != "":
 		return result, outcome.Retry(step.WhenBusy, plan.Unknown)
+	case env.DryRun && foreign != nil:
+		_, message := withSystemAccount(step.Fail(snap.Cluster, foreign), rendered, snap.Known()).Problem()
+		return result, step.Block(v1beta1.ReasonUnsupportedSpec, message)
 	case !env.DryRun:
-		err := (&inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}).sync(ctx, rendered, &result)
+		optional := &inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}
+		err := errors.Join(foreign, optional.sync(ctx, rendered, &result))
 		if err != nil {
-			plan.Create = nil // a server could mount a foreign Secret
+			plan.Create = nil // a server could mount a foreign PVC or Secret
 		}
 		if err = errors.Join(certs.Conflict, err, act(ctx, env, snap, rendered, plan)); err != nil {
-			return result, step.Fail(snap.Cluster, err)
+			return result, withSystemAccount(step.Fail(snap.Cluster, err), rendered, snap.Known())
 		}
 	}
 	if len(plan.Discard) > 0 || plan.Held != "" {

@@ -45,6 +45,8 @@ type Plan struct {
 	Create []string
 	// Terminating lists the servers whose creation waits for their old PVC to be deleted.
 	Terminating []string
+	// ForeignPVCs lists the PVCs that must be adopted before any server is created.
+	ForeignPVCs []string
 	// Held explains why further servers wait for the other members of the supercluster, or is "".
 	Held string
 	// Discard lists objects without data that must be deleted before any server is created.
@@ -60,10 +62,22 @@ func Decide(in Input) Plan {
 	if discard := in.discardable(servers); len(discard) > 0 {
 		return Plan{Discard: discard}
 	}
+	if foreign := foreignPVCs(in.Rendered, servers); len(foreign) > 0 && len(servers.Existing()) == 0 {
+		return Plan{ForeignPVCs: foreign} // the checks need all of them
+	}
 	if blocker := findBlocker(in, servers); blocker != nil {
+		if in.Inherited && blocker.Reason == v1beta1.ReasonUnsupportedSpec {
+			blocker.Message += " If the edit is rejected, delete the NatsCluster with --cascade=orphan, which keeps " +
+				"the servers running, and apply the corrected manifest."
+		}
 		return Plan{Blocker: blocker}
 	}
-	var plan Plan
+	return in.holdBack(in.missing(servers), servers)
+}
+
+// missing returns the plan that creates every server that can be created.
+func (in Input) missing(servers observe.Servers) Plan {
+	plan := Plan{ForeignPVCs: foreignPVCs(in.Rendered, servers)}
 	for _, wanted := range in.Rendered.Servers {
 		server := servers.Get(wanted.Name)
 		switch {
@@ -71,11 +85,11 @@ func Decide(in Input) Plan {
 		case server.Orphaned(in.Rendered.Revision): // the rollout decides when it gets the new revision
 		case server.PVCTerminating():
 			plan.Terminating = append(plan.Terminating, wanted.Name)
-		default:
+		case !server.Removed():
 			plan.Create = append(plan.Create, wanted.Name)
 		}
 	}
-	return in.holdBack(plan, servers)
+	return plan
 }
 
 func findBlocker(in Input, servers observe.Servers) *Blocker {
@@ -85,7 +99,7 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 	if blocker := checkJetStreamToggle(in, servers); blocker != nil {
 		return blocker
 	}
-	if blocker := checkAuthRemoval(in, servers); blocker != nil {
+	if blocker := checkAuthToggle(in, servers); blocker != nil {
 		return blocker
 	}
 	if !in.JetStream {
@@ -93,7 +107,7 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 	}
 	for _, check := range []func(Input, observe.Servers) *Blocker{
 		checkClusterMode, checkSystemAccount, checkSurplusPVCs, checkScaleDown, checkPVCTemplate, checkRetainedPVCs,
-		checkMetaGroup,
+		checkRouteTLS, checkDomain, checkMetaGroup,
 	} {
 		if blocker := check(in, servers); blocker != nil {
 			return blocker
@@ -107,28 +121,34 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
 	wanted := observe.ImageTag(in.Rendered.Servers[0].StatefulSet)
 	for _, one := range in.Rendered.Servers {
-		given, ran := servers.Get(one.Name).ImageTag(), in.LastVersion[one.Name]
+		server := servers.Get(one.Name)
+		given, ran := server.ImageTag(), cmp.Or(in.LastVersion[one.Name], server.History().Version)
 		switch {
 		case observe.Minor(given) == observe.Minor(wanted): // the minor version does not change
 		case given != "" && !withinOneMinor(given, wanted) && (ran == "" || !unparsable(given)):
 			return versionSkew(wanted, one.Name+" runs "+given+manualEditHint(ran, wanted))
 		case ran != "" && !withinOneMinor(ran, wanted):
 			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", one.Name, ran))
-		case in.mayHaveRunUnobserved(servers.Get(one.Name)):
-			if i := slices.IndexFunc(in.RolloutMinors, func(minor string) bool {
-				return !withinOneMinor(minor, wanted)
-			}); i >= 0 {
+		default:
+			minors := in.unobservedMinors(server)
+			if i := slices.IndexFunc(minors, func(minor string) bool { return !withinOneMinor(minor, wanted) }); i >= 0 {
 				return versionSkew(wanted,
-					fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", in.RolloutMinors[i]))
+					fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", minors[i]))
 			}
 		}
 	}
 	return nil
 }
 
-// mayHaveRunUnobserved reports whether the server may have run any version of the current rollout.
-func (in Input) mayHaveRunUnobserved(server observe.Server) bool {
-	return !in.VersionConfirmed[server.Name] && (server.StatefulSet != nil || !in.NeverReady)
+// unobservedMinors returns the versions of a rollout that the server may have run without reporting them.
+func (in Input) unobservedMinors(server observe.Server) []string {
+	switch {
+	case in.VersionConfirmed[server.Name]:
+		return nil
+	case server.StatefulSet == nil && in.NeverReady:
+		return server.History().Minors
+	}
+	return slices.Concat(in.RolloutMinors, server.History().Minors)
 }
 
 // manualEditHint suggests reverting the StatefulSet's image if the version that the server last ran is compatible.
@@ -182,16 +202,22 @@ func checkJetStreamToggle(in Input, servers observe.Servers) *Blocker {
 	return nil
 }
 
-// checkAuthRemoval blocks removing spec.auth from existing servers, which would delete their streams. The CRD allows
-// that while status.neverReady is true, but the status can be out of date. Package trust checks the other changes.
-func checkAuthRemoval(in Input, servers observe.Servers) *Blocker {
+// checkAuthToggle blocks adding or removing spec.auth on existing servers, which would delete their streams. The CRD
+// does not check a recreated NatsCluster, and its status can be out of date. Package trust checks the other changes.
+func checkAuthToggle(in Input, servers observe.Servers) *Blocker {
+	wanted := in.wantedMode().SystemAccount != ""
 	for _, server := range servers.Existing() {
-		if config, _ := in.running(server); config.SystemAccount != "" && in.wantedMode().SystemAccount == "" {
-			return &Blocker{
-				v1beta1.ReasonUnsupportedSpec,
-				fmt.Sprintf("spec.auth was removed, but %s has already started with it. "+
-					"Delete and recreate the NatsCluster, which keeps its PVCs.", server.Name),
-			}
+		config, known := in.running(server)
+		if !known || (config.SystemAccount != "") == wanted {
+			continue
+		}
+		change := "removed, but " + server.Name + " has already started with it"
+		if wanted {
+			change = "added, but " + server.Name + " has already started without it"
+		}
+		return &Blocker{
+			v1beta1.ReasonUnsupportedSpec,
+			"spec.auth was " + change + ". Delete and recreate the NatsCluster, which keeps its PVCs.",
 		}
 	}
 	return nil
@@ -205,10 +231,14 @@ func checkRouteTLS(in Input, servers observe.Servers) *Blocker {
 		if len(in.Rendered.Servers) == 1 || config.Cluster == nil || render.RoutesSecretOf(server.StatefulSet) == in.Routes {
 			continue
 		}
+		advice := "First set spec.replicas to 1 and wait until one server is left."
+		if in.JetStream {
+			advice = "Restore the setting."
+		}
 		return &Blocker{
 			v1beta1.ReasonUnsupportedSpec,
-			fmt.Sprintf("spec.routes.tls differs from the setting of %s, so a rolling restart would partition the cluster. "+
-				"First set spec.replicas to 1 and wait until one server is left.", server.Name),
+			fmt.Sprintf("spec.routes.tls differs from the setting of %s, so a rolling restart would partition the cluster. %s",
+				server.Name, advice),
 		}
 	}
 	return nil
@@ -232,57 +262,18 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 		}
 	}
 	// The CRD allows this change only while no server has been ready, so the user can still edit spec.replicas.
-	const wayOut = "If the data is not needed, delete the PVCs instead."
 	switch {
 	case !alone && len(standalone) > 0:
 		return &Blocker{
 			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is %d, but %s has data from a standalone server "+
 				"and would delete its streams on joining a cluster. Set spec.replicas to 1. %s",
-				len(in.Rendered.Servers), msgfmt.Names(standalone), wayOut),
+				len(in.Rendered.Servers), msgfmt.Names(standalone), startEmpty),
 		}
 	case alone && len(clustered) > 0:
 		return &Blocker{
 			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is 1, but %s has data from a clustered server "+
 				"and cannot serve its streams alone. Restore the previous spec.replicas. %s",
-				msgfmt.Names(clustered), wayOut),
-		}
-	}
-	return nil
-}
-
-// checkSystemAccount blocks reusing PVCs written under another system account. The meta group stores its state under
-// that account and deletes every stream without it. A standalone server has no meta group, and package trust checks
-// existing servers.
-func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
-	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 {
-		return nil
-	}
-	for _, wanted := range in.Rendered.Servers {
-		pvc, templates := servers.Get(wanted.Name).PVC, wanted.StatefulSet.Spec.VolumeClaimTemplates
-		if pvc == nil || pvc.DeletionTimestamp != nil || len(templates) == 0 {
-			continue
-		}
-		has, wants := pvc.Annotations[v1beta1.AnnotationSystemAccount],
-			templates[0].Annotations[v1beta1.AnnotationSystemAccount]
-		switch has {
-		case wants:
-		case "":
-			return &Blocker{
-				v1beta1.ReasonUnsupportedSpec,
-				fmt.Sprintf("Retained PVC %s is not marked as written under system account %s, and a different "+
-					"account would delete "+
-					"every stream. If the account is correct, mark each PVC: kubectl annotate pvc %s -n %s %s=%s. "+
-					"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed.",
-					pvc.Name, wants, pvc.Name, pvc.Namespace, v1beta1.AnnotationSystemAccount, wants),
-			}
-		default:
-			return &Blocker{
-				v1beta1.ReasonUnsupportedSpec,
-				fmt.Sprintf("Retained PVC %s was written under system account %s, and a different account would "+
-					"delete every stream. "+
-					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.",
-					pvc.Name, has),
-			}
+				msgfmt.Names(clustered), startEmpty),
 		}
 	}
 	return nil
@@ -328,33 +319,6 @@ func checkScaleDown(in Input, servers observe.Servers) *Blocker {
 	}
 }
 
-// checkSurplusPVCs blocks recreating a cluster with fewer servers than retained PVCs. The surplus PVCs may have the
-// only replica of a stream, and the meta group still counts their servers.
-func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
-	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 ||
-		len(in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
-		return nil
-	}
-	var retained []string
-	most := 0
-	for _, server := range servers {
-		if !planned(in.Rendered, server.Name) && server.PVC != nil && !server.PVCTerminating() {
-			retained = append(retained, server.PVC.Name)
-			most = server.Ordinal + 1 // servers are sorted by ordinal
-		}
-	}
-	if len(retained) == 0 {
-		return nil
-	}
-	return &Blocker{
-		v1beta1.ReasonScaleDownBlocked,
-		fmt.Sprintf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only "+
-			"replica of a stream. "+
-			"Set spec.replicas to %d, or delete these PVCs if their data is not needed.", len(in.Rendered.Servers),
-			msgfmt.Names(retained), most),
-	}
-}
-
 // checkPVCTemplate blocks changes to the PVC template unless the servers can be replaced.
 func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 	var differ []string
@@ -371,26 +335,6 @@ func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 		fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s, but %s. "+
 			"Revert the template to cancel.", msgfmt.Names(differ), in.CannotReplace),
 	}
-}
-
-// checkRetainedPVCs blocks creating a cluster on PVCs of another StorageClass. PVCs that are too small are expanded.
-func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
-	for _, wanted := range in.Rendered.Servers {
-		server := servers.Get(wanted.Name)
-		templates := wanted.StatefulSet.Spec.VolumeClaimTemplates
-		if server.StatefulSet != nil || server.PVC == nil || server.PVCTerminating() || len(templates) == 0 {
-			continue
-		}
-		if is, class := server.PVC.Spec.StorageClassName,
-			templates[0].Spec.StorageClassName; len(servers.Existing()) == 0 && is != nil && class != nil && *is != *class {
-			return &Blocker{
-				v1beta1.ReasonReplacementBlocked,
-				fmt.Sprintf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate requests %q. "+
-					"Revert the template, or delete the PVC if its data is not needed.", server.PVC.Name, *is, *class),
-			}
-		}
-	}
-	return nil
 }
 
 // PVCTemplateChanged reports whether a planned server's StatefulSet has a different PVC template than the rendered one.

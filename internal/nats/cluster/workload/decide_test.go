@@ -135,7 +135,7 @@ func TestDecide(t *testing.T) {
 	}
 	blocker := func(reason, message string) Plan { return Plan{Blocker: &Blocker{Reason: reason, Message: message}} }
 	const (
-		wayOut = "If the data is not needed, delete the PVCs instead."
+		wayOut = "To start without that data, give the NatsCluster another name."
 		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on " +
 			"joining a cluster. Set spec.replicas to 1. " + wayOut
 	)
@@ -234,7 +234,7 @@ func TestDecide(t *testing.T) {
 				s.PVC.Name, s.PVC.Spec.StorageClassName = "data-demo-0-0", new("d2")
 			})), blocker(v1beta1.ReasonReplacementBlocked,
 				`Retained PVC data-demo-0-0 has StorageClass "d2", but spec.jetstream.volumeClaimTemplate requests "d1". `+
-					"Revert the template, or delete the PVC if its data is not needed."),
+					"Set the template to the PVC's StorageClass. "+wayOut),
 		},
 		"route Secret changed on a clustered server": {func() Input {
 			in := newInput(3, false, server(0, config(`{"cluster":{}}`)))
@@ -254,7 +254,7 @@ func TestDecide(t *testing.T) {
 			blocker(v1beta1.ReasonScaleDownBlocked,
 				"spec.replicas is 2, but retained PVCs of additional servers (data-demo-2-0, data-demo-4-0) may "+
 					"have the only replica of a stream. "+
-					"Set spec.replicas to 5, or delete these PVCs if their data is not needed."),
+					"Set spec.replicas to 5, and scale down once the cluster is Settled."),
 		},
 		"surplus PVCs with ephemeral storage": {func() Input {
 			in := newInput(2, true, withPVCName(server(2, bare, withPVC(nil, false))))
@@ -281,22 +281,21 @@ func TestDecide(t *testing.T) {
 			blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
 					"delete every stream. "+
-					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed."),
+					"Reference a NatsOperatorTrust with that account in spec.auth. "+wayOut),
 		},
 		"PVC has a system account but the spec has none": {
 			withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),
 			blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
 					"delete every stream. "+
-					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed."),
+					"Reference a NatsOperatorTrust with that account in spec.auth. "+wayOut),
 		},
 		"PVC without an account annotation": {
 			withAccount("A", newInput(2, true, server(0, bare, withPVC(nil, false)))), blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account "+
 					"would delete every stream. "+
-					"If the account is correct, mark each PVC: kubectl annotate pvc data-demo-0-0 -n apps "+
-					"cluster.nats.mikluko.io/system-account=A. "+
-					"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed."),
+					"Remove spec.auth if the data was written without it. If the account is correct, run: "+
+					"kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A"),
 		},
 		"terminating PVC of another account": {
 			withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), true)))),

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -45,7 +46,8 @@ func (in Input) needsRecreation(server observe.Server) bool {
 // leftover returns an object that would pass an old setting on to the server's next StatefulSet, or nil.
 func (in Input) leftover(server observe.Server) client.Object {
 	switch {
-	case server.PVCUnbound() && !server.PVCTerminating() && !restoresData(server.PVC):
+	case server.PVCUnbound() && !server.PVCTerminating() && !restoresData(server.PVC) &&
+		server.PVC.Labels[v1beta1.LabelServer] == server.Name:
 		return server.PVC
 	case in.NeverReady && in.modeChanged(server):
 		return server.ConfigMap

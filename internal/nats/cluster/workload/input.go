@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -49,6 +50,8 @@ type Input struct {
 	Deleting string
 	// NeverReady is true if no server has ever been ready.
 	NeverReady bool
+	// Inherited is true if a StatefulSet was last written for an earlier NatsCluster.
+	Inherited bool
 	// Created is the creation time of the NatsCluster.
 	Created time.Time
 	// MetaPeers lists the known members of the meta group. It is empty if no server with a gateway reported them.
@@ -77,6 +80,7 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 	for _, server := range snap.Known() {
 		in.Unfinished[server.Name] = server.Unfinished(applier, rendered.Revision)
 		in.Edited[server.Name] = server.Edited(applier)
+		in.Inherited = in.Inherited || server.StatefulSet != nil && applier.Inherited(cluster, server.StatefulSet)
 		if process, answers := snap.Settled.Servers[server.Name]; answers {
 			in.LastVersion[server.Name] = process.Version
 			in.VersionConfirmed[server.Name] = server.NotReady() == "" && server.ImageTag() == process.Version
@@ -99,6 +103,20 @@ func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.N
 			"Key %s of Secret %s is missing or empty. Create it, or correct spec.extraConfig.", ref.Key, ref.Name))
 	}
 	return secret.Data[ref.Key], step.Fail(cluster, err)
+}
+
+// ReadExtraFiles returns the copies of the secret settings that the servers mount.
+func ReadExtraFiles(ctx context.Context, live client.Reader, snap observe.Snapshot) (map[string][]byte, outcome.Outcome) {
+	if !slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
+		return s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) != "" ||
+			s.Pod != nil && render.ExtraConfigKey(s.Pod.Spec) != ""
+	}) {
+		return nil, outcome.Continue()
+	}
+	var secret corev1.Secret
+	key := client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: render.ExtraSecretName(snap.Cluster.Name)}
+	err := client.IgnoreNotFound(live.Get(ctx, key, &secret))
+	return secret.Data, step.Fail(snap.Cluster, err)
 }
 
 // Render adds the certificates and the removal in progress to in, and returns the desired objects.

@@ -110,7 +110,8 @@ func neighborState(cluster *v1beta1.NatsCluster) memberState {
 		return memberUnknown
 	case !ptr.Deref(cluster.Status.NeverReady, false):
 		return memberEstablished
-	case strings.Contains(cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange], "join:"):
+	case ptr.Deref(cluster.Status.RetainedData, false),
+		strings.Contains(cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange], "join:"):
 		return memberUnknown // it may be starting on retained PVCs
 	}
 	return memberNew
@@ -143,7 +144,8 @@ func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
 	}
 	wanted := in.wantedMode().Gateway
 	switch {
-	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }):
+	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }),
+		len(running) == 0 && in.rejoins(servers):
 		return nil // unchanged, or the rollout has begun
 	case !in.JetStream || !in.mayHaveMetaGroup(servers):
 		return in.Supercluster.checkBridge(wanted.names())
@@ -253,5 +255,5 @@ func (in Input) mayHaveMetaGroup(servers observe.Servers) bool {
 
 // retained reports whether the server's PVC is from an earlier NatsCluster.
 func (in Input) retained(server observe.Server) bool {
-	return server.PVC != nil && server.PVC.CreationTimestamp.Time.Before(in.Created)
+	return server.Retained(in.Created)
 }

@@ -37,6 +37,9 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 	own := Input{MetaPeers: []string{"demo-1", "unknown (peerID: " + monitorapi.PeerID("demo-0") + ")"}}
 	shared := Input{MetaPeers: []string{"demo-0", "west-0"}}
 	pvcOnly := observe.Servers{server(0, bare, withPVC(nil, false))}
+	member := observe.Servers{server(0, bare, withPVC(map[string]string{
+		v1beta1.AnnotationHistory: `{"version":"2.15.3","gateway":"` + GatewayDigest([]byte(text(west))) + `"}`,
+	}, false))}
 	between := func(southLeader string) Input {
 		return beside(Input{NeverReady: true}, neighbor("west", "west-1"), neighbor("south", southLeader))
 	}
@@ -45,36 +48,38 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		servers      observe.Servers
 		wanted, want string
 	}{
-		"new cluster":                {Input{NeverReady: true}, nil, west, ""},
-		"new PVC":                    {Input{NeverReady: true}, pvcOnly, west, ""},
-		"retained PVC":               {Input{NeverReady: true, Created: time.Unix(1, 0)}, pvcOnly, west, joins},
-		"first remote":               {Input{}, running(none), west, joins},
-		"gossip without a remote":    {own, running(closed), gossip, joins},
-		"gateway that admits no one": {Input{}, running(none), closed, ""},
-		"override":                   {consenting(Input{}, "join:west"), running(none), west, ""},
-		"override without a target":  {consenting(Input{}, "true"), running(none), west, joins},
-		"another supercluster":       {shared, running(west), south, joins},
-		"earlier consent":            {consenting(shared, "join:west"), running(west), south, joins},
-		"consent to the new member":  {consenting(shared, "join:south"), running(west), south, ""},
-		"new neighbor":               {beside(shared, neighbor("south", "", "demo", "west")), running(west), south, ""},
-		"neighbor with a meta group": {beside(shared, neighbor("south", "south-1")), running(west), south, joins},
-		"new neighbor of a stranger": {beside(shared, neighbor("south", "", "far")), running(west), south, joins},
-		"neighbor without JetStream": {beside(shared, core("south")), running(west), south, ""},
-		"member found by gossip":     {Input{MetaPeers: []string{"west-0", "south-0"}}, running(west), south, ""},
-		"removes one of two remotes": {shared, running(south), west, ""},
-		"bridges two meta groups":    {between("south-1"), nil, south, joins},
-		"joins one meta group":       {between("west-1"), nil, south, ""},
-		"leaves with consent":        {consenting(shared, "leave:west"), running(west), none, ""},
-		"leaves, consent to join":    {consenting(shared, "join:west"), running(west), none, leaves},
-		"unchanged":                  {own, running(west), west, ""},
-		"rollout has begun":          {own, running(none, west), west, ""},
-		"new URL, own meta group":    {own, running(typo), west, joins},
-		"new URL, members unknown":   {Input{}, running(typo), west, joins},
-		"new URL, shared meta group": {shared, running(typo), west, ""},
-		"leaves a shared meta group": {shared, running(west), none, leaves},
-		"leaves, members unknown":    {Input{}, running(west), closed, leaves},
-		"leaves, ConfigMap missing":  {shared, append(running(west), server(1, bare)), none, leaves},
-		"last member":                {own, running(west), none, ""},
+		"new cluster":                 {Input{NeverReady: true}, nil, west, ""},
+		"new PVC":                     {Input{NeverReady: true}, pvcOnly, west, ""},
+		"retained PVC":                {Input{NeverReady: true, Created: time.Unix(1, 0)}, pvcOnly, west, joins},
+		"recreated member":            {Input{NeverReady: true}, member, west, ""},
+		"recreated with a new remote": {Input{NeverReady: true}, member, south, joins},
+		"first remote":                {Input{}, running(none), west, joins},
+		"gossip without a remote":     {own, running(closed), gossip, joins},
+		"gateway that admits no one":  {Input{}, running(none), closed, ""},
+		"override":                    {consenting(Input{}, "join:west"), running(none), west, ""},
+		"override without a target":   {consenting(Input{}, "true"), running(none), west, joins},
+		"another supercluster":        {shared, running(west), south, joins},
+		"earlier consent":             {consenting(shared, "join:west"), running(west), south, joins},
+		"consent to the new member":   {consenting(shared, "join:south"), running(west), south, ""},
+		"new neighbor":                {beside(shared, neighbor("south", "", "demo", "west")), running(west), south, ""},
+		"neighbor with a meta group":  {beside(shared, neighbor("south", "south-1")), running(west), south, joins},
+		"new neighbor of a stranger":  {beside(shared, neighbor("south", "", "far")), running(west), south, joins},
+		"neighbor without JetStream":  {beside(shared, core("south")), running(west), south, ""},
+		"member found by gossip":      {Input{MetaPeers: []string{"west-0", "south-0"}}, running(west), south, ""},
+		"removes one of two remotes":  {shared, running(south), west, ""},
+		"bridges two meta groups":     {between("south-1"), nil, south, joins},
+		"joins one meta group":        {between("west-1"), nil, south, ""},
+		"leaves with consent":         {consenting(shared, "leave:west"), running(west), none, ""},
+		"leaves, consent to join":     {consenting(shared, "join:west"), running(west), none, leaves},
+		"unchanged":                   {own, running(west), west, ""},
+		"rollout has begun":           {own, running(none, west), west, ""},
+		"new URL, own meta group":     {own, running(typo), west, joins},
+		"new URL, members unknown":    {Input{}, running(typo), west, joins},
+		"new URL, shared meta group":  {shared, running(typo), west, ""},
+		"leaves a shared meta group":  {shared, running(west), none, leaves},
+		"leaves, members unknown":     {Input{}, running(west), closed, leaves},
+		"leaves, ConfigMap missing":   {shared, append(running(west), server(1, bare)), none, leaves},
+		"last member":                 {own, running(west), none, ""},
 	} {
 		in := tc.in
 		in.Rendered, in.JetStream, in.Servers = rendered(2), true, fact.Known(tc.servers)

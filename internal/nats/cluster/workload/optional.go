@@ -168,7 +168,7 @@ func (i *inventory) delete(ctx context.Context, kind, name string) error {
 	if apimeta.IsNoMatchError(err) {
 		return nil
 	}
-	if err != nil || !metav1.IsControlledBy(object, i.Cluster) {
+	if err != nil || !observe.Owns(i.Applier.OwnerID, i.Cluster, object) {
 		return client.IgnoreNotFound(err)
 	}
 	return i.Delete(ctx, i.Cluster, kind, object)

@@ -1,0 +1,71 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+)
+
+// Inherited reports whether live was last written for an earlier incarnation of resource, or by a restore tool. Matches
+// is then false whatever its content.
+func (a *Applier) Inherited(resource, live client.Object) bool {
+	reference := fieldpath.MakePathOrDie("metadata", "ownerReferences",
+		fieldpath.KeyByFields("uid", string(resource.GetUID())))
+	return !slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
+		set, err := fields(entry)
+		return entry.Manager == a.Owner && err == nil && set.Has(reference)
+	})
+}
+
+// Resume applies desired over an Inherited object if a dry run shows that its spec stays the same, so that Matches is
+// true again without a restart. It then updates live, which must be resource's own.
+func (a *Applier) Resume(ctx context.Context, resource, desired, live client.Object) error {
+	want, err := a.render(resource, desired)
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(want.at(live.GetUID(), live.GetResourceVersion()))
+	if err != nil {
+		return fmt.Errorf("rendered %s %s: %w", want.kind, live.GetName(), err)
+	}
+	send := func(options ...client.PatchOption) (client.Object, error) {
+		response, _ := a.empty(live) // render has resolved the kind
+		response.SetLabels(want.object.GetLabels())
+		options = append(options, client.FieldOwner(a.Owner), client.ForceOwnership)
+		if err := a.Client.Patch(ctx, response, client.RawPatch(types.ApplyPatchType, body), options...); err != nil {
+			return nil, fmt.Errorf("writing %s %s: %w", want.kind, live.GetName(), err)
+		}
+		return response, nil
+	}
+	next, err := send(client.DryRunAll, client.DisableReadYourWritesConsistency)
+	if err != nil || !sameSpec(live, next) {
+		return err
+	}
+	if next, err = send(); err == nil {
+		reflect.ValueOf(live).Elem().Set(reflect.ValueOf(next).Elem())
+	}
+	return err
+}
+
+func sameSpec(a, b client.Object) bool {
+	first, errA := toFields(a)
+	second, errB := toFields(b)
+	return errA == nil && errB == nil && reflect.DeepEqual(first["spec"], second["spec"])
+}
+
+// Intact is like Owns, but also accepts a field that a restore tool wrote together with the digest annotation.
+func (a *Applier) Intact(live client.Object, section, key string) bool {
+	digest := fieldpath.MakePathOrDie("metadata", "annotations", a.DigestAnnotation)
+	return a.Owns(live, section, key) ||
+		slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
+			set, err := fields(entry)
+			return err == nil && set.Has(digest) && set.Has(fieldpath.MakePathOrDie(section, key))
+		})
+}

@@ -1,0 +1,135 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+// History is the value of v1beta1.AnnotationHistory. Package reclaim maintains it.
+type History struct {
+	// Writer is the UID of the NatsCluster that wrote Removal and Spare.
+	Writer types.UID `json:"writer,omitempty"`
+	// Version is the nats-server version that the server last reported. Minors are those that it may have run since.
+	Version string   `json:"version,omitempty"`
+	Minors  []string `json:"minors,omitempty"`
+	// Gateway is the digest of the gateway settings with which the server last ran.
+	Gateway string `json:"gateway,omitempty"`
+	// Adopted is true if the PVC came with unknown content, and no server has reported a version since.
+	Adopted bool `json:"adopted,omitempty"`
+	// Removal is the server's entry in status.removals. Spare is true if it is status.spareServer.
+	Removal *v1beta1.RemovalStatus `json:"removal,omitempty"`
+	Spare   bool                   `json:"spare,omitempty"`
+}
+
+// HasData reports whether a server is known to have written to the storage.
+func (h History) HasData() bool { return h.Version != "" || h.Adopted }
+
+// HistoryHolder returns the object that lives as long as the server's data, or nil.
+func (s Server) HistoryHolder() client.Object {
+	switch {
+	case s.StatefulSet != nil && len(s.StatefulSet.Spec.VolumeClaimTemplates) == 0:
+		return s.StatefulSet
+	case s.PVC != nil:
+		return s.PVC
+	}
+	return nil
+}
+
+// History returns the server's records. They are empty if the annotation is missing or invalid.
+func (s Server) History() (history History) {
+	holder := s.HistoryHolder()
+	if holder == nil || json.Unmarshal([]byte(holder.GetAnnotations()[v1beta1.AnnotationHistory]), &history) != nil {
+		return History{}
+	}
+	return history
+}
+
+// Retained reports whether the PVC may have data from before the given creation time of a NatsCluster that has never
+// been ready.
+func (s Server) Retained(created time.Time) bool {
+	return s.PVC != nil && (s.History().HasData() || s.PVC.CreationTimestamp.Time.Before(created))
+}
+
+// Removed reports whether the PVC is all that is left of a server that was taken out of the meta group.
+func (s Server) Removed() bool {
+	entry := s.History().Removal
+	return s.StatefulSet == nil && entry != nil && entry.Phase == v1beta1.RemovalDeleting
+}
+
+// PVCLabelled reports whether the PVC has the server's labels, without which the controller never deletes it.
+func (s Server) PVCLabelled(cluster string) bool {
+	return s.PVC != nil && s.PVC.Labels[v1beta1.LabelCluster] == cluster && s.PVC.Labels[v1beta1.LabelServer] == s.Name
+}
+
+// Leftover reports whether the PVC of a removed server stays because it lacks the labels.
+func (s Server) Leftover(cluster string) bool {
+	return s.Removed() && !s.PVCLabelled(cluster) && !s.PVCTerminating()
+}
+
+// Described reports whether the PVC has an annotation that the controller derives from a server's settings.
+func Described(pvc *corev1.PersistentVolumeClaim) bool {
+	return cmp.Or(pvc.Annotations[v1beta1.AnnotationStandalone], pvc.Annotations[v1beta1.AnnotationSystemAccount],
+		pvc.Annotations[v1beta1.AnnotationEncryptionKey]) != ""
+}
+
+// setPVC sets PVC if the cluster's StatefulSet mounts pvc or it has the cluster's marker, and OtherPVC otherwise. A PVC
+// that has no marker yet is recognised by its label or annotations.
+func (s *Server) setPVC(id owner.ID, cluster *v1beta1.NatsCluster, pvc *corev1.PersistentVolumeClaim) {
+	marker, marked := pvc.Annotations[owner.Annotation]
+	s.PVC, s.OtherPVC = nil, pvc
+	if s.StatefulSet != nil && len(s.StatefulSet.Spec.VolumeClaimTemplates) > 0 ||
+		marker == id.Of(v1beta1.KindNatsCluster, cluster).String() ||
+		!marked && (pvc.Labels[v1beta1.LabelCluster] == cluster.Name || Described(pvc)) {
+		s.PVC, s.OtherPVC = pvc, nil
+	}
+}
+
+// FindPVCs adds the PVCs that lack the cluster's label, because a StatefulSet uses any PVC with the right name. It
+// sends no request while every server has a labelled one.
+func FindPVCs(
+	ctx context.Context, live client.Reader, id owner.ID, cluster *v1beta1.NatsCluster, servers Servers,
+) fact.Fact[Servers] {
+	if !mayLackPVCs(cluster, servers) {
+		return fact.Known(servers)
+	}
+	var pvcs corev1.PersistentVolumeClaimList
+	if err := live.List(ctx, &pvcs, client.InNamespace(cluster.Namespace)); err != nil {
+		return fact.Unknown[Servers](fmt.Sprintf("cannot list the PVCs: %v", err))
+	}
+	found := slices.Clone(servers)
+	for i := range pvcs.Items {
+		if ordinal, ok := ordinalOf(pvcs.Items[i].Name, "data-"+cluster.Name+"-", "-0"); ok {
+			server := found.Get(render.ServerName(cluster.Name, ordinal))
+			server.Ordinal = ordinal
+			server.setPVC(id, cluster, &pvcs.Items[i])
+			found = append(slices.DeleteFunc(found, func(s Server) bool { return s.Name == server.Name }), server)
+		}
+	}
+	slices.SortFunc(found, func(a, b Server) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+	return fact.Known(found)
+}
+
+func mayLackPVCs(cluster *v1beta1.NatsCluster, servers Servers) bool {
+	js, status := cluster.Spec.JetStream, cluster.Status
+	if js == nil {
+		return false
+	}
+	return status.ObservedGeneration == 0 || len(status.LeftoverPVCs)+len(status.Removals) > 0 ||
+		len(servers.Existing()) == 0 ||
+		slices.ContainsFunc(servers.Existing(), func(s Server) bool { return s.HistoryHolder() == nil }) ||
+		js.VolumeClaimTemplate != nil &&
+			slices.ContainsFunc(render.ServerNames(cluster), func(name string) bool { return servers.Get(name).PVC == nil })
+}

@@ -1,0 +1,84 @@
+package reclaim
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+)
+
+// retained returns server demo-3 with only a PVC, which has the given history and no labels.
+func retained(history string) observe.Server {
+	return observe.Server{Name: "demo-3", Ordinal: 3, PVC: &corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationHistory: history}},
+	}}
+}
+
+func TestRestoredStatus(t *testing.T) {
+	type status = v1beta1.NatsClusterStatus
+	journal := func(phase v1beta1.RemovalPhase) status {
+		return status{Removals: []v1beta1.RemovalStatus{{Name: "demo-3", Phase: phase}}}
+	}
+	stopped := retained(`{"version":"2.15.3"}`)
+	stopped.StatefulSet = &appsv1.StatefulSet{
+		Spec: appsv1.StatefulSetSpec{VolumeClaimTemplates: make([]corev1.PersistentVolumeClaim, 1)},
+	}
+	removed := retained(`{"writer":"new","removal":{"phase":"Deleting"}}`)
+	neverReady := status{NeverReady: new(true)}
+	for name, tc := range map[string]struct {
+		server       observe.Server
+		replicas     int32
+		before, want status
+	}{
+		"a stopped server has run": {stopped, 4, neverReady, status{
+			NeverReady: new(false), Servers: []v1beta1.ServerStatus{{Name: "demo-3", Version: "2.15.3", Ready: new(false)}},
+		}},
+		"a PVC alone leaves the spec editable": {retained(`{"version":"2.15.3"}`), 4, neverReady, neverReady},
+		"removal in progress": {
+			retained(`{"writer":"old","removal":{"phase":"Removed"}}`), 3, status{}, journal(v1beta1.RemovalRemoved),
+		},
+		"the status is newer": {
+			retained(`{"writer":"old","removal":{"phase":"Evacuating"}}`), 3,
+			journal(v1beta1.RemovalRemoved), journal(v1beta1.RemovalRemoved),
+		},
+		"cancelled request":       {retained(`{"writer":"new","removal":{"phase":"Requested"}}`), 4, status{}, status{}},
+		"spare":                   {retained(`{"writer":"old","spare":true}`), 3, status{}, status{SpareServer: "demo-3"}},
+		"leftover PVC":            {removed, 3, status{}, status{}},
+		"leftover PVC in the way": {removed, 4, status{}, journal(v1beta1.RemovalDeleting)},
+		"invalid record":          {retained(`{`), 4, status{}, status{}},
+	} {
+		tc.before.ObservedGeneration, tc.want.ObservedGeneration = 1, 1
+		cluster := &v1beta1.NatsCluster{
+			ObjectMeta: metav1.ObjectMeta{Name: "demo", UID: "new"},
+			Spec:       v1beta1.NatsClusterSpec{Replicas: tc.replicas}, Status: tc.before,
+		}
+		got := restored(cluster, observe.Servers{tc.server}, func(client.Object) bool { return true })
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestDescribeInfersWhatThePVCHolds(t *testing.T) {
+	only := observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}}
+	for name, tc := range map[string]struct {
+		servers observe.Servers
+		want    map[string]string
+	}{
+		"the only PVC": {observe.Servers{only}, map[string]string{v1beta1.AnnotationStandalone: "true"}},
+		"one of two":   {observe.Servers{only, {Ordinal: 1, OtherPVC: only.PVC}}, map[string]string{}},
+		"downgraded": {
+			observe.Servers{retained(`{"version":"2.16.1"}`)}, map[string]string{v1beta1.AnnotationDowngradedFrom: "2.16"},
+		},
+	} {
+		if diff := cmp.Diff(tc.want, describe(tc.servers, tc.servers[0], "2.15.3")); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package reclaim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+)
+
+// updateVolumes adopts the PVCs that a user hands over, and writes the marker and the records of each server.
+func updateVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+	cluster, servers := snap.Cluster, snap.Known()
+	if cluster.Spec.JetStream == nil {
+		return nil
+	}
+	var errs []error
+	for i := range servers {
+		server := &servers[i]
+		if server.OtherPVC != nil && requested(cluster, server.OtherPVC) {
+			server.PVC, server.OtherPVC = server.OtherPVC, nil
+		}
+		holder := server.HistoryHolder()
+		if holder == nil || holder.GetDeletionTimestamp() != nil {
+			continue
+		}
+		err := update(ctx, env, snap, *server, holder)
+		if !apierrors.IsConflict(err) || len(cluster.Status.Removals) > 0 { // other records can wait for the next reconcile
+			errs = append(errs, client.IgnoreNotFound(err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func requested(cluster *v1beta1.NatsCluster, object client.Object) bool {
+	return object.GetAnnotations()[owner.AnnotationAdopt] == v1beta1.KindNatsCluster+"/"+cluster.Name
+}
+
+// update changes the metadata of holder in memory, and writes it if that made a difference.
+func update(
+	ctx context.Context, env step.Env, snap observe.Snapshot, server observe.Server, holder client.Object,
+) error {
+	cluster, before := snap.Cluster, holder.DeepCopyObject().(client.Object)
+	adopt := requested(cluster, holder)
+	history := nextHistory(snap, server, server.Edited(env.Applier))
+	annotations := map[string]string{}
+	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
+		// A PVC from before the marker existed may be one that a restore tool has yet to fill.
+		unknown := holder.GetAnnotations()[owner.Annotation] == "" && server.StatefulSet == nil &&
+			server.Retained(cluster.CreationTimestamp.Time)
+		history.Adopted = (history.Adopted || adopt || unknown) && history.Version == ""
+		annotations = describe(snap.Known(), server, history.Version)
+		env.Applier.Identity(cluster).Mark(holder)
+	}
+	if adopt {
+		holder.SetLabels(podspec.Overlay(holder.GetLabels(),
+			map[string]string{v1beta1.LabelCluster: cluster.Name, v1beta1.LabelServer: server.Name}))
+	}
+	text, _ := json.Marshal(history) // it has only strings, booleans and times
+	if string(text) != "{}" || holder.GetAnnotations()[v1beta1.AnnotationHistory] != "" {
+		annotations[v1beta1.AnnotationHistory] = string(text)
+	}
+	holder.SetAnnotations(podspec.Overlay(holder.GetAnnotations(), annotations))
+	if env.DryRun || maps.Equal(before.GetAnnotations(), holder.GetAnnotations()) {
+		return nil
+	}
+	written, err := apply.Patch(ctx, env.Client, before, func(next client.Object) {
+		next.SetLabels(holder.GetLabels())
+		next.SetAnnotations(holder.GetAnnotations())
+	}, fieldOwner(env))
+	if err != nil {
+		return fmt.Errorf("recording the history of %s: %w", server.Name, err)
+	}
+	holder.SetResourceVersion(written.GetResourceVersion())
+	if adopt {
+		env.Events.Action(cluster, holder, "Adopted", "Adopt", "Adopted PVC "+holder.GetName())
+	}
+	return nil
+}
+
+// describe returns the annotations that the server's PVC lacks. version is the one that it runs now.
+func describe(servers observe.Servers, server observe.Server, version string) map[string]string {
+	has, add := server.PVC.Annotations, map[string]string{}
+	if ran := server.History().Version; observe.NewerMinor(ran, version) &&
+		!observe.NewerMinor(has[v1beta1.AnnotationDowngradedFrom], version) {
+		add[v1beta1.AnnotationDowngradedFrom] = observe.Minor(ran)
+	}
+	switch {
+	case has[owner.Annotation] != "":
+	case server.StatefulSet != nil: // a PVC that the StatefulSet did not create lacks the annotations of its template
+		for _, key := range []string{v1beta1.AnnotationStandalone, v1beta1.AnnotationSystemAccount} {
+			if value := server.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations[key]; value != "" && has[key] == "" {
+				add[key] = value
+			}
+		}
+	case server.PVC.Labels[v1beta1.LabelCluster] == "" && !observe.Described(server.PVC) &&
+		!slices.ContainsFunc(servers, func(other observe.Server) bool {
+			return other.Ordinal > 0 && (other.PVC != nil || other.OtherPVC != nil)
+		}): // the only PVC is that of a standalone server, whatever spec.replicas is now
+		add[v1beta1.AnnotationStandalone] = "true"
+	}
+	return add
+}

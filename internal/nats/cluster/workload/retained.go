@@ -1,0 +1,176 @@
+package workload
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+// startEmpty is the way out of a check on retained PVCs that keeps their data.
+const startEmpty = "To start without that data, give the NatsCluster another name."
+
+// foreignPVCs returns the PVCs that a new server would start on but that are not the cluster's. When the whole cluster
+// is created on existing PVCs, those of additional servers count too, because its quorum may depend on them.
+func foreignPVCs(out render.Output, servers observe.Servers) (names []string) {
+	if len(out.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
+		return nil
+	}
+	recreated := len(servers.Existing()) == 0 && slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return planned(out, s.Name) && (s.PVC != nil || s.OtherPVC != nil)
+	})
+	for _, server := range servers {
+		if server.OtherPVC != nil && (recreated || planned(out, server.Name)) {
+			names = append(names, server.OtherPVC.Name)
+		}
+	}
+	return names
+}
+
+// withSystemAccount extends the adoption command in the message of failed, so that it also records the system account
+// on PVCs that do not show theirs.
+func withSystemAccount(failed outcome.Outcome, out render.Output, servers observe.Servers) outcome.Outcome {
+	const key = v1beta1.AnnotationSystemAccount
+	if len(foreignPVCs(out, servers)) == 0 || len(out.Servers) == 1 || slices.ContainsFunc(servers,
+		func(s observe.Server) bool { return s.OtherPVC != nil && s.OtherPVC.Annotations[key] != "" }) {
+		return failed
+	}
+	account := out.Servers[0].StatefulSet.Spec.VolumeClaimTemplates[0].Annotations[key]
+	reason, message := failed.Problem()
+	if account == "" {
+		return failed.Reporting(reason, "Adopt only PVCs that were written without spec.auth, or every stream is "+
+			"deleted. "+message)
+	}
+	return failed.Reporting(reason, fmt.Sprintf("Adopt only PVCs that were written under system account %s, or "+
+		"every stream is deleted. %s %s=%s", account, message, key, account))
+}
+
+// checkSystemAccount blocks reusing PVCs written under another system account. The meta group stores its state under
+// that account and deletes every stream without it. A standalone server has no meta group, and package trust checks
+// existing servers.
+func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
+	const key = v1beta1.AnnotationSystemAccount
+	templates := in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates
+	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 || len(templates) == 0 {
+		return nil
+	}
+	wants, namespace := templates[0].Annotations[key], ""
+	var unmarked []string
+	for _, server := range servers {
+		pvc := server.PVC
+		switch {
+		case pvc == nil || server.PVCTerminating() || !planned(in.Rendered, server.Name) || pvc.Annotations[key] == wants:
+		case pvc.Annotations[key] == "":
+			unmarked, namespace = append(unmarked, pvc.Name), pvc.Namespace
+		default:
+			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s was written under system "+
+				"account %s, and a different account would delete every stream. Reference a NatsOperatorTrust with that "+
+				"account in spec.auth. %s", pvc.Name, pvc.Annotations[key], startEmpty)}
+		}
+	}
+	if len(unmarked) == 0 {
+		return nil
+	}
+	return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s is not marked as written under system "+
+		"account %s, and a different account would delete every stream. Remove spec.auth if the data was written "+
+		"without it. If the account is correct, run: kubectl annotate pvc %s -n %s %s=%s",
+		unmarked[0], wants, strings.Join(unmarked, " "), namespace, key, wants)}
+}
+
+// checkSurplusPVCs blocks recreating a cluster with fewer servers than retained PVCs. The surplus PVCs may have the
+// only replica of a stream, and the meta group still counts their servers.
+func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
+	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 ||
+		len(in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
+		return nil
+	}
+	var retained []string
+	most := 0
+	for _, server := range servers {
+		if !planned(in.Rendered, server.Name) && server.PVC != nil && !server.PVCTerminating() && !server.Removed() {
+			retained = append(retained, server.PVC.Name)
+			most = server.Ordinal + 1 // servers are sorted by ordinal
+		}
+	}
+	if len(retained) == 0 {
+		return nil
+	}
+	return &Blocker{
+		v1beta1.ReasonScaleDownBlocked,
+		fmt.Sprintf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only "+
+			"replica of a stream. Set spec.replicas to %d, and scale down once the cluster is Settled.",
+			len(in.Rendered.Servers), msgfmt.Names(retained), most),
+	}
+}
+
+// checkRetainedPVCs blocks creating a cluster on PVCs of another StorageClass, or beside PVCs that it would not use and
+// that a later replacement would delete. PVCs that are too small are expanded.
+func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
+	if len(servers.Existing()) > 0 {
+		return nil
+	}
+	for _, wanted := range in.Rendered.Servers {
+		server, templates := servers.Get(wanted.Name), wanted.StatefulSet.Spec.VolumeClaimTemplates
+		if server.PVC == nil || server.PVCTerminating() {
+			continue
+		}
+		if len(templates) == 0 {
+			return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("Retained PVC %s may have streams, but the "+
+				"servers would not use it. Set spec.jetstream.volumeClaimTemplate. %s", server.PVC.Name, startEmpty)}
+		}
+		if is, class := server.PVC.Spec.StorageClassName, templates[0].Spec.StorageClassName; is != nil && class != nil &&
+			*is != *class {
+			return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("Retained PVC %s has StorageClass %q, but "+
+				"spec.jetstream.volumeClaimTemplate requests %q. Set the template to the PVC's StorageClass. %s",
+				server.PVC.Name, *is, *class, startEmpty)}
+		}
+	}
+	return nil
+}
+
+// checkDomain blocks renaming the JetStream domain of existing servers, which would ignore each other. Only a
+// recreated NatsCluster gets that past the CRD.
+func checkDomain(in Input, servers observe.Servers) *Blocker {
+	wants := in.wantedMode().domain()
+	for _, server := range servers.Existing() {
+		if config, _ := in.running(server); wants != "" && cmp.Or(config.domain(), wants) != wants && !in.NeverReady {
+			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.jetstream.domain is %s, but %s has the "+
+				"domain %s and would ignore the restarted servers. Restore the domain.", wants, server.Name, config.domain())}
+		}
+	}
+	return nil
+}
+
+func (c modeConfig) domain() string {
+	var jetstream struct{ Domain string }
+	if c.JetStream != nil {
+		_ = json.Unmarshal(*c.JetStream, &jetstream) // an invalid value names no domain
+	}
+	return jetstream.Domain
+}
+
+// GatewayDigest identifies the clusters to which a server with the given configuration connects. It returns "" if there
+// is no gateway.
+func GatewayDigest(config []byte) string {
+	var mode modeConfig
+	if json.Unmarshal(config, &mode) != nil || mode.Gateway == nil {
+		return ""
+	}
+	return digest.Of(mode.Gateway)[:16]
+}
+
+// rejoins reports whether a recreated cluster has the gateways with which the servers last ran on its retained PVCs.
+func (in Input) rejoins(servers observe.Servers) bool {
+	wanted := GatewayDigest(in.Rendered.Servers[0].Config)
+	return wanted != "" && slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return s.History().Gateway == wanted
+	})
+}

@@ -1,0 +1,52 @@
+package workload
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+)
+
+// The CRD cannot compare a recreated NatsCluster with what the earlier one left.
+func TestRecreationWithOtherSettingsIsBlocked(t *testing.T) {
+	retained := func(history string) observe.Server {
+		return server(0, bare, withPVC(map[string]string{v1beta1.AnnotationHistory: history}, false))
+	}
+	wants := func(config string) func(*Input) {
+		return func(in *Input) { in.Rendered.Servers[0].Config = []byte(config) }
+	}
+	for name, tc := range map[string]struct {
+		server observe.Server
+		change func(*Input)
+		want   string
+	}{
+		"next minor":         {server: retained(`{"version":"2.16.1"}`)},
+		"skipped minor":      {server: retained(`{"version":"2.15.3"}`), want: "demo-0 last ran 2.15.3"},
+		"unfinished rollout": {server: retained(`{"version":"2.16.1","minors":["2.16","2.15"]}`), want: "with 2.15"},
+		"no PVC template": {
+			retained(`{}`), func(in *Input) { in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil },
+			"would not use it",
+		},
+		"auth added": {server(0), wants(`{"cluster":{},"jetstream":{},"system_account":"A"}`), "spec.auth was added"},
+		"route TLS":  {server(0), func(in *Input) { in.Routes = "other" }, "spec.routes.tls differs"},
+		"domain renamed": {
+			server(0, config(`{"cluster":{},"jetstream":{"domain":"a"}}`)),
+			wants(`{"cluster":{},"jetstream":{"domain":"b"}}`), "has the domain a",
+		},
+	} {
+		in := Input{Rendered: rendered(3), JetStream: true, Servers: fact.Known(observe.Servers{tc.server})}
+		if in.NeverReady = tc.server.StatefulSet == nil; !in.NeverReady {
+			setVersion("2.17.0", tc.server.StatefulSet)
+		}
+		setVersion("2.17.0", in.Rendered.Servers[0].StatefulSet)
+		if tc.change != nil {
+			tc.change(&in)
+		}
+		blocker := Decide(in).Blocker
+		if (blocker == nil) != (tc.want == "") || blocker != nil && !strings.Contains(blocker.Message, tc.want) {
+			t.Errorf("%s: got %+v, want %q", name, blocker, tc.want)
+		}
+	}
+}
