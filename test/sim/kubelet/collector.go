@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
@@ -108,10 +109,16 @@ func (k *Kubelet) orphan(ctx context.Context, owner *metav1.PartialObjectMetadat
 			}
 		}
 	}
-	next := owner.DeepCopy()
-	controllerutil.RemoveFinalizer(next, metav1.FinalizerOrphanDependents)
-	return client.IgnoreNotFound(
-		k.client.Patch(ctx, next, client.MergeFromWithOptions(owner, client.MergeFromWithOptimisticLock{})))
+	// No dependent is left that would trigger another attempt.
+	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		live := metadataOf(owner.GroupVersionKind())
+		if err := k.client.Get(ctx, client.ObjectKeyFromObject(owner), live); err != nil || live.UID != owner.UID {
+			return err
+		}
+		next := live.DeepCopy()
+		controllerutil.RemoveFinalizer(next, metav1.FinalizerOrphanDependents)
+		return k.client.Patch(ctx, next, client.MergeFromWithOptions(live, client.MergeFromWithOptimisticLock{}))
+	}))
 }
 
 // foregroundRefused returns an error for foreground deletion, which is not simulated and would never finish.
