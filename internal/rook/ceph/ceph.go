@@ -19,8 +19,10 @@ type Slot struct {
 	// Destroyed is true while the ID and CRUSH position are reserved for a new disk.
 	Destroyed bool
 	// New is true if a disk has claimed the ID but its daemon has never started.
-	New  bool
-	UUID string
+	New bool
+	// NoOut is true if the OSD has its own noout flag.
+	NoOut bool
+	UUID  string
 }
 
 // An OSDMap holds the cluster's ID and its slots by OSD ID.
@@ -69,6 +71,7 @@ func (c Client) OSDMap(ctx context.Context) (OSDMap, error) {
 		found.Slots[osd.OSD] = Slot{
 			Exists: true, Up: osd.Up == 1, In: osd.In == 1, UUID: osd.UUID,
 			Destroyed: slices.Contains(osd.State, "destroyed"), New: slices.Contains(osd.State, "new"),
+			NoOut: slices.Contains(osd.State, "noout"),
 		}
 	}
 	return found, nil
@@ -109,6 +112,12 @@ func (c Client) Usage(ctx context.Context, id int) (Usage, error) {
 
 // UncleanPGs returns the number of placement groups in the cluster that are not active and clean.
 func (c Client) UncleanPGs(ctx context.Context) (int, error) {
+	unclean, _, err := c.Recovery(ctx)
+	return unclean, err
+}
+
+// Recovery returns the result of UncleanPGs, and whether any placement group is recovering or backfilling.
+func (c Client) Recovery(ctx context.Context) (unclean int, moving bool, err error) {
 	var stat struct {
 		Summary struct {
 			States []struct {
@@ -117,14 +126,14 @@ func (c Client) UncleanPGs(ctx context.Context) (int, error) {
 			} `json:"num_pg_by_state"`
 		} `json:"pg_summary"`
 	}
-	err := c.query(ctx, &stat, "pg", "stat")
-	unclean := 0
+	err = c.query(ctx, &stat, "pg", "stat")
 	for _, state := range stat.Summary.States {
 		if !strings.HasPrefix(state.Name, "active+clean") {
 			unclean += state.Num
 		}
+		moving = moving || strings.Contains(state.Name, "recovering") || strings.Contains(state.Name, "backfilling")
 	}
-	return unclean, err
+	return unclean, moving, err
 }
 
 // Metadata is what an OSD reported about its devices when it last started. The monitors keep it for a dead OSD.
@@ -196,6 +205,22 @@ func (c Client) Destroy(ctx context.Context, id int) error {
 		return err
 	}
 	return c.command(ctx, "osd", "destroy", Name(id))
+}
+
+// ForceDestroy is Destroy without the manager's check. It does not mark the OSD down, so the monitors still refuse an
+// OSD that is running.
+func (c Client) ForceDestroy(ctx context.Context, id int) error {
+	return c.command(ctx, "osd", "destroy", "--force", Name(id))
+}
+
+// SetNoOut keeps Ceph from marking the OSD out when it has been down for ten minutes.
+func (c Client) SetNoOut(ctx context.Context, id int) error {
+	return c.command(ctx, "osd", "set-group", "noout", Name(id))
+}
+
+// UnsetNoOut reverses SetNoOut.
+func (c Client) UnsetNoOut(ctx context.Context, id int) error {
+	return c.command(ctx, "osd", "unset-group", "noout", Name(id))
 }
 
 // RemoveKey deletes the OSD's cephx key if it exists.

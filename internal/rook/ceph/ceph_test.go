@@ -2,6 +2,7 @@ package ceph_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -48,6 +49,32 @@ func TestIncompleteOSDMapIsAnError(t *testing.T) {
 	for _, output := range []string{"", "{}", `{"fsid":"a"}`, `{"fsid":"a","osds":[`} {
 		if _, err := printing(output).OSDMap(t.Context()); err == nil {
 			t.Errorf("%q was accepted", output)
+		}
+	}
+}
+
+func TestPlacementCountsOnlyCompleteReplicas(t *testing.T) {
+	g := gomega.NewWithT(t)
+	for scenario, want := range map[fake.Scenario][]int{
+		fake.Healthy: {0, 1, 2}, fake.Dead: {0, 2}, fake.SurvivorBehind: {0}, fake.Erasure: {0, 2},
+	} {
+		placement, err := scenario.Placement(t.Context())
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		g.Expect(placement.Pools[len(placement.Pools)-1].PGs).To(
+			gomega.HaveEach(gomega.HaveField("Complete", want)), string(scenario))
+	}
+}
+
+func TestIncompletePlacementIsAnError(t *testing.T) {
+	for _, command := range []string{"pg ls", "osd df", "osd crush dump", "osd dump"} {
+		client := ceph.Client(func(ctx context.Context, args ...string) ([]byte, error) {
+			if strings.HasPrefix(strings.Join(args, " "), command) {
+				return []byte("{}"), nil
+			}
+			return fake.Dead.Run(ctx, args...)
+		})
+		if _, err := client.Placement(t.Context()); err == nil {
+			t.Errorf("an empty answer to %q was accepted", command)
 		}
 	}
 }

@@ -35,14 +35,26 @@ type OSD struct {
 type Cluster struct {
 	FSID string
 	OSDs [3]OSD
+	// ThreeReplicas adds a pool with a replica on each OSD. Only osd.1 can then be replaced. Otherwise there is no pool,
+	// so every OSD can be drained.
+	ThreeReplicas bool
+	// Scenario selects the reports of that pool. By default they follow the state of the OSDs.
+	Scenario Scenario
 }
 
-// Run is a ceph.Client. Unknown commands and flags, including --force, are errors.
-func (c *Cluster) Run(_ context.Context, args ...string) ([]byte, error) {
+// Run is a ceph.Client. Unknown commands and flags are errors.
+func (c *Cluster) Run(ctx context.Context, args ...string) ([]byte, error) {
 	command, target, _ := strings.Cut(strings.TrimSuffix(strings.Join(args, " "), " --format json"), " osd.")
+	if c.ThreeReplicas {
+		if out, handled, err := c.runThreeHosts(ctx, command); handled {
+			return out, err
+		}
+	}
 	switch command {
 	case "osd dump":
-		return edit("osd-dump", c.dump)
+		return edit("osd-dump", func(dump object) { c.dump(dump); dump["pools"] = nil })
+	case "osd crush dump", "pg ls":
+		return Healthy.Run(ctx, command)
 	case "osd df":
 		return edit("osd-df", func(df object) {
 			for id, row := range df["nodes"].([]any) {
@@ -76,27 +88,39 @@ func (o *OSD) run(command string, id int) ([]byte, error) {
 	case "osd in", "osd out":
 		o.In = command == "osd in"
 	case "osd down", "auth rm": // a running OSD marks itself up again
-	case "osd destroy":
-		if !safe || o.Up {
-			return nil, errors.New("EBUSY")
-		}
-		o.Destroyed, o.UUID = true, "00000000-0000-0000-0000-000000000000"
+	case "osd set-group noout", "osd unset-group noout":
+		o.NoOut = command == "osd set-group noout"
+	case "osd destroy", "osd destroy --force":
+		return nil, o.destroy(safe, command != "osd destroy")
 	default:
 		return nil, fmt.Errorf("invalid command %q", command)
 	}
 	return nil, nil
 }
 
+func (o *OSD) destroy(safe, force bool) error {
+	if !safe && !force || o.Up {
+		return errors.New("EBUSY")
+	}
+	o.Destroyed, o.UUID = true, "00000000-0000-0000-0000-000000000000"
+	return nil
+}
+
 func (c *Cluster) dump(dump object) {
 	bit, rows := map[bool]int{true: 1}, []object{}
 	for id, osd := range c.OSDs {
-		flags := map[string]bool{"exists": true, "up": osd.Up, "new": osd.New, "destroyed": osd.Destroyed}
+		flags := map[string]bool{
+			"exists": true, "up": osd.Up, "new": osd.New, "destroyed": osd.Destroyed, "noout": osd.NoOut,
+		}
 		maps.DeleteFunc(flags, func(_ string, set bool) bool { return !set })
 		row := dump["osds"].([]any)[id].(object)
 		row["uuid"], row["up"], row["in"], row["state"] = osd.UUID, bit[osd.Up], bit[osd.In], slices.Sorted(maps.Keys(flags))
 		if osd.Exists {
 			rows = append(rows, row)
 		}
+	}
+	for _, row := range dump["osds"].([]any)[len(c.OSDs):] {
+		rows = append(rows, row.(object))
 	}
 	dump["fsid"], dump["osds"] = c.FSID, rows
 }

@@ -1,0 +1,245 @@
+package ceph
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A Placement describes where Ceph stores its data, and where its CRUSH rules allow it to.
+type Placement struct {
+	OSDs  map[int]OSD
+	Pools []Pool
+	// Buckets is the CRUSH hierarchy by ID. Each device class has its own copy.
+	Buckets map[int]Bucket
+	// BackfillFull is the fraction of its size above which an OSD accepts no backfill.
+	BackfillFull float64
+}
+
+// An OSD is the state and utilization of one OSD. The sizes are zero if the OSD does not report them.
+type OSD struct {
+	Up, In bool
+	// UpFrom and DownAt are the epochs in which the OSD was last marked up and down.
+	UpFrom, DownAt int
+	// Weight is the CRUSH weight.
+	Weight float64
+	// Used includes BlueStore's own metadata, and Data does not.
+	Bytes, Used, Data int64
+}
+
+// A Pool is a pool with its CRUSH rule and placement groups.
+type Pool struct {
+	Name          string
+	Size, MinSize int
+	// K is the number of data shards of an erasure-coded pool, and 1 for a replicated pool.
+	K       int
+	Erasure bool
+	Rule    []Step
+	// PGCount is the number of placement groups in the OSD map. PGs has those that the manager has statistics for.
+	PGCount int
+	PGs     []PG
+}
+
+// Unit returns "replica", or "shard" for an erasure-coded pool.
+func (p Pool) Unit() string {
+	if p.Erasure {
+		return "shard"
+	}
+	return "replica"
+}
+
+// A Step is one step of a CRUSH rule.
+type Step struct {
+	Op, Type  string
+	Item, Num int
+}
+
+// A Bucket is a node of the CRUSH hierarchy. Its items are OSDs, or buckets if their ID is negative.
+type Bucket struct {
+	Type  string
+	Items []int
+}
+
+// A PG is the last report of a placement group.
+type PG struct {
+	ID     string
+	States []string
+	// Epoch is the OSD map epoch of the report.
+	Epoch int
+	// Up has the OSDs that CRUSH selects, and Acting those that serve the PG. Complete has the acting OSDs that miss no
+	// object. All are sorted, and have no OSD twice.
+	Up, Acting, Complete []int
+	// Bytes is the size of the objects, before replication and compression.
+	Bytes int64
+	// Unfound counts the objects whose newest version is on no running OSD.
+	Unfound int
+}
+
+// Is reports whether the PG has the state, such as "active".
+func (pg PG) Is(state string) bool { return slices.Contains(pg.States, state) }
+
+type pgStat struct {
+	PGID, State string
+	Epoch       int `json:"reported_epoch"`
+	Up, Acting  []int
+	// Available has entries such as "3", or "3(1)" for a shard.
+	Available []string `json:"avail_no_missing"`
+	Sum       struct {
+		Bytes   int64 `json:"num_bytes"`
+		Omap    int64 `json:"num_omap_bytes"`
+		Unfound int   `json:"num_objects_unfound"`
+	} `json:"stat_sum"`
+}
+
+func (s pgStat) parse() PG {
+	pg := PG{
+		ID: s.PGID, States: strings.Split(s.State, "+"), Epoch: s.Epoch, Up: members(s.Up), Acting: members(s.Acting),
+		Bytes: s.Sum.Bytes + s.Sum.Omap, Unfound: s.Sum.Unfound,
+	}
+	// Ceph maintains the list of available OSDs only for a degraded PG.
+	pg.Complete = slices.DeleteFunc(slices.Clone(pg.Acting), func(id int) bool {
+		return pg.Is("degraded") && !slices.ContainsFunc(s.Available, func(shard string) bool {
+			osd, _, _ := strings.Cut(shard, "(")
+			return osd == strconv.Itoa(id)
+		})
+	})
+	return pg
+}
+
+// members drops the placeholder of a shard that has no OSD.
+func members(ids []int) []int {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id int) bool {
+		return id == math.MaxInt32
+	})
+}
+
+type crushDump struct {
+	Buckets []struct {
+		ID    int
+		Type  string `json:"type_name"`
+		Items []struct{ ID int }
+	}
+	Rules []struct {
+		ID    int `json:"rule_id"`
+		Steps []Step
+	}
+}
+
+type poolDump struct {
+	ID         int    `json:"pool"`
+	Name       string `json:"pool_name"`
+	Type, Size int
+	MinSize    int    `json:"min_size"`
+	Rule       int    `json:"crush_rule"`
+	PGs        int    `json:"pg_num"`
+	Profile    string `json:"erasure_code_profile"`
+}
+
+type osdDump struct {
+	BackfillFull float64 `json:"backfillfull_ratio"`
+	Pools        []poolDump
+	Profiles     map[string]map[string]string `json:"erasure_code_profiles"`
+	OSDs         []struct {
+		OSD, Up, In int
+		UpFrom      int `json:"up_from"`
+		DownAt      int `json:"down_at"`
+	}
+}
+
+type usageRow struct {
+	ID     int
+	Weight float64 `json:"crush_weight"`
+	KB     int64
+	Used   int64 `json:"kb_used"`
+	Data   int64 `json:"kb_used_data"`
+	Omap   int64 `json:"kb_used_omap"`
+}
+
+// Placement reads the placement with four queries. The OSD map is read last, so it is at least as new as the reports
+// of the PGs.
+func (c Client) Placement(ctx context.Context) (Placement, error) {
+	var (
+		stats struct {
+			Ready bool     `json:"pg_ready"`
+			PGs   []pgStat `json:"pg_stats"`
+		}
+		df    struct{ Nodes []usageRow }
+		crush crushDump
+		dump  osdDump
+	)
+	for _, q := range []struct {
+		into    any
+		command string
+	}{{&stats, "pg ls"}, {&df, "osd df"}, {&crush, "osd crush dump"}, {&dump, "osd dump"}} {
+		if err := c.query(ctx, q.into, strings.Fields(q.command)...); err != nil {
+			return Placement{}, err
+		}
+	}
+	if !stats.Ready {
+		return Placement{}, errors.New("the Ceph manager has not received the PG statistics yet")
+	}
+	if len(dump.OSDs) == 0 || len(crush.Buckets) == 0 || len(df.Nodes) == 0 {
+		return Placement{}, errors.New("ceph returned no OSDs or no CRUSH buckets")
+	}
+	pools, err := dump.pools(crush, stats.PGs)
+	return Placement{
+		OSDs: dump.osds(df.Nodes), Pools: pools, Buckets: crush.buckets(), BackfillFull: dump.BackfillFull,
+	}, err
+}
+
+func (c crushDump) buckets() map[int]Bucket {
+	buckets := map[int]Bucket{}
+	for _, row := range c.Buckets {
+		bucket := Bucket{Type: row.Type}
+		for _, item := range row.Items {
+			bucket.Items = append(bucket.Items, item.ID)
+		}
+		buckets[row.ID] = bucket
+	}
+	return buckets
+}
+
+func (d osdDump) osds(rows []usageRow) map[int]OSD {
+	usage, osds := map[int]usageRow{}, map[int]OSD{}
+	for _, row := range rows {
+		usage[row.ID] = row
+	}
+	for _, osd := range d.OSDs {
+		row := usage[osd.OSD]
+		osds[osd.OSD] = OSD{
+			Up: osd.Up == 1, In: osd.In == 1, UpFrom: osd.UpFrom, DownAt: osd.DownAt, Weight: row.Weight,
+			Bytes: row.KB << 10, Used: row.Used << 10, Data: (row.Data + row.Omap) << 10,
+		}
+	}
+	return osds
+}
+
+func (d osdDump) pools(crush crushDump, stats []pgStat) (pools []Pool, err error) {
+	const replicated = 1
+	pgs, rules := map[string][]PG{}, map[int][]Step{}
+	for _, stat := range stats {
+		pool, _, _ := strings.Cut(stat.PGID, ".")
+		pgs[pool] = append(pgs[pool], stat.parse())
+	}
+	for _, rule := range crush.Rules {
+		rules[rule.ID] = rule.Steps
+	}
+	for _, row := range d.Pools {
+		pool := Pool{
+			Name: row.Name, Size: row.Size, MinSize: row.MinSize, K: 1, Erasure: row.Type != replicated,
+			Rule: rules[row.Rule], PGCount: row.PGs, PGs: pgs[strconv.Itoa(row.ID)],
+		}
+		if pool.Erasure {
+			pool.K, _ = strconv.Atoi(d.Profiles[row.Profile]["k"]) // zero is refused below
+		}
+		if pool.K < 1 || pool.Rule == nil {
+			return nil, fmt.Errorf("the CRUSH rule or erasure code profile of pool %s is unknown", pool.Name)
+		}
+		pools = append(pools, pool)
+	}
+	return pools, nil
+}

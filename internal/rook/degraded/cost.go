@@ -1,0 +1,77 @@
+package degraded
+
+import (
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/rook/room"
+)
+
+// kept returns the number of replicas that the pool's PGs keep without the OSD. An OSD that would overfill another
+// stays in, so nothing moves.
+func kept(v room.Verdict, pool room.Pool) int {
+	if v.Overfull {
+		return min(pool.Places, pool.Size-1)
+	}
+	return pool.Places
+}
+
+// Shortfall returns a clause that names a pool for which the rule cannot hold, however long Ceph recovers. It returns
+// "" if there is none.
+func Shortfall(v room.Verdict) string {
+	for _, pool := range v.Pools {
+		if left := kept(v, pool); left < Required(pool.Pool) {
+			return fmt.Sprintf("pool %s would keep %d of %d %ss, and needs %d",
+				pool.Name, left, pool.Size, pool.Unit(), Required(pool.Pool))
+		}
+	}
+	return ""
+}
+
+// Loss returns the replicas that a degraded replacement discards without a new copy.
+func Loss(v room.Verdict) (lost loss.Loss) {
+	for _, pool := range v.Pools {
+		if kept(v, pool) < pool.Size {
+			lost = append(lost, loss.Exactly("pool", pool.Name, 1, pool.Unit()))
+		}
+	}
+	return lost
+}
+
+// Redundancy is the state of an OSD's pools until its backfill ends.
+type Redundancy struct {
+	// Short counts the PGs that are not known to have all the replicas that their rule can place.
+	Short int
+	// Summary is a sentence about the pool that has the fewest replicas to spare. It is empty if Short is zero.
+	Summary string
+}
+
+// RedundancyOf returns the current redundancy of the verdict's pools.
+func RedundancyOf(v room.Verdict) (r Redundancy) {
+	fewest := 0
+	for _, pool := range v.Pools {
+		r.Short += max(0, pool.PGCount-len(pool.PGs))
+		for _, pg := range pool.PGs {
+			if pg.Is("stale") || pg.Is("unknown") {
+				r.Short++
+				continue
+			}
+			left := len(pg.Complete)
+			if left >= pool.AllPlaces {
+				continue
+			}
+			r.Short++
+			if spare := left - pool.K; r.Summary == "" || spare < fewest {
+				fewest, r.Summary = spare, fmt.Sprintf("Pool %s has %d of %d %ss until the backfill ends.",
+					pool.Name, left, pool.Size, pool.Unit())
+			}
+		}
+	}
+	if r.Short > 0 && r.Summary == "" {
+		r.Summary = Unknown.Summary
+	}
+	return r
+}
+
+// Unknown is the redundancy while Ceph does not report it.
+var Unknown = Redundancy{Short: 1, Summary: "The number of remaining replicas is unknown."}

@@ -1,0 +1,172 @@
+package degraded_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
+	"github.com/holdfast-dev/holdfast/internal/rook/room"
+)
+
+func placement(t *testing.T, scenario fake.Scenario) ceph.Placement {
+	t.Helper()
+	p, err := scenario.Placement(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+type change = func(*degraded.Request)
+
+// lastPG changes only the last PG, so that a check that ends early fails the test.
+func lastPG(edit func(*ceph.PG)) change {
+	return func(r *degraded.Request) { edit(&r.Pools[0].PGs[len(r.Pools[0].PGs)-1]) }
+}
+
+func state(states string) change {
+	return lastPG(func(pg *ceph.PG) { pg.States = strings.Split(states, "+") })
+}
+
+func osd(id int, edit func(*ceph.OSD)) change {
+	return func(r *degraded.Request) {
+		changed := r.OSDs[id]
+		edit(&changed)
+		r.OSDs[id] = changed
+	}
+}
+
+func pool(size, minSize, k int) change {
+	return func(r *degraded.Request) { r.Pools[0].Size, r.Pools[0].MinSize, r.Pools[0].K = size, minSize, k }
+}
+
+func both(a, b change) change { return func(r *degraded.Request) { a(r); b(r) } }
+
+func running(r *degraded.Request) { r.Stopped = false }
+
+func TestRule(t *testing.T) {
+	const short = "active+undersized+degraded+"
+	// In the scenario Dead, osd.1 went down in epoch 19, and osd.2 came up in epoch 13.
+	reportedIn := func(epoch int) change { return lastPG(func(pg *ceph.PG) { pg.Epoch = epoch }) }
+	oneLeft := lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} })
+	for name, tc := range map[string]struct {
+		scenario fake.Scenario
+		change   change
+		want     string
+	}{
+		"dead":                {fake.Dead, nil, "allowed"},
+		"live, before a stop": {fake.LiveOut, running, "allowed"},
+		"live and in":         {fake.Healthy, running, "allowed"},
+		"full sibling":        {fake.SiblingFull, nil, "allowed"},
+		"scrubbing":           {fake.Dead, state(short + "scrubbing+deep"), "allowed"},
+		"waits for room":      {fake.Dead, state(short + "backfill_wait+backfill_toofull"), "allowed"},
+
+		"second OSD down":   {fake.SecondDown, nil, "refused: osd.2 must be up and in"},
+		"second OSD out":    {fake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "refused: osd.2 must be up"},
+		"PGs do not know":   {fake.Dead, osd(2, func(o *ceph.OSD) { o.Up = false }), "refused: osd.2 must be up"},
+		"other replacement": {fake.Dead, func(r *degraded.Request) { r.Others = []int{2} }, "refused: the replacement of osd.2"},
+
+		"survivor lacks objects": {fake.SurvivorBehind, nil, "pending: PG 1.0 of pool test is recovering"},
+		"and is not recovering":  {fake.Dead, oneLeft, "refused: PG 1.7 of pool test would keep 1 of 3 replicas, and needs 2"},
+		"only with the OSD":      {fake.LiveOut, both(running, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0, 1} })), "keep 1"},
+		"unfound state":          {fake.Dead, state(short + "recovery_unfound"), "refused: PG 1.7 of pool test is recovery_unfound"},
+		"unfound count":          {fake.Dead, lastPG(func(pg *ceph.PG) { pg.Unfound = 1 }), "refused: PG 1.7 of pool test has unfound"},
+		"scrub error":            {fake.Dead, state(short + "inconsistent"), "refused: PG 1.7 of pool test is inconsistent"},
+		"future state":           {fake.Dead, state(short + "novel"), "refused"},
+		"below min_size":         {fake.Dead, state("undersized+degraded+peered"), "refused"},
+		"not active":             {fake.Dead, state("undersized"), "refused: PG 1.7 of pool test is not active"},
+		"refusal after a wait":   {fake.SurvivorBehind, state("incomplete"), "refused"},
+		"backfilling":            {fake.Dead, state(short + "backfilling"), "pending"},
+		"backfill is queued":     {fake.Dead, state(short + "backfill_wait"), "pending"},
+		"recovering, too full":   {fake.Dead, state(short + "recovering+backfill_toofull"), "pending"},
+		"peering":                {fake.Dead, state("peering"), "pending"},
+
+		"one copy left":    {fake.Dead, both(pool(2, 1, 1), oneLeft), "keep 1 of 2 replicas, and needs 2"},
+		"two copies left":  {fake.Dead, pool(3, 1, 1), "allowed"},
+		"min_size of 3":    {fake.Dead, pool(3, 3, 1), "keep 2 of 3 replicas, and needs 3"},
+		"no spare shard":   {fake.Dead, pool(3, 2, 2), "and needs 3"},
+		"recorded erasure": {fake.Erasure, both(pool(3, 2, 1), osd(3, func(o *ceph.OSD) { o.Up = true })), "keep 2 of 3 shards"},
+
+		"unknown":            {fake.Dead, state("unknown"), "pending"},
+		"stale":              {fake.Dead, state("stale+active+clean"), "pending"},
+		"a report is absent": {fake.Dead, func(r *degraded.Request) { r.Pools[0].PGCount++ }, "pending: some PGs"},
+		"OSD was purged":     {fake.Dead, func(r *degraded.Request) { delete(r.OSDs, 1) }, "pending"},
+		"still up":           {fake.LiveOut, nil, "pending: Ceph has not marked the OSD down"},
+		"just stopped":       {fake.JustStopped, nil, "pending: PG 1.0 of pool test has not reported"},
+		"before the stop":    {fake.Dead, reportedIn(18), "pending"},
+		"with the stop":      {fake.Dead, reportedIn(19), "allowed"},
+		"old, but not final": {fake.Dead, both(running, reportedIn(13)), "allowed"},
+		"survivor restarted": {fake.Dead, both(running, reportedIn(12)), "pending"},
+		"clean elsewhere":    {fake.Dead, both(state("active+clean"), reportedIn(18)), "allowed"},
+		"just marked out":    {fake.Healthy, both(running, osd(1, func(o *ceph.OSD) { o.In = false })), "pending"},
+	} {
+		request := degraded.Request{Placement: placement(t, tc.scenario), OSD: 1, Stopped: true}
+		if tc.change != nil {
+			tc.change(&request)
+		}
+		if got := describe(request.Check()); !strings.Contains(got, tc.want) || (got == "allowed") != (tc.want == "allowed") {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func describe(v degraded.Verdict) (text string) {
+	if v.Allowed {
+		text = "allowed"
+	}
+	if v.Refusal != "" {
+		text += "refused: " + v.Refusal
+	}
+	if v.Pending != "" {
+		text += "pending: " + v.Pending
+	}
+	return text
+}
+
+func TestCost(t *testing.T) {
+	const two = "Pool test has 2 of 3 replicas until the backfill ends."
+	for name, tc := range map[string]struct {
+		scenario                 fake.Scenario
+		change                   change
+		lost, shortfall, summary string
+		short                    int
+	}{
+		"healthy":     {fake.Healthy, nil, "1 replica of pool test", "", "", 0},
+		"dead":        {fake.Dead, nil, "1 replica of pool test", "", two, 8},
+		"backfilling": {fake.Backfilling, nil, "1 replica of pool test", "", two, 8},
+		"can move":    {fake.Healthy, pool(2, 1, 1), "", "", "", 0},
+		"stays in":    {fake.Sibling, nil, "1 replica of pool test", "", "", 0},
+		"stays in, with two replicas": {
+			fake.Healthy, both(pool(2, 1, 1), state("backfill_toofull")), "1 replica of pool test",
+			"pool test would keep 1 of 2 replicas, and needs 2", "", 0,
+		},
+		"more replicas than hosts": {fake.Healthy, pool(4, 2, 1), "1 replica of pool test", "", "", 0},
+		"worst PG": {
+			fake.Dead, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} }), "1 replica of pool test", "",
+			"Pool test has 1 of 3 replicas until the backfill ends.", 8,
+		},
+		"erasure": {
+			fake.Erasure, nil, "1 replica of pool test, 1 shard of pool ec",
+			"pool ec would keep 2 of 3 shards, and needs 3", "Pool ec has 2 of 3 shards until the backfill ends.", 18,
+		},
+		"stale":   {fake.Healthy, state("stale+active"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
+		"unknown": {fake.Healthy, state("unknown"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
+		"absent": {
+			fake.Healthy, func(r *degraded.Request) { r.Pools[0].PGCount += 2 }, "1 replica of pool test", "",
+			degraded.Unknown.Summary, 2,
+		},
+	} {
+		request := degraded.Request{Placement: placement(t, tc.scenario)}
+		if tc.change != nil {
+			tc.change(&request)
+		}
+		verdict := room.Check(request.Placement, 1)
+		lost, shortfall, redundancy := degraded.Loss(verdict), degraded.Shortfall(verdict), degraded.RedundancyOf(verdict)
+		if lost.String() != tc.lost || shortfall != tc.shortfall ||
+			redundancy != (degraded.Redundancy{Short: tc.short, Summary: tc.summary}) {
+			t.Errorf("%s: got %q, %q, %+v", name, lost, shortfall, redundancy)
+		}
+	}
+}
