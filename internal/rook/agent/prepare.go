@@ -40,16 +40,21 @@ type Result struct {
 	Error     string `json:"error,omitempty"`
 	// Faulty is true if the disk failed the write test.
 	Faulty bool `json:"faulty,omitempty"`
+	// SlotTaken is true if the OSD ID was already in use, so the attempt did not claim it.
+	SlotTaken bool `json:"slotTaken,omitempty"`
 }
 
-var errFaulty = errors.New("the disk failed the write test")
+var (
+	errFaulty    = errors.New("the disk failed the write test")
+	errSlotTaken = errors.New("not a destroyed OSD")
+)
 
 func (h host) prepareAndReport(ctx context.Context, request PrepareRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	result, err := h.prepare(ctx, request)
 	if err != nil {
-		result = Result{Error: err.Error(), Faulty: errors.Is(err, errFaulty)}
+		result = Result{Error: err.Error(), Faulty: errors.Is(err, errFaulty), SlotTaken: errors.Is(err, errSlotTaken)}
 	}
 	encoded, encodeErr := json.Marshal(result)
 	return errors.Join(err, encodeErr, os.WriteFile(h.path(ResultFile), encoded, 0o644))
@@ -93,7 +98,7 @@ func (h host) prepare(ctx context.Context, request PrepareRequest) (Result, erro
 func (h host) checkSlot(ctx context.Context, request PrepareRequest) error {
 	osdMap, err := h.ceph().OSDMap(ctx)
 	if err == nil && (osdMap.FSID != request.FSID || !osdMap.Slots[request.OSD].Destroyed) {
-		return fmt.Errorf("%s is not a destroyed OSD of cluster %s", ceph.Name(request.OSD), request.FSID)
+		return fmt.Errorf("%s is %w of cluster %s", ceph.Name(request.OSD), errSlotTaken, request.FSID)
 	}
 	return err
 }

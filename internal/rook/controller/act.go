@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,8 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
-
-var errDeploymentChanged = errors.New("the Deployment changed during the step")
 
 // act runs the plan's action and reports its status.
 func (o *operation) act(ctx context.Context, plan replace.Plan) error {
@@ -44,8 +41,12 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 		return o.ceph().MarkOut(ctx, o.id)
 	case replace.MarkIn:
 		return o.ceph().MarkIn(ctx, o.id)
-	case replace.Destroy:
-		return o.destroy(ctx, record)
+	case replace.SetNoOut:
+		return o.ceph().SetNoOut(ctx, o.id)
+	case replace.UnsetNoOut:
+		return o.ceph().UnsetNoOut(ctx, o.id)
+	case replace.Destroy, replace.ForceDestroy:
+		return o.destroy(ctx, plan)
 	case replace.Announce:
 		o.deactivate(ctx, record)
 		return nil
@@ -60,10 +61,16 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	}
 }
 
-func (o *operation) destroy(ctx context.Context, record replace.Record) error {
+func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
+	record, force := plan.Record, plan.Action == replace.ForceDestroy
 	if record.Layout.Encrypted {
 		if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), DB: record.Layout.DB}); err != nil {
 			return fmt.Errorf("closing the dm-crypt mappings: %w", err)
+		}
+	}
+	if force {
+		if err := o.confirmForce(ctx, record); err != nil {
+			return err
 		}
 	}
 	// Observing takes seconds, during which the user may have cancelled.
@@ -72,9 +79,13 @@ func (o *operation) destroy(ctx context.Context, record replace.Record) error {
 		return err
 	}
 	if rookapi.Describe(current) != rookapi.Describe(o.deployment) {
-		return errDeploymentChanged
+		return errStateChanged
 	}
-	return o.ceph().Destroy(ctx, o.id)
+	if !force {
+		return o.ceph().Destroy(ctx, o.id)
+	}
+	o.Events.Discard(current, nil, "the annotation "+rookapi.AnnotationAllowDegraded+" names the OSD", plan.Loss)
+	return o.ceph().ForceDestroy(ctx, o.id)
 }
 
 // deactivate only frees the disk's kernel name. It can fail on a dead disk, which must not prevent the swap.
@@ -90,8 +101,10 @@ func (o *operation) deactivate(ctx context.Context, record replace.Record) {
 // deploymentChange returns the plan's edit of the Deployment, or nil.
 func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 	return map[replace.Action]func(*appsv1.Deployment){
-		replace.Mark: rookapi.Mark,
-		replace.Stop: func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) },
+		replace.Mark:   rookapi.Mark,
+		replace.Stop:   func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) },
+		replace.Start:  func(d *appsv1.Deployment) { d.Spec.Replicas = &plan.Record.Replicas },
+		replace.Forget: rookapi.Tidy,
 		replace.Announce: func(d *appsv1.Deployment) {
 			metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReadyForSwap, "true")
 		},
@@ -114,11 +127,17 @@ func (o *operation) patchDeployment(ctx context.Context, status replace.Status, 
 	if change != nil {
 		change(next)
 	}
-	if status.Reason != "" && rookapi.Describe(next).InProgress {
-		next.Annotations[rookapi.AnnotationStatus] = status.Reason + ": " + status.Message
+	if status.Reason != "" && (rookapi.Describe(next).InProgress || o.showsStatusUnmarked(status)) {
+		metav1.SetMetaDataAnnotation(&next.ObjectMeta, rookapi.AnnotationStatus, status.Reason+": "+status.Message)
 	}
 	if equality.Semantic.DeepEqual(next, o.deployment) {
 		return nil
 	}
 	return o.Client.Patch(ctx, next, client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{}))
+}
+
+// showsStatusUnmarked reports whether the status belongs on a Deployment that is not marked. These states can last
+// longer than their event.
+func (o *operation) showsStatusUnmarked(status replace.Status) bool {
+	return o.support == rookapi.Supported && !status.IsFinal()
 }

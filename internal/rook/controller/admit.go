@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -122,7 +123,10 @@ func (o *operation) inspect(
 	}
 	hardware := replace.NewHardware(o.id, metadata, osdMap)
 	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
-	if hardware.Inventory, err = o.scan(ctx); err != nil {
+	hardware.Inventory, err = o.scan(ctx, record)
+	if _, hung := errors.AsType[hungDiskError](err); hung && !osd.InProgress {
+		hardware.Unscanned, record.Uninspected = true, true // a drain needs nothing from the node
+	} else if err != nil {
 		return record, "", err
 	}
 	usage, err := o.ceph().Usage(ctx, o.id)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
@@ -132,10 +134,23 @@ func (o *operation) ceph() ceph.Client {
 	}
 }
 
-func (o *operation) scan(ctx context.Context) (inventory disks.Inventory, err error) {
+// A hungDiskError means that a scan of the node's disks timed out.
+type hungDiskError struct{ record replace.Record }
+
+// Error returns the status message.
+func (e hungDiskError) Error() string { return replace.HungDisk(e.record) }
+
+// timedOut matches the time limit of a command in the agent, and that of the whole exec, which kills the agent.
+var timedOut = regexp.MustCompile(`context deadline exceeded|exit code 137`)
+
+func (o *operation) scan(ctx context.Context, record replace.Record) (inventory disks.Inventory, err error) {
 	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandScan)
-	if err == nil {
+	switch {
+	case err == nil:
 		err = json.Unmarshal(out, &inventory)
+	case ctx.Err() == nil && timedOut.MatchString(err.Error()):
+		log.FromContext(ctx).Error(err, "The disk scan timed out", "node", record.Node)
+		err = hungDiskError{record}
 	}
 	return inventory, err
 }

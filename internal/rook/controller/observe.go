@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -74,7 +75,11 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if err != nil || osdMap.FSID != record.FSID {
 		return end, err
 	}
-	in.Slot, in.Hazard = osdMap.Slots[o.id], o.cluster.Hazard(record.Layout)
+	in.Slot = osdMap.Slots[o.id]
+	if err := o.completeInspection(ctx, &in); err != nil {
+		return replace.Plan{}, err
+	}
+	in.Hazard = cmp.Or(in.Hazard, o.cluster.Hazard(in.Record.Layout))
 	in.Selector, in.Agent = o.cluster.Selector(record.Node, record.Hostname), o.agentCommand()
 	if err := errors.Join(o.observeDrain(ctx, &in), o.observeDisks(ctx, &in, osdMap)); err != nil {
 		return replace.Plan{}, err
@@ -82,8 +87,8 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	return replace.Decide(in), nil
 }
 
-// observeKubernetes reads the node, then the CephCluster, then Rook's Jobs. If Rook is idle at that point, its later
-// reconciles see the markers and the taint.
+// observeKubernetes reads the node, then the CephCluster, then Rook's Jobs. If Rook has caught up at that point, it
+// sees the markers and the taint.
 func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (err error) {
 	var (
 		node     corev1.Node
@@ -99,44 +104,38 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 	); err != nil || o.cluster == nil {
 		return err
 	}
-	preparing := slices.ContainsFunc(rookJobs.Items, func(job batchv1.Job) bool {
+	for _, job := range rookJobs.Items {
 		selected := slices.Collect(maps.Values(job.Spec.Template.Spec.NodeSelector))
-		return slices.Contains(selected, in.Record.Hostname) && !jobs.IsFinished(&job)
-	})
-	in.Tainted, in.RookIdle = fenceOwner(&node) == o.namespace, !o.cluster.IsReconciling() && !preparing
-	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
-	for id, other := range o.journal.records {
-		if id != o.id && other.Node == in.Record.Node && other.Attempt != nil {
-			in.NodeBusy = true
+		if slices.Contains(selected, in.Record.Hostname) && !jobs.IsFinished(&job) {
+			in.RookJob = job.Name
 		}
 	}
+	in.Tainted, in.RookCaughtUp = fenceOwner(&node) == o.namespace, o.cluster.IsCaughtUp()
+	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
+	o.observeOthers(in)
 	if attempt := in.Record.Attempt; attempt != nil {
 		in.Job, err = o.observePrepareJob(ctx, attempt.Job)
 	}
 	return err
 }
 
-func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err error) {
-	if !in.NeedsDrain() {
-		return nil
+func (o *operation) observeOthers(in *replace.Input) {
+	for id, other := range o.journal.records {
+		if id == o.id {
+			continue
+		}
+		in.NodeBusy = in.NodeBusy || other.Node == in.Record.Node && other.Attempt != nil
+		if other.IsWithdrawn() {
+			in.Others = append(in.Others, id)
+		}
 	}
-	if in.Drain.Safe, err = o.ceph().SafeToDestroy(ctx, o.id); err != nil || in.Drain.Safe {
-		return err
-	}
-	usage, err := o.ceph().Usage(ctx, o.id)
-	if err != nil {
-		return err
-	}
-	in.Drain.Stored = usage.PGs
-	in.Drain.Unclean, err = o.ceph().UncleanPGs(ctx)
-	return err
 }
 
 func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap ceph.OSDMap) error {
 	if !in.NeedsScan() {
 		return nil
 	}
-	inventory, err := o.scan(ctx)
+	inventory, err := o.scan(ctx, in.Record)
 	if err != nil {
 		return err
 	}

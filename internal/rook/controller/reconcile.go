@@ -147,7 +147,8 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 }
 
 func (o *operation) pollPeriod(status replace.Status) time.Duration {
-	if status.IsWarning() || status.Reason == replace.ReasonDraining || status.Reason == replace.ReasonReadyForSwap {
+	long := []string{replace.ReasonDraining, replace.ReasonReadyForSwap, replace.ReasonBackfilling}
+	if status.IsWarning() || slices.Contains(long, status.Reason) {
 		return o.PollPeriod
 	}
 	return min(shortPoll, o.PollPeriod)
@@ -156,7 +157,7 @@ func (o *operation) pollPeriod(status replace.Status) time.Duration {
 // handleError reports a failed step and returns the delay before the retry. One OSD's failure must not slow the others
 // down, so it does not fail the reconcile.
 func (o *operation) handleError(ctx context.Context, err error) time.Duration {
-	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || errors.Is(err, errDeploymentChanged) {
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || errors.Is(err, errStateChanged) {
 		return nextStep
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
@@ -165,6 +166,9 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	status := replace.Statusf(replace.ReasonRetrying, "The last step failed and will be retried: %v", err)
 	if pending, ok := errors.AsType[jobPendingError](err); ok {
 		status = replace.Statusf(replace.ReasonWaitingForJob, "%s", pending)
+	}
+	if hung, ok := errors.AsType[hungDiskError](err); ok {
+		status = replace.Statusf(replace.ReasonBlocked, "%s", hung)
 	}
 	o.report(status)
 	_ = o.patchDeployment(ctx, status, nil) // the event has the same text, and the next step writes the status again

@@ -57,7 +57,8 @@ func (o *operation) remember(status replace.Status) {
 
 func needsEvent(last, next replace.Status) bool {
 	switch next.Reason {
-	case replace.ReasonDraining, replace.ReasonRetrying:
+	case replace.ReasonDraining, replace.ReasonRetrying, replace.ReasonCheckingReplicas, replace.ReasonBackfilling,
+		replace.ReasonNoRoom:
 		return last.Reason != next.Reason // these messages change with every poll
 	}
 	return last != next

@@ -7,21 +7,24 @@ import (
 
 // The reasons of a Status. The reason of the corresponding event has the prefix "OSDReplace".
 const (
-	ReasonStarted        = "Started"
-	ReasonWaitingForJob  = "WaitingForJob"
-	ReasonWaitingForRook = "WaitingForRook"
-	ReasonDraining       = "Draining"
-	ReasonStopping       = "Stopping"
-	ReasonDestroyed      = "Destroyed"
-	ReasonReadyForSwap   = "ReadyForSwap"
-	ReasonProvisioning   = "Provisioning"
-	ReasonStarting       = "Starting"
-	ReasonCompleted      = "Completed"
-	ReasonCancelled      = "Cancelled"
-	ReasonLeftToRook     = "LeftToRook"
+	ReasonStarted          = "Started"
+	ReasonWaitingForJob    = "WaitingForJob"
+	ReasonWaitingForRook   = "WaitingForRook"
+	ReasonDraining         = "Draining"
+	ReasonCheckingReplicas = "CheckingReplicas"
+	ReasonStopping         = "Stopping"
+	ReasonDestroyed        = "Destroyed"
+	ReasonReadyForSwap     = "ReadyForSwap"
+	ReasonProvisioning     = "Provisioning"
+	ReasonStarting         = "Starting"
+	ReasonBackfilling      = "Backfilling"
+	ReasonCompleted        = "Completed"
+	ReasonCancelled        = "Cancelled"
+	ReasonLeftToRook       = "LeftToRook"
 
 	ReasonRejected        = "Rejected"
 	ReasonNotSelected     = "NotSelected"
+	ReasonNoRoom          = "NoRoom"
 	ReasonBlocked         = "Blocked"
 	ReasonRetrying        = "Retrying"
 	ReasonCancelRefused   = "CancelRefused"
@@ -42,9 +45,14 @@ func Statusf(reason, format string, args ...any) Status {
 func (s Status) IsWarning() bool {
 	return slices.Contains([]string{
 		ReasonRejected, ReasonBlocked, ReasonRetrying, ReasonCancelRefused, ReasonDiskRefused, ReasonProvisionFailed,
-		ReasonAbandoned, ReasonNotSelected,
+		ReasonAbandoned, ReasonNotSelected, ReasonNoRoom,
 	}, s.Reason)
 }
 
 // LeftToRook is the status of any request on Rook 1.21 or later.
 var LeftToRook = Status{ReasonLeftToRook, "Rook 1.21 and later replace OSDs themselves, so Holdfast takes no action."}
+
+// IsFinal reports whether the status ends a replacement.
+func (s Status) IsFinal() bool {
+	return slices.Contains([]string{ReasonCompleted, ReasonCancelled, ReasonAbandoned, ReasonLeftToRook}, s.Reason)
+}

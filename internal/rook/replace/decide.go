@@ -1,9 +1,9 @@
 package replace
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
@@ -19,12 +19,18 @@ type Input struct {
 	Pods int
 	// Tainted is true if the node has the fence taint of this CephCluster.
 	Tainted bool
-	// RookIdle is true if Rook is neither reconciling nor preparing the node. It must be read after OSD and Tainted.
-	RookIdle bool
+	// RookCaughtUp is the result of rookapi.Cluster.IsCaughtUp. It must be read after OSD and Tainted.
+	RookCaughtUp bool
+	// RookJob is the name of Rook's unfinished prepare Job on the node, or "". It must be read after RookCaughtUp.
+	RookJob string
 	// Hazard is the result of rookapi.Cluster.Hazard.
 	Hazard string
 	// Drain is set if NeedsDrain returns true.
 	Drain Drain
+	// Placement is set if NeedsPlacement returns true. If ReportsRedundancy returns true, it is set if Ceph answered.
+	Placement ceph.Placement
+	// Others has the IDs of the other OSDs for which Record.IsWithdrawn returns true.
+	Others []int
 	// Job is the state of the current attempt.
 	Job Job
 	// NodeBusy is true while another OSD of the node has an attempt.
@@ -37,13 +43,6 @@ type Input struct {
 	Match     disks.Match
 	DBMissing bool
 	Now       time.Time
-}
-
-// Drain is the progress of moving data off the OSD.
-type Drain struct {
-	Safe bool
-	// Stored counts the placement groups on the OSD, and Unclean those in the cluster that are not active and clean.
-	Stored, Unclean int
 }
 
 // Job is the state of a prepare Job. The zero value is a Job that does not exist.
@@ -66,8 +65,15 @@ const (
 	MarkOut Action = "MarkOut"
 	// Stop scales the Deployment to zero.
 	Stop Action = "Stop"
+	// Start reverses Stop while the replacement continues.
+	Start Action = "Start"
+	// SetNoOut and UnsetNoOut change the OSD's own noout flag.
+	SetNoOut   Action = "SetNoOut"
+	UnsetNoOut Action = "UnsetNoOut"
 	// Destroy closes the OSD's dm-crypt mappings and destroys it in Ceph.
 	Destroy Action = "Destroy"
+	// ForceDestroy is Destroy without Ceph's check that the OSD is no longer needed.
+	ForceDestroy Action = "ForceDestroy"
 	// Announce deactivates the old data volume and adds the ready-for-swap annotation.
 	Announce Action = "Announce"
 	// Prepare creates the Job of the current attempt.
@@ -92,6 +98,8 @@ type Plan struct {
 	Record Record
 	Action Action
 	Status Status
+	// Loss is what the action discards.
+	Loss loss.Loss
 }
 
 func (in Input) do(action Action) Plan { return Plan{Record: in.Record, Action: action} }
@@ -105,9 +113,6 @@ func (in Input) isIntact() bool { return !in.Slot.Destroyed && in.Slot.UUID == i
 
 func (in Input) isMarked() bool { return in.OSD.InProgress && in.OSD.Paused }
 
-// NeedsDrain reports whether Decide reads Drain.
-func (in Input) NeedsDrain() bool { return in.isIntact() && in.OSD.Requested && !in.Slot.In }
-
 // NeedsScan reports whether Decide reads Match and DBMissing.
 func (in Input) NeedsScan() bool {
 	return in.Slot.Destroyed && in.OSD.Replicas == 0 && in.Job == Job{} && !in.NodeBusy
@@ -117,8 +122,11 @@ func (in Input) isAnnounced() bool { return in.OSD.ReadyForSwap || !in.OSD.Exist
 
 // Decide returns the next step.
 func Decide(in Input) Plan {
-	in.Record.MarkSettled = in.isMarked() && (in.Record.MarkSettled || in.RookIdle)
-	in.Record.FenceSettled = in.Tainted && (in.Record.FenceSettled || in.RookIdle)
+	in = in.settle()
+	return in.withDegraded(in.next())
+}
+
+func (in Input) next() Plan {
 	switch {
 	case in.Job.Running:
 		return in.provisioning(None)
@@ -130,56 +138,6 @@ func Decide(in Input) Plan {
 		return in.refill()
 	}
 	return in.handleClaim()
-}
-
-// retire handles the reversible part, up to the destroy.
-func (in Input) retire() Plan {
-	switch {
-	case !in.OSD.Requested:
-		return in.cancel()
-	case in.OSD.Paused && !in.OSD.InProgress:
-		return in.report(None, ReasonBlocked, "Another tool or user set the label %s. Remove it to continue.",
-			rookapi.LabelDoNotReconcile)
-	case in.Hazard != "":
-		return in.report(None, ReasonBlocked, "%s", in.Hazard)
-	case !in.isMarked():
-		return in.report(Mark, ReasonStarted, "Replacing a disk on %s (%s). Do not remove it yet.",
-			in.Record.Node, in.Record.Disk.Details())
-	case !in.Record.MarkSettled:
-		return in.waitForRook()
-	case in.Slot.In:
-		in.Record.MarkedOut = true
-		return in.report(MarkOut, ReasonDraining, "The OSD is marked out, and Ceph is moving its data.")
-	case !in.Drain.Safe:
-		return in.waitForDrain()
-	}
-	in.Record.Fenced = true
-	if !in.Record.FenceSettled {
-		return in.waitForRook()
-	}
-	if plan, running := in.stop(); running {
-		return plan
-	}
-	return in.report(Destroy, ReasonDestroyed, "The OSD is destroyed. Its ID and CRUSH position are reserved.")
-}
-
-func (in Input) waitForDrain() Plan {
-	progress := fmt.Sprintf("and %d PGs in the cluster are not clean.", in.Drain.Unclean)
-	if in.Drain.Stored > 0 && in.Drain.Unclean == 0 {
-		// A PG that has nowhere to move stays active+clean+remapped.
-		progress = "but none is moving. If this lasts, too few OSDs are in: add one, or replace one OSD at a time."
-	}
-	return in.report(None, ReasonDraining, "%d PGs remain on the OSD, %s To cancel, remove the annotation %s.",
-		in.Drain.Stored, progress, rookapi.AnnotationReplace)
-}
-
-func (in Input) waitForRook() Plan {
-	if in.Record.Fenced && !in.Tainted {
-		return in.report(None, ReasonWaitingForRook, "Adding the taint %s to %s, so that Rook ignores the new disk.",
-			rookapi.FenceTaint, in.Record.Node)
-	}
-	return in.report(None, ReasonWaitingForRook, "Waiting for Rook to finish its current reconcile and its prepare "+
-		"Job on %s. If this lasts, check the Progressing condition of the CephCluster.", in.Record.Node)
 }
 
 // stop returns the plan that stops the OSD, and false if it is already stopped.
@@ -206,7 +164,7 @@ func (in Input) handleClaim() Plan {
 	switch {
 	case in.Record.Prepared != nil && in.Record.Prepared.UUID == in.Slot.UUID:
 		return in.handBack()
-	case in.Record.Attempt != nil && in.Slot.New && !in.Slot.Up:
+	case in.isClaimedByAttempt():
 		return in.finishAttempt()
 	case !in.OSD.InProgress:
 		return in.abandoned()
@@ -220,14 +178,11 @@ func (in Input) handleClaim() Plan {
 }
 
 func (in Input) handBack() Plan {
-	const waiting = "Waiting for the OSD to be up and in. If this lasts, check its Pod and the noup and noin flags."
 	switch {
-	case in.OSD.UUID == in.Slot.UUID && in.Slot.Up && in.Slot.In:
-		return in.completed()
 	case in.OSD.UUID == in.Slot.UUID:
-		return in.report(None, ReasonStarting, waiting)
+		return in.awaitNewOSD()
 	case in.OSD.Rewritable:
-		return in.report(HandBack, ReasonStarting, waiting)
+		return in.starting(HandBack)
 	}
 	in.Record.Fenced = false
 	plan := in.report(None, ReasonWaitingForRook, "The new disk is prepared. Rook recreates the Deployment once no "+
@@ -236,4 +191,22 @@ func (in Input) handBack() Plan {
 		plan.Action = Recreate
 	}
 	return plan
+}
+
+func (in Input) starting(action Action) Plan {
+	return in.report(action, ReasonStarting,
+		"Waiting for the OSD to be up and in. If this lasts, check its Pod and the noup and noin flags.")
+}
+
+// awaitNewOSD handles a Deployment that refers to the new disk.
+func (in Input) awaitNewOSD() Plan {
+	switch {
+	case in.Record.Degraded && in.OSD.Requested && !in.OSD.InProgress && !in.Slot.New:
+		return in.do(Forget) // the new disk is to be replaced too, before its backfill has ended
+	case !in.Slot.Up || !in.Slot.In:
+		return in.starting(None)
+	case in.Record.Degraded:
+		return in.backfill()
+	}
+	return in.completed()
 }

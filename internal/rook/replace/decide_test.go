@@ -75,6 +75,9 @@ func (c cases) check(t *testing.T, base func() Input) {
 		if !in.NeedsDrain() {
 			in.Drain = Drain{}
 		}
+		if !in.NeedsPlacement() && !in.ReportsRedundancy() {
+			in.Placement = ceph.Placement{}
+		}
 		if !in.NeedsScan() {
 			in.Match = disks.Match{}
 		}
@@ -92,8 +95,12 @@ func TestDestroyNeedsEveryPrecondition(t *testing.T) {
 		"label removed":   {func(in *Input) { in.OSD.Paused = false }, Mark, ReasonStarted},
 		"mark unsettled":  {func(in *Input) { in.Record.MarkSettled = false }, None, ReasonWaitingForRook},
 		"fence unsettled": {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
-		"Rook turns idle": {func(in *Input) { in.Record, in.RookIdle = Record{UUID: "old"}, true }, Destroy, ReasonDestroyed},
-		"taint removed":   {func(in *Input) { in.Tainted, in.RookIdle = false, true }, None, ReasonWaitingForRook},
+		"Rook catches up": {
+			func(in *Input) { in.Record, in.RookCaughtUp = Record{UUID: "old"}, true }, Destroy, ReasonDestroyed,
+		},
+		"Rook's Job runs": {func(in *Input) { in.RookJob = "job" }, None, ReasonWaitingForRook},
+		"not inspected":   {func(in *Input) { in.Record.Uninspected = true }, None, ""},
+		"taint removed":   {func(in *Input) { in.Tainted, in.RookCaughtUp = false, true }, None, ReasonWaitingForRook},
 		"still in":        {func(in *Input) { in.Slot.In = true }, MarkOut, ReasonDraining},
 		"not safe":        {func(in *Input) { in.Drain.Safe = false }, None, ReasonDraining},
 		"not scaled down": {func(in *Input) { in.OSD.Replicas = 1 }, Stop, ReasonStopping},
@@ -129,31 +136,36 @@ func TestReadyForSwapNeedsAWorkingFence(t *testing.T) {
 
 func TestPrepareNeedsEveryPrecondition(t *testing.T) {
 	cases{
-		"all met":        {nil, Prepare, ReasonProvisioning},
-		"no Deployment":  {func(in *Input) { in.OSD = rookapi.OSD{} }, Prepare, ReasonProvisioning},
-		"first scan":     {func(in *Input) { in.Record.Attempt = nil }, None, ReasonProvisioning},
-		"too early":      {func(in *Input) { in.Now = in.Now.Add(-1) }, None, ReasonProvisioning},
-		"another disk":   {func(in *Input) { in.Match.Disk.ID = "other" }, None, ReasonProvisioning},
-		"Job running":    {func(in *Input) { in.Job.Running = true }, None, ReasonProvisioning},
-		"Job failed":     {func(in *Input) { in.Job.Result = &agent.Result{} }, None, ReasonProvisionFailed},
-		"disk removed":   {func(in *Input) { in.Match.Disk = nil }, None, ReasonReadyForSwap},
-		"disk refused":   {func(in *Input) { in.Match = disks.Match{Refused: []string{"x"}} }, None, ReasonDiskRefused},
-		"DB missing":     {func(in *Input) { in.DBMissing = true }, None, ReasonBlocked},
-		"Pod remains":    {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
-		"not announced":  {func(in *Input) { in.OSD.ReadyForSwap = false }, Announce, ReasonReadyForSwap},
-		"Rook busy":      {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
-		"purged":         {func(in *Input) { in.Slot = ceph.Slot{} }, Retract, ReasonBlocked},
-		"node busy":      {func(in *Input) { in.NodeBusy = true }, None, ""},
-		"taint removed":  {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
-		"unsafe setting": {func(in *Input) { in.Match.Disk, in.Hazard = nil, "x" }, None, ReasonBlocked},
-		"late cancel":    {func(in *Input) { in.Match.Disk, in.OSD.Requested = nil, false }, None, ReasonCancelRefused},
+		"all met":         {nil, Prepare, ReasonProvisioning},
+		"no Deployment":   {func(in *Input) { in.OSD = rookapi.OSD{} }, Prepare, ReasonProvisioning},
+		"first scan":      {func(in *Input) { in.Record.Attempt = nil }, None, ReasonProvisioning},
+		"too early":       {func(in *Input) { in.Now = in.Now.Add(-1) }, None, ReasonProvisioning},
+		"another disk":    {func(in *Input) { in.Match.Disk.ID = "other" }, None, ReasonProvisioning},
+		"Job running":     {func(in *Input) { in.Job.Running = true }, None, ReasonProvisioning},
+		"Job failed":      {func(in *Input) { in.Job.Result = &agent.Result{} }, None, ReasonProvisionFailed},
+		"disk removed":    {func(in *Input) { in.Match.Disk = nil }, None, ReasonReadyForSwap},
+		"disk refused":    {func(in *Input) { in.Match = disks.Match{Refused: []string{"x"}} }, None, ReasonDiskRefused},
+		"DB missing":      {func(in *Input) { in.DBMissing = true }, None, ReasonBlocked},
+		"Pod remains":     {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
+		"not announced":   {func(in *Input) { in.OSD.ReadyForSwap = false }, Announce, ReasonReadyForSwap},
+		"Rook's Job runs": {func(in *Input) { in.RookJob = "job" }, None, ReasonWaitingForRook},
+		"Rook busy":       {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
+		"purged":          {func(in *Input) { in.Slot = ceph.Slot{} }, Retract, ReasonBlocked},
+		"node busy":       {func(in *Input) { in.NodeBusy = true }, None, ""},
+		"taint removed":   {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
+		"unsafe setting":  {func(in *Input) { in.Match.Disk, in.Hazard = nil, "x" }, None, ReasonBlocked},
+		"late cancel":     {func(in *Input) { in.Match.Disk, in.OSD.Requested = nil, false }, None, ReasonCancelRefused},
 	}.check(t, swapped)
 }
 
 func TestOnlyAFailedAttemptIsDestroyedAgain(t *testing.T) {
 	cases{
-		"failed":        {nil, Destroy, ""},
-		"Job deleted":   {func(in *Input) { in.Job = Job{} }, Destroy, ""},
+		"failed":        {nil, ForceDestroy, ""},
+		"Job deleted":   {func(in *Input) { in.Job, in.Record.Attempt = Job{}, Decide(swapped()).Record.Attempt }, ForceDestroy, ""},
+		"no Job yet":    {func(in *Input) { in.Job = Job{} }, Retract, ReasonBlocked},
+		"Job came late": {func(in *Input) { in.Job.Result.SlotTaken = true }, Retract, ReasonBlocked},
+		"claimed again": {func(in *Input) { in.Job.Result.UUID = "earlier" }, Retract, ReasonBlocked},
+		"kept in":       {func(in *Input) { in.Slot.In, in.Record.KeepIn = true, true }, ForceDestroy, ""},
 		"marked in":     {func(in *Input) { in.Slot.In = true }, MarkOut, ""},
 		"Job running":   {func(in *Input) { in.Job = Job{Running: true} }, None, ReasonProvisioning},
 		"succeeded":     {func(in *Input) { in.Job.Result.UUID = "new" }, None, ""},

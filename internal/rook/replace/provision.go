@@ -45,7 +45,7 @@ func (in Input) refill() Plan {
 		return in.chooseDisk()
 	case in.Hazard != "":
 		return in.report(None, ReasonBlocked, "%s", in.Hazard)
-	case !in.Record.FenceSettled:
+	case !in.isFenced():
 		return in.waitForRook()
 	}
 	in.Record.Failures = nil // removing the annotation is how the user retries a disk
@@ -91,7 +91,7 @@ func (in Input) chooseDisk() Plan {
 	case disk == nil || in.DBMissing:
 		in.Record.Attempt = nil
 		return in.waitForDisk()
-	case !in.Record.FenceSettled:
+	case !in.isFenced():
 		return in.waitForRook()
 	case attempt == nil || attempt.Disk.ID != disk.ID:
 		start := in.Now.Add(settleTime + time.Duration(in.Record.Failures[disk.ID])*retryDelay)
@@ -103,6 +103,8 @@ func (in Input) chooseDisk() Plan {
 	case in.Now.Before(attempt.NotBefore):
 		return in.provisioning(None)
 	}
+	started := *attempt
+	started.Started, in.Record.Attempt = true, &started
 	return in.provisioning(Prepare)
 }
 
@@ -127,18 +129,32 @@ func (in Input) provisioning(action Action) Plan {
 	return in.report(action, ReasonProvisioning, "Preparing %s in Job %s.", attempt.Disk, attempt.Job)
 }
 
+// isClaimedByAttempt reports whether the slot holds an OSD that has never been up, and that appeared once the attempt
+// had started on the destroyed slot.
+func (in Input) isClaimedByAttempt() bool {
+	attempt, result := in.Record.Attempt, in.Job.Result
+	if attempt == nil || !in.Slot.New || in.Slot.Up {
+		return false
+	}
+	if result == nil {
+		return attempt.Started // the Job was deleted
+	}
+	return !result.SlotTaken && (result.UUID == "" || result.UUID == in.Slot.UUID)
+}
+
 // finishAttempt handles an attempt that has claimed the OSD ID and ended. Unless it succeeded, the new OSD is destroyed
-// to reserve the ID again. That OSD has never started, so it holds no data.
+// to reserve the ID again. That OSD has never started, so it holds no data. The destroy is forced, because Ceph would
+// wait for clean PGs, and those may be waiting for this OSD.
 func (in Input) finishAttempt() Plan {
 	if result := in.Job.Result; result != nil && result.UUID == in.Slot.UUID {
 		in.Record.Attempt, in.Record.Prepared = nil, result
 		return in.do(None)
 	}
 	in.Record.addFailedUUID(in.Slot.UUID)
-	if in.Slot.In {
+	if in.Slot.In && !in.Record.KeepIn {
 		return in.do(MarkOut)
 	}
-	return in.do(Destroy)
+	return in.do(ForceDestroy)
 }
 
 func (in Input) recordFailure() Plan {

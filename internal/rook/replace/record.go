@@ -4,7 +4,8 @@
 // its action runs, and every action can be repeated, so a crash at any point resumes safely. The two irreversible
 // actions are checked again where they take effect, which makes them safe with a stale leader: Ceph refuses to destroy
 // an OSD that is up or still needed, and the prepare Job refuses a disk that is not blank or an ID that is not
-// destroyed.
+// destroyed. Ceph checks only that the OSD is down if the destroy is forced, so the controller observes and decides
+// again directly before that command.
 package replace
 
 import (
@@ -35,12 +36,23 @@ type Record struct {
 	// Replicas and MarkedOut are what a cancellation restores.
 	Replicas  int32 `json:"replicas"`
 	MarkedOut bool  `json:"markedOut,omitempty"`
-	// MarkSettled is true once Rook was idle after the Deployment was marked. A reconcile that began earlier could
+	// MarkSettled is true once Rook had caught up after the Deployment was marked. A reconcile that began earlier could
 	// still overwrite the Deployment.
 	MarkSettled bool `json:"markSettled,omitempty"`
-	// Fenced requests the taint on the node. FenceSettled is true once Rook was idle after the taint was added.
+	// Fenced requests the taint on the node. FenceSettled is true once Rook had caught up with it.
 	Fenced       bool `json:"fenced,omitempty"`
 	FenceSettled bool `json:"fenceSettled,omitempty"`
+
+	// Uninspected is true while a hung disk has kept Inspect from seeing the node. Layout can then be incomplete.
+	Uninspected bool `json:"uninspected,omitempty"`
+	// Drained is true once Ceph has reported the OSD as safe to destroy.
+	Drained bool `json:"drained,omitempty"`
+	// Degraded is true if the OSD is, or is about to be, destroyed without a drain.
+	Degraded bool `json:"degraded,omitempty"`
+	// KeepIn is true if the OSD must not be marked out, because that would fill another OSD. SetNoOut is true if the
+	// controller has set the OSD's noout flag for that purpose.
+	KeepIn   bool `json:"keepIn,omitempty"`
+	SetNoOut bool `json:"setNoOut,omitempty"`
 
 	Attempt *Attempt `json:"attempt,omitempty"`
 	// NewDisk is the disk that was last chosen for the OSD.
@@ -58,6 +70,13 @@ type Attempt struct {
 	Job       string     `json:"job"`
 	Disk      disks.Disk `json:"disk"`
 	NotBefore time.Time  `json:"notBefore"`
+	// Started is true once the Job may exist.
+	Started bool `json:"started,omitempty"`
+}
+
+// IsWithdrawn reports whether the replacement has begun to take the old OSD out of service, and has no new one yet.
+func (r Record) IsWithdrawn() bool {
+	return (r.MarkedOut || r.Fenced || r.Degraded) && r.Prepared == nil
 }
 
 // StaleUUIDs returns the UUIDs that the OSD ID has had.

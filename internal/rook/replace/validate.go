@@ -80,6 +80,8 @@ type Hardware struct {
 	Slots     map[int]ceph.Slot
 	Inventory disks.Inventory
 	Selector  disks.Selector
+	// Unscanned is true if Inventory is empty because the node could not be scanned.
+	Unscanned bool
 }
 
 // NewHardware returns what Ceph knows about an OSD's disks. all is the metadata of every OSD.
@@ -110,6 +112,8 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
 		record.Replicas, record.MarkedOut, record.Fenced = 1, true, osd.Replicas == 0
+		keptIn := osd.AllowDegraded && h.Slots[record.OSD].NoOut
+		record.Degraded, record.KeepIn, record.SetNoOut = osd.AllowDegraded, keptIn, keptIn
 	}
 	if problem := h.unsupported(record); problem != "" {
 		return record, problem + manualProcedure
@@ -123,7 +127,7 @@ func (h Hardware) unsupported(record Record) string {
 		return "Ceph has no record of the OSD's devices."
 	case h.Metadata.DedicatedWAL != 0:
 		return "OSDs with a separate WAL device are not supported."
-	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "":
+	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "" && !h.Unscanned:
 		return "The OSD has a separate DB device, but the node has no logical volume for it."
 	case h.isShared(record.Disk):
 		return "The disk is shared with other OSDs. Disks with several OSDs are not supported."

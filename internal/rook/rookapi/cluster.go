@@ -57,9 +57,16 @@ type selection struct {
 	}
 }
 
-// IsReconciling reports whether the Rook operator is in the middle of a reconcile.
-func (c *Cluster) IsReconciling() bool {
-	return meta.IsStatusConditionTrue(c.Status.Conditions, "Progressing")
+// earlySteps are the progress messages at the start of a reconcile, before Rook reads the OSDs' labels and the nodes.
+// The managers' step also precedes that, but Rook can fail to write one message, so the last one proves nothing.
+var earlySteps = []string{"Detecting Ceph version", "Configuring the Ceph cluster", "Configuring Ceph Mons"}
+
+// IsCaughtUp reports whether Rook will read the OSDs' labels and the nodes' taints before it next changes an OSD. That
+// holds while it is idle, and early in a reconcile. A Rook that retries a failing reconcile is almost never idle.
+func (c *Cluster) IsCaughtUp() bool {
+	progressing := meta.FindStatusCondition(c.Status.Conditions, "Progressing")
+	return progressing == nil || progressing.Status != metav1.ConditionTrue ||
+		slices.Contains(earlySteps, progressing.Message)
 }
 
 // Hazard returns the setting that makes the replacement of an OSD with the layout unsafe and how to correct it, or ""

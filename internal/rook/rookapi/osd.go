@@ -25,6 +25,8 @@ const (
 	AnnotationStatus = "osd.rook.io/replace-status"
 	// AnnotationAllowSmaller accepts a smaller disk if the user sets it to "true".
 	AnnotationAllowSmaller = "osd.rook.io/replace-allow-smaller-disk"
+	// AnnotationAllowDegraded permits a replacement without a drain if the user sets it to the OSD's name.
+	AnnotationAllowDegraded = "osd.rook.io/replace-allow-degraded"
 )
 
 // Rook's labels.
@@ -82,6 +84,8 @@ type OSD struct {
 	Requested bool
 	// InProgress, ReadyForSwap and AllowSmaller reflect the annotations, and Paused reflects LabelDoNotReconcile.
 	InProgress, ReadyForSwap, AllowSmaller, Paused bool
+	// AllowDegraded is true if AnnotationAllowDegraded names this OSD.
+	AllowDegraded bool
 
 	Replicas int32
 	UUID     string
@@ -116,6 +120,8 @@ func Describe(d *appsv1.Deployment) OSD {
 		Encrypted:    d.Labels["encrypted"] == "true",
 		OnPVC:        metav1.HasLabel(d.ObjectMeta, LabelPVC),
 		Rewritable:   uuid != "" && hasDataDir && envOf(daemon, envBlockPath) != "",
+
+		AllowDegraded: d.Annotations[AnnotationAllowDegraded] == "osd."+strconv.Itoa(id),
 	}
 }
 
@@ -148,11 +154,24 @@ func Mark(d *appsv1.Deployment) {
 func Unmark(d *appsv1.Deployment, replicas int32) {
 	for _, key := range []string{
 		AnnotationReplace, AnnotationInProgress, AnnotationReadyForSwap, AnnotationStatus, AnnotationAllowSmaller,
+		AnnotationAllowDegraded,
 	} {
 		delete(d.Annotations, key)
 	}
 	delete(d.Labels, LabelDoNotReconcile)
 	d.Spec.Replicas = &replicas
+}
+
+// Tidy removes what a finished replacement can leave on a Deployment that is not marked. The permission to degrade must
+// not apply to a later request, but it may belong to one that is already there.
+func Tidy(d *appsv1.Deployment) {
+	if Describe(d).InProgress {
+		return
+	}
+	delete(d.Annotations, AnnotationStatus)
+	if !Describe(d).Requested {
+		delete(d.Annotations, AnnotationAllowDegraded)
+	}
 }
 
 // SetDisk points a Rewritable Deployment at a newly prepared disk. Rook reads these values back from the Deployment

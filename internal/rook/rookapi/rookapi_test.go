@@ -158,3 +158,20 @@ func TestNewestVersionDecidesSupport(t *testing.T) {
 		}
 	}
 }
+
+func TestRookIsCaughtUpWhenIdleOrEarlyInAReconcile(t *testing.T) {
+	for condition, want := range map[metav1.Condition]bool{
+		{Type: "Ready", Status: "True"}:                                            true,
+		{Type: "Progressing", Status: "False", Message: "failed"}:                  true,
+		{Type: "Progressing", Status: "True", Message: "Detecting Ceph version"}:   true,
+		{Type: "Progressing", Status: "True", Message: "Configuring Ceph Mons"}:    true,
+		{Type: "Progressing", Status: "True", Message: "Configuring Ceph Mgr(s)"}:  false,
+		{Type: "Progressing", Status: "True", Message: "Configuring Ceph OSDs"}:    false,
+		{Type: "Progressing", Status: "True", Message: "Processing OSD 0 on node"}: false,
+	} {
+		var c rookapi.Cluster
+		if c.Status.Conditions = []metav1.Condition{condition}; c.IsCaughtUp() != want {
+			t.Errorf("%+v: want %t", condition, want)
+		}
+	}
+}

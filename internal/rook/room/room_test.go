@@ -22,6 +22,7 @@ func TestRecordedClusters(t *testing.T) {
 		fake.Dead:        {threeHosts, false},
 		fake.SecondDown:  {"can hold 1. Other OSDs are down or out: osd.2.", false},
 		fake.Sibling:     {"osd.3 would be about 4% full, and backfill stops at 3%.", true},
+		fake.SiblingDead: {"osd.3 would be about 4% full", true},
 		fake.SiblingFull: {"pool test cannot backfill because an OSD is too full.", true},
 		fake.Erasure:     {"pool ec spreads 3 shards by host, and the other OSDs can hold 2.", false},
 	} {

@@ -5,6 +5,7 @@ package rookosd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -49,9 +50,13 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 	command := strings.Join(argv[1:], " ")
 	f.commands = append(f.commands, command)
 	if argv[0] != agent.Ceph {
+		if f.diskHangs {
+			return nil, errors.New("agent: command terminated with exit code 1: lvs: context deadline exceeded")
+		}
 		return json.Marshal(f.inventory)
 	}
-	if command == "osd destroy "+ceph.Name(encryptedOSD) && !strings.Contains(f.commands[len(f.commands)-3], `"db":"db"`) {
+	if strings.HasPrefix(command, "osd destroy") && strings.HasSuffix(command, ceph.Name(encryptedOSD)) &&
+		!strings.Contains(f.commands[len(f.commands)-3], `"db":"db"`) {
 		f.t.Error("the controller destroyed an encrypted OSD without closing its mappings")
 	}
 	out, err := f.ceph.Run(ctx, argv[1:]...)
@@ -95,14 +100,14 @@ func (f *fixture) stepFakes() {
 func (f *fixture) stepOSD(id int) bool {
 	osd, deployment := &f.ceph.OSDs[id], f.osd(id)
 	hasPod := deployment.Replicas > 0 || f.stallPods
-	osd.Up = hasPod && deployment.UUID == osd.UUID
+	osd.Up = hasPod && deployment.UUID == osd.UUID && !slices.Contains(f.dead, osd.UUID)
 	if osd.Up && osd.New {
 		osd.New, osd.In = false, true
 	}
 	if !osd.In && !f.stallDrain {
 		osd.PGs = max(0, osd.PGs-4)
 	}
-	if deployment.InProgress && !hasPod && osd.PGs > 0 {
+	if deployment.InProgress && !hasPod && osd.PGs > 0 && !f.ceph.ThreeReplicas {
 		f.t.Errorf("osd.%d was stopped before it was drained", id)
 	}
 	return hasPod

@@ -77,6 +77,9 @@ type fixture struct {
 	prepared  []agent.PrepareRequest
 	// stallDrain keeps PGs on an out OSD, and stallPods keeps the Pods of a stopped Deployment.
 	stallDrain, stallPods bool
+	// diskHangs makes the agent's commands time out. dead has the UUIDs of the OSDs that cannot start.
+	diskHangs bool
+	dead      []string
 }
 
 func install(t *testing.T, e *env.Env) {

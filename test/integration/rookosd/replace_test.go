@@ -126,28 +126,27 @@ func TestRejectionLastsUntilTheAnnotationIsAddedAgain(t *testing.T) {
 func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 	f := newFixture(t)
 	f.stallDrain, f.stallPods = true, true
-	f.patch(f.cluster, `{"status":{"conditions":[{"type":"Progressing","status":"True"}]}}`)
-	f.request(1)
-	f.untilEvent(1, "WaitingForRook")
-	f.expectNoChange()
-	f.Expect(f.ceph.OSDs[1].In).To(gomega.BeTrue())
-
-	f.patch(f.cluster, `{"status":null}`)
-	f.untilEvent(1, "Draining")
-	f.clock.Step(1000 * time.Hour)
-	f.expectNoChange()
-	f.Expect(f.deployment(1).Annotations[rookapi.AnnotationStatus]).To(gomega.HavePrefix("Draining: 7 PGs remain"))
-
-	rookJob := &batchv1.Job{ObjectMeta: f.named("prepare")}
+	f.rookProgress("Processing OSD 0")
+	rookJob := &batchv1.Job{ObjectMeta: f.named("hung")}
 	rookJob.Labels = map[string]string{"app": "rook-ceph-osd-prepare"}
 	rookJob.Spec.Template.Spec = f.deployment(1).Spec.Template.Spec
 	rookJob.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
 	f.must(f.admin.Create(t.Context(), rookJob))
+	f.request(1)
+	f.untilEvent(1, "Draining")
+	f.clock.Step(1000 * time.Hour)
+	f.expectNoChange()
+	f.Expect(f.status(1)).To(gomega.MatchRegexp("^Draining: 7 PGs remain.* Job hung is running"))
+
 	f.stallDrain = false
-	f.untilEvent(1, "WaitingForRook")
+	f.until("fenced", f.isFenced)
+	f.expectNoChange()
+	f.Expect(f.status(1)).To(gomega.MatchRegexp("^WaitingForRook: .* Job hung .* delete the Job"))
+	f.rookProgress("Configuring Ceph Mons") // Rook is never idle, but begins another reconcile
 	f.expectNoChange()
 	f.Expect(f.osd(1).Replicas).To(gomega.BeEquivalentTo(1))
 
+	f.rookProgress("Processing OSD 0")
 	f.patch(rookJob, `{"metadata":{"labels":{"app":"gone"}}}`)
 	f.untilEvent(1, "Stopping")
 	f.expectNoChange()

@@ -32,8 +32,10 @@ const (
 
 // The scenarios in which osd.3 is on the host of osd.1.
 const (
-	// Sibling is healthy, but osd.3 has no room for the data of osd.1. SiblingFull follows once osd.1 is down and out.
+	// Sibling is healthy, but osd.3 has no room for the data of osd.1. SiblingDead follows once osd.1 is down, and
+	// SiblingFull once it is also out.
 	Sibling     Scenario = "sibling"
+	SiblingDead Scenario = "sibling-dead"
 	SiblingFull Scenario = "sibling-full"
 	// Erasure adds the pool "ec" with k=2 and m=1. Both OSDs of the host are down.
 	Erasure Scenario = "erasure"

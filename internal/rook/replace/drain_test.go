@@ -1,0 +1,150 @@
+package replace
+
+import (
+	"context"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
+)
+
+func see(scenario fake.Scenario) func(*Input) {
+	return func(in *Input) {
+		var err error
+		if in.Placement, err = scenario.Placement(context.Background()); err != nil {
+			panic(err)
+		}
+		in.Slot.Up, in.Slot.In = in.Placement.OSDs[1].Up, in.Placement.OSDs[1].In
+	}
+}
+
+func all(changes ...func(*Input)) func(*Input) {
+	return func(in *Input) {
+		for _, change := range changes {
+			change(in)
+		}
+	}
+}
+
+func consent(in *Input) { in.OSD.AllowDegraded = true }
+
+func marked(in *Input) { in.OSD.InProgress, in.OSD.Paused = true, true }
+
+func started(in *Input) { in.OSD.Replicas, in.Pods = 1, 1 }
+
+// requested returns a new request for osd.1 of three hosts, while Rook is busy.
+func requested() Input {
+	in := drained()
+	in.Record, in.Drain, in.Tainted = Record{OSD: 1, UUID: "old", Replicas: 1}, Drain{}, false
+	in.OSD.InProgress, in.OSD.Paused = false, false
+	all(started, see(fake.Healthy))(&in)
+	return in
+}
+
+// stoppedWithData returns an input that allows the forced destroy.
+func stoppedWithData() Input {
+	in := drained()
+	in.Record.OSD, in.Record.Replicas, in.Record.Degraded, in.Drain = 1, 1, true, Drain{}
+	all(consent, see(fake.Dead))(&in)
+	return in
+}
+
+func twoReplicas(in *Input) { in.Placement.Pools[0].Size, in.Placement.Pools[0].MinSize = 2, 1 }
+
+func TestNothingChangesWithoutRoom(t *testing.T) {
+	moving := func(in *Input) { in.Drain.Moving = true }
+	cases{
+		"three hosts":        {nil, None, ReasonNoRoom},
+		"three hosts, dead":  {see(fake.Dead), None, ReasonNoRoom},
+		"dead, other PGs":    {all(see(fake.Dead), moving), None, ReasonNoRoom},
+		"full sibling":       {see(fake.Sibling), None, ReasonNoRoom},
+		"room lost":          {marked, None, ReasonNoRoom},
+		"drain stalls":       {all(marked, see(fake.LiveOut)), None, ReasonNoRoom},
+		"drain progresses":   {all(marked, see(fake.LiveOut), moving), None, ReasonDraining},
+		"room":               {twoReplicas, Mark, ReasonStarted},
+		"Rook does not wait": {all(marked, twoReplicas, func(in *Input) { in.RookJob = "job" }), MarkOut, ReasonDraining},
+
+		"consent":             {consent, Mark, ReasonStarted},
+		"consent, marked":     {all(consent, marked), MarkOut, ReasonDraining},
+		"consent, out":        {all(consent, marked, see(fake.LiveOut)), None, ReasonWaitingForRook},
+		"consent, no space":   {all(consent, marked, see(fake.Sibling)), SetNoOut, ""},
+		"consent, second OSD": {all(consent, see(fake.SecondDown)), None, ReasonBlocked},
+		"consent, two":        {all(consent, func(in *Input) { in.Others = []int{0} }), None, ReasonBlocked},
+		"consent, too few":    {all(consent, func(in *Input) { in.Placement.Pools[0].K = 2 }), None, ReasonNoRoom},
+	}.check(t, requested)
+}
+
+func TestNoRoomNamesOnlyOptionsThatWork(t *testing.T) {
+	g, in := gomega.NewWithT(t), requested()
+	g.Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("osd.rook.io/replace-allow-degraded=osd.1."))
+	in.Placement.Pools[0].MinSize = 3
+	g.Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("not possible: pool test would keep 2 of 3 replicas, and needs 3."))
+}
+
+func TestConsentDoesNotForceADrainThatCanFinish(t *testing.T) {
+	g, in := gomega.NewWithT(t), requested()
+	all(consent, twoReplicas)(&in)
+	g.Expect(Decide(in).Record.Degraded).To(gomega.BeFalse())
+	in = stoppedWithData()
+	in.Placement, in.Drain.Safe = ceph.Placement{}, true
+	g.Expect(Decide(in)).To(gomega.And(gomega.HaveField("Action", Destroy), gomega.HaveField("Record.Degraded", false)))
+}
+
+func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
+	withdrawn := func(in *Input) { in.OSD.AllowDegraded = false }
+	cases{
+		"all met":            {nil, ForceDestroy, ReasonDestroyed},
+		"room appears":       {twoReplicas, ForceDestroy, ReasonDestroyed},
+		"still running":      {all(started, see(fake.LiveOut)), Stop, ReasonStopping},
+		"Pod remains":        {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
+		"still up":           {see(fake.LiveOut), None, ReasonCheckingReplicas},
+		"old statistics":     {see(fake.JustStopped), None, ReasonCheckingReplicas},
+		"survivor is behind": {see(fake.SurvivorBehind), None, ReasonCheckingReplicas},
+		"and it runs":        {all(started, see(fake.SurvivorBehind)), None, ReasonCheckingReplicas},
+		"fence unsettled":    {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
+		"cancelled":          {func(in *Input) { in.OSD.Requested = false }, MarkIn, ""},
+
+		"second OSD down":   {see(fake.SecondDown), Start, ReasonBlocked},
+		"and it is empty":   {all(see(fake.SecondDown), func(in *Input) { in.Record.Drained = true }), None, ReasonBlocked},
+		"scrub error":       {func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, Start, ReasonBlocked},
+		"unsafe setting":    {func(in *Input) { in.Hazard = "x" }, Start, ReasonBlocked},
+		"consent withdrawn": {withdrawn, Start, ReasonNoRoom},
+		"and PGs move":      {all(withdrawn, func(in *Input) { in.Drain.Moving = true }), Start, ""},
+	}.check(t, stoppedWithData)
+	gomega.NewWithT(t).Expect(Decide(stoppedWithData()).Loss.String()).To(gomega.Equal("1 replica of pool test"))
+}
+
+func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {
+	keptIn := func(in *Input) {
+		in.Record.OSD, in.Record.Degraded, in.Record.KeepIn, in.Record.SetNoOut, in.Slot.NoOut = 1, true, true, true, true
+	}
+	g, in := gomega.NewWithT(t), stoppedWithData()
+	keptIn(&in)
+	in.Slot.In = true
+	g.Expect(Decide(in).Action).To(gomega.Equal(ForceDestroy))
+
+	cases{
+		"backfilling": {all(keptIn, see(fake.Backfilling)), UnsetNoOut, ""},
+		"completed":   {all(keptIn, see(fake.Healthy)), UnsetNoOut, ""},
+		"starting":    {all(keptIn, see(fake.Dead)), None, ReasonStarting},
+		"user's flag": {all(keptIn, see(fake.Healthy), func(in *Input) { in.Record.SetNoOut = false }), Forget, ReasonCompleted},
+	}.check(t, running)
+	cases{
+		"cancelled": {all(keptIn, func(in *Input) { in.Slot.In, in.OSD.InProgress = true, false }), UnsetNoOut, ""},
+	}.check(t, cancelled)
+}
+
+func TestDegradedReplacementEndsWithTheBackfill(t *testing.T) {
+	cases{
+		"backfilling":     {see(fake.Backfilling), None, ReasonBackfilling},
+		"no statistics":   {nil, None, ReasonBackfilling},
+		"filled":          {see(fake.Healthy), Forget, ReasonCompleted},
+		"requested again": {all(see(fake.Dead), func(in *Input) { in.OSD.Requested = true }), Forget, ""},
+	}.check(t, func() Input {
+		in := running()
+		in.Record.OSD, in.Record.Degraded = 1, true
+		return in
+	})
+}
