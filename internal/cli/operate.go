@@ -58,7 +58,8 @@ func (a *app) replaceCommand() *cobra.Command {
 		Use: "replace [CLUSTER/]MEMBER", Args: cobra.ExactArgs(1),
 		Short: "Replace the storage of a NATS server, Garage node or Ceph OSD",
 		Long: `Move a member's data away, replace its storage, and follow the progress. For an OSD, the command returns when
-you can swap the disk. A NATS server or Garage node that is down needs --lost.`,
+you can swap the disk. A NATS server or Garage node that is down needs --lost. An OSD whose data has nowhere to go, as
+with three replicas on three disks, needs --degraded.`,
 		Example: `  kubectl holdfast replace demo-2
   kubectl holdfast replace garage-storage-1 --lost
   kubectl holdfast replace osd.5 -n rook-ceph`,
@@ -68,7 +69,9 @@ you can swap the disk. A NATS server or Garage node that is down needs --lost.`,
 	})
 	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Withdraw the request, if that is still possible")
 	command.Flags().BoolVar(&options.Lost, "lost", false, "Give up the data that exists only on this member")
-	command.MarkFlagsMutuallyExclusive("cancel", "lost")
+	command.Flags().BoolVar(&options.Degraded, "degraded", false,
+		"If an OSD's data has nowhere to go, run with one replica fewer until the new disk is filled")
+	command.MarkFlagsMutuallyExclusive("cancel", "lost", "degraded")
 	return command
 }
 

@@ -96,6 +96,8 @@ func (r *Request) annotating(target client.Object, annotations fields) *Request 
 type Options struct {
 	// Cancel withdraws an earlier request, and Lost gives up the member's data.
 	Cancel, Lost bool
+	// Degraded permits replacing an OSD whose data has nowhere to go.
+	Degraded bool
 }
 
 // findMember looks up [CLUSTER/]MEMBER.
@@ -128,11 +130,14 @@ func Replace(ctx context.Context, s *kube.Session, ref string, o Options) (*Requ
 	if o.Cancel {
 		r.Title, r.Confirmation, r.Outcome = "Cancel the replacement of "+member.Name, "", "The replacement is cancelled."
 	}
-	switch object := member.Object.(type) {
-	case *garagev1beta1.GarageNode:
-		return r.replaceGarageNode(object, o)
-	case *appsv1.Deployment:
-		return r.replaceOSD(member.Name, object, o)
+	if d, isOSD := member.Object.(*appsv1.Deployment); isOSD {
+		return r.replaceOSD(ctx, s, d, o)
+	}
+	if o.Degraded {
+		return nil, fmt.Errorf("%w: --degraded applies only to an OSD", ErrRefused)
+	}
+	if node, isGarage := member.Object.(*garagev1beta1.GarageNode); isGarage {
+		return r.replaceGarageNode(node, o)
 	}
 	return r.replaceServer(ctx, s, member, o)
 }

@@ -1,19 +1,27 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
-func (r *Request) replaceOSD(name string, d *appsv1.Deployment, o Options) (*Request, error) {
+func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Deployment, o Options) (*Request, error) {
+	id, _ := rookapi.IDOf(d)
+	name := ceph.Name(id)
 	if o.Lost {
-		return nil, fmt.Errorf("%w: an OSD is destroyed only once Ceph no longer needs its data; omit --lost", ErrRefused)
+		return nil, fmt.Errorf("%w: an OSD is destroyed only while other OSDs have its data; omit --lost", ErrRefused)
 	}
 	r.Done = func(c *status.Cluster) (bool, error) {
 		member := c.Member(name)
@@ -28,14 +36,44 @@ func (r *Request) replaceOSD(name string, d *appsv1.Deployment, o Options) (*Req
 		if done {
 			return nil, nothingToCancel(name)
 		}
-		return r.annotating(d, fields{rookapi.AnnotationReplace: nil}), err
+		return r.annotating(d, fields{rookapi.AnnotationReplace: nil, rookapi.AnnotationAllowDegraded: nil}), err
 	}
 	r.Confirmation = name
 	r.Effect = "Ceph moves the data to the other OSDs, which can take days. Do not insert the new disk before that ends."
 	r.Danger = "The OSD is destroyed once Ceph reports that this is safe. You can cancel only until then."
 	r.Outcome = "Swap the disk now. The controller then creates " + name + " on the new disk."
+	annotations := fields{rookapi.AnnotationReplace: rookapi.Confirmation(id)}
+	if o.Degraded || rookapi.Describe(d).AllowDegraded {
+		annotations[rookapi.AnnotationAllowDegraded] = name
+		if err := r.describeDegraded(ctx, s, d); err != nil {
+			return nil, err
+		}
+	}
+	return r.annotating(d, annotations), nil
+}
+
+// describeDegraded adds the loss. It names the pools only if the toolbox can read them, and if they have no room now.
+func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *appsv1.Deployment) error {
+	if rookapi.SupportOf([]string{d.Labels[rookapi.LabelVersion]}) == rookapi.Native {
+		return fmt.Errorf("%w: this Rook replaces OSDs itself, and only after a drain; omit --degraded and remove any "+
+			"annotation %s", ErrRefused, rookapi.AnnotationAllowDegraded)
+	}
 	id, _ := rookapi.IDOf(d)
-	return r.annotating(d, fields{rookapi.AnnotationReplace: rookapi.Confirmation(id)}), nil
+	r.Effect = "Ceph moves the data that has another place. For the rest, the OSD is destroyed without a drain, once " +
+		"every PG has at least two complete replicas, or a spare shard, on other OSDs."
+	r.Danger = "Until the new disk is filled, one more failure can stop I/O, and two can lose data. " +
+		"You can cancel only until the OSD is destroyed."
+	r.Loss = loss.Loss{loss.AtMost("each pool on", ceph.Name(id), 1, "replica")}
+	toolbox, err := s.Toolbox(ctx, d.Namespace)
+	if err != nil {
+		return err
+	}
+	if placement, err := toolbox.Placement(ctx); err == nil {
+		if lost := degraded.Loss(room.Check(placement, id)); len(lost) > 0 {
+			r.Loss = lost
+		}
+	}
+	return nil
 }
 
 // osdOutcome reports whether the disk can be swapped or, after a cancellation, whether the request is gone.
@@ -48,6 +86,9 @@ func osdOutcome(member *status.Member, cancelled bool) (bool, error) {
 		return !rookapi.HasRequest(d), nil
 	case member.Activity == replace.ReasonRejected:
 		return false, fmt.Errorf("%w: the controller rejected the request; withdraw it with --cancel", ErrRefused)
+	case member.Activity == replace.ReasonNoRoom && !osd.AllowDegraded:
+		return false, fmt.Errorf("%w: the data has nowhere to go; the request waits until you make room, "+
+			"repeat it with --degraded, or withdraw it with --cancel", ErrRefused)
 	case !rookapi.HasRequest(d):
 		return false, errors.New("the request was withdrawn")
 	default:

@@ -50,7 +50,8 @@ func describeCeph(ctx context.Context, reader client.Reader, object *unstructure
 		member := Member{Name: ceph.Name(id), Object: &d, Ready: true, Version: d.Labels["ceph-version"]}
 		member.setPod(podWithLabel(all, rookapi.LabelOSD, d.Labels[rookapi.LabelOSD]))
 		member.Node = cmp.Or(member.Node, d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname])
-		if rookapi.HasRequest(&d) {
+		isBackfilling := strings.HasPrefix(d.Annotations[rookapi.AnnotationStatus], replace.ReasonBackfilling)
+		if rookapi.HasRequest(&d) || isBackfilling {
 			state, err := replacementStatus(ctx, reader, &d)
 			if err != nil {
 				return err
@@ -75,6 +76,10 @@ func (c *Cluster) addReplacement(osd string, state replace.Status) {
 	switch state.Reason {
 	case replace.ReasonRejected:
 		c.suggest("kubectl holdfast replace %s -n %s --cancel", osd, c.Namespace)
+	case replace.ReasonNoRoom:
+		if strings.Contains(state.Message, rookapi.AnnotationAllowDegraded) {
+			c.suggest("kubectl holdfast replace %s -n %s --degraded", osd, c.Namespace)
+		}
 	case replace.ReasonReadyForSwap:
 		c.suggest("kubectl holdfast status %s -n %s --watch", c.Ref(), c.Namespace)
 	}
