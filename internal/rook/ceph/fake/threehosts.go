@@ -76,7 +76,7 @@ func (c *Cluster) scenario() Scenario {
 // runThreeHosts answers the queries that depend on the pool. It returns false for other commands.
 func (c *Cluster) runThreeHosts(ctx context.Context, command string) (out []byte, handled bool, err error) {
 	switch command {
-	case "pg ls", "pg stat", "osd df", "osd safe-to-destroy":
+	case "pg ls", "pg stat", "osd df", "osd crush dump", "osd safe-to-destroy":
 		out, err = c.scenario().Run(ctx, command)
 	case "osd dump":
 		var dump object
