@@ -16,7 +16,7 @@ crds:
 
 policies:
   # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
-  # They reject deleting an undrained GarageNode, and combining a scale-down with other spec changes. Without them,
+  # They reject deleting an undrained generated node, and combining a scale-down with other changes. Without them,
   # the request is accepted and the operator blocks it until it is safe.
   # They also keep the controllers from creating ServiceAccount token Secrets.
   install: true

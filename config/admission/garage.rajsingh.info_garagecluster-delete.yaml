@@ -15,6 +15,9 @@ spec:
   matchConditions:
   - name: federated
     expression: oldObject.spec.?remoteClusters.orValue([]).exists(r, r.zone != oldObject.spec.zone)
+  # An orphan deletion stops no node.
+  - name: not-orphaning
+    expression: "!has(request.options) || dyn(request.options).?propagationPolicy.orValue('') != 'Orphan'"
   variables:
   - name: namespaceTerminating
     expression: namespaceObject.metadata.?deletionTimestamp.hasValue()

@@ -90,6 +90,9 @@ type NodeVolumeShape struct {
 	// selector restricts the PersistentVolumes that the PVC can bind to. A change applies to new PVCs.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
+	// dataSourceRef fills the PVC from a snapshot, another PVC or a volume populator. A change applies to new PVCs.
+	// +optional
+	DataSourceRef *v1beta2.DataSourceRef `json:"dataSourceRef,omitempty"`
 	// labels are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
@@ -103,7 +106,7 @@ type NodeVolumeShape struct {
 // NodeVolume is one volume of a node.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.existingClaim), has(self.size), has(self.type) && self.type == 'EmptyDir'].filter(x, x).size() == 1",message="exactly one of existingClaim, size and type: EmptyDir must be set"
-// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
+// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
 type NodeVolume struct {
 	NodeVolumeShape `json:",inline"`
 }
@@ -111,7 +114,7 @@ type NodeVolume struct {
 // NodeDataPath is one of several disks of a node.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.existingClaim), has(self.size), has(self.type) && self.type == 'EmptyDir'].filter(x, x).size() == 1",message="exactly one of existingClaim, size and type: EmptyDir must be set"
-// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
+// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
 // +kubebuilder:validation:XValidation:rule="has(self.size) || has(self.capacity) || (has(self.readOnly) && self.readOnly)",message="capacity is required for a writable path that uses existingClaim or EmptyDir"
 type NodeDataPath struct {
 	// path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or

@@ -5,6 +5,7 @@
 package v1beta1
 
 import (
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -1253,6 +1254,11 @@ func (in *NodeVolumeShape) DeepCopyInto(out *NodeVolumeShape) {
 	if in.Selector != nil {
 		in, out := &in.Selector, &out.Selector
 		*out = new(v1.LabelSelector)
+		(*in).DeepCopyInto(*out)
+	}
+	if in.DataSourceRef != nil {
+		in, out := &in.DataSourceRef, &out.DataSourceRef
+		*out = new(v1beta2.DataSourceRef)
 		(*in).DeepCopyInto(*out)
 	}
 	if in.Labels != nil {

@@ -125,6 +125,13 @@ type GarageClusterStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	ClusterID string `json:"clusterId,omitempty"`
+	// poolActivationUid is the UID of an earlier GarageCluster whose running node-local pools this one took back. The
+	// activation labels on Kubernetes Nodes are derived from it.
+	// +optional
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	PoolActivationUID types.UID `json:"poolActivationUid,omitempty"`
 	// credentialSnapshots lists the Secrets that contain copies of the tokens that nodes were started with. The
 	// operator deletes a Secret once it is no longer referenced.
 	// +optional

@@ -40,8 +40,9 @@ const (
 	AnnotationClusterUID = "garage.rajsingh.info/cluster-uid"
 	// AnnotationDatabaseEngine records on a PVC the engine that wrote its metadata. Other engines cannot read it.
 	AnnotationDatabaseEngine = "garage.rajsingh.info/database-engine"
-	// AnnotationDiskSettings records on a PVC the settings with which Garage wrote the node's disks. A Kubernetes Node
-	// has it with a suffix for each GarageCluster whose pool stores data there. It is removed when the node is drained.
+	// AnnotationDiskSettings records on a PVC the settings with which Garage wrote the node's disks, and the parts of
+	// the status that must survive a recreation. A Kubernetes Node has it with a suffix for each GarageCluster whose
+	// pool stores data there. It is removed when the node is drained.
 	AnnotationDiskSettings = "garage.rajsingh.info/disk-settings"
 	// AnnotationDrain requests a drain when set to "true" on a GarageNode. The node's data moves to the other nodes,
 	// after which it can be deleted. Removing the annotation cancels the drain. On a GarageCluster, it retires the site.

@@ -141,6 +141,10 @@ type VolumeShape struct {
 	// selector restricts the PersistentVolumes that the PVC can bind to. A change applies to new PVCs.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
+	// dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
+	// by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+	// +optional
+	DataSourceRef *DataSourceRef `json:"dataSourceRef,omitempty"`
 	// labels are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
@@ -151,18 +155,36 @@ type VolumeShape struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
+// DataSourceRef names an object in the same namespace from which Kubernetes fills a new PVC.
+type DataSourceRef struct {
+	// apiGroup is the group of the source. Omit it for a PersistentVolumeClaim.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	APIGroup *string `json:"apiGroup,omitempty"`
+	// kind is the kind of the source, such as VolumeSnapshot.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Kind string `json:"kind,omitempty"`
+	// name is the name of the source.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name,omitempty"`
+}
+
 // VolumeConfig is the template for one volume of each node.
 // +kubebuilder:validation:MinProperties=1
 // +kubebuilder:validation:XValidation:rule="has(self.type) && self.type == 'EmptyDir' || has(self.size)",message="size is required for a PVC"
-// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations cannot be set with type: EmptyDir"
+// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type VolumeConfig struct {
 	VolumeShape `json:",inline"`
 }
 
 // DataVolumeConfig configures block storage as either a single volume or one volume per path.
 // +kubebuilder:validation:XValidation:rule="has(self.paths) ? !has(self.size) : has(self.size) || has(self.type) && self.type == 'EmptyDir'",message="exactly one of size and paths must be set"
-// +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="when paths is set, type, storageClassName, selector, accessModes, labels and annotations belong in paths[].volume"
-// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations cannot be set with type: EmptyDir"
+// +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="when paths is set, type, storageClassName, selector, dataSourceRef, accessModes, labels and annotations belong in paths[].volume"
+// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type DataVolumeConfig struct {
 	VolumeShape `json:",inline"`
 	// paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of

@@ -25,9 +25,9 @@ const (
 	volumesNeeded = "storage.metadata and storage.data are required when storage.replicas is above 0 and the " +
 		"layout policy is Auto"
 	sizeOrPaths         = "exactly one of size and paths must be set"
-	pvcFieldsOnEmptyDir = "storageClassName, selector, accessModes, labels and annotations cannot be set " +
+	pvcFieldsOnEmptyDir = "storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set " +
 		"with type: EmptyDir"
-	pvcFieldsWithPaths = "when paths is set, type, storageClassName, selector, accessModes, labels and " +
+	pvcFieldsWithPaths = "when paths is set, type, storageClassName, selector, dataSourceRef, accessModes, labels and " +
 		"annotations belong in paths[].volume"
 	claimSize    = "size is required for a PVC"
 	writable     = "at least one path must not be readOnly"

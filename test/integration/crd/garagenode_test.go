@@ -10,8 +10,8 @@ import (
 
 const (
 	oneSource         = "exactly one of existingClaim, size and type: EmptyDir must be set"
-	pvcFieldsNeedSize = "storageClassName, selector, accessModes, labels and annotations apply only to PVCs that " +
-		"the operator creates; remove them or set size"
+	pvcFieldsNeedSize = "storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only " +
+		"to PVCs that the operator creates; remove them or set size"
 	exchanged         = "the volume source is immutable, because its data would be lost"
 	nodeDataOneOf     = "exactly one of data and dataPaths must be set"
 	storageOrExternal = "exactly one of storage and external must be set"

@@ -203,7 +203,7 @@ func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).
-			To(gomega.HavePrefix("Name conflict with existing objects that this GarageCluster does not control: " +
+			To(gomega.HavePrefix("Name conflict with existing objects that do not belong to this GarageCluster: " +
 				"PersistentVolumeClaim data-garage-storage-3-0."))
 		g.Expect(cluster.Status.Phase).To(gomega.Equal(v1beta2.PhaseFailed))
 	}).Should(gomega.Succeed())

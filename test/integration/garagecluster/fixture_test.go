@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -137,6 +138,8 @@ type controllerOptions struct {
 	admin     http.RoundTripper
 	// clock replaces the real clock.
 	clock clock.PassiveClock
+	// ownerID is the installation.
+	ownerID owner.ID
 }
 
 // startController runs the controller until stop is called, or the test ends.
@@ -155,7 +158,7 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 			Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
-			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator",
+			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID,
 		}
 		if o.api != nil {
 			reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)

@@ -66,8 +66,7 @@ func (l *fixture) orphanDependents(owner client.Object) {
 	l.Expect(l.client.Update(l.Context(), owner)).To(gomega.Succeed())
 }
 
-// Without the admission policy, an orphan deletion keeps the workload and the PVCs, whether the operator or the garbage
-// collector sees it first.
+// An orphan deletion keeps the workload and the PVCs, whether the operator or the garbage collector sees it first.
 func TestOrphanDeletionKeepsData(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ node, collected, background bool }{
@@ -145,29 +144,5 @@ func TestClusterDeletionKeepsDeletedPVCUntilConfirmed(t *testing.T) {
 			l.Eventually(get).Should(gomega.Satisfy(apierrors.IsNotFound))
 			l.Expect(l.pvcs()[name].Finalizers).NotTo(gomega.ContainElement(v1beta2.FinalizerClaim))
 		})
-	}
-}
-
-func TestOrphanPolicy(t *testing.T) {
-	t.Parallel()
-	l := newFixture(t)
-	cluster := l.cluster()
-	l.userNode("mine", func(spec *v1beta1.GarageNodeSpec) {
-		spec.Storage = &v1beta1.NodeStorage{Metadata: l.userPVC("metadata"), Data: new(l.userPVC("data"))}
-	})
-	l.installPolicy("orphan", func() error { return l.client.Delete(t.Context(), cluster, orphan, client.DryRunAll) })
-	for _, object := range []client.Object{cluster, new(l.nodes()["mine"])} {
-		dryRun := func(options ...client.DeleteOption) error {
-			return l.client.Delete(t.Context(), object, append(options, client.DryRunAll)...)
-		}
-		rejected := gomega.MatchError(gomega.ContainSubstring("without --cascade=orphan"))
-		legacy := &client.DeleteOptions{Raw: &metav1.DeleteOptions{OrphanDependents: new(true)}} //nolint:staticcheck // API
-		l.Expect(dryRun(orphan)).To(rejected)
-		l.Expect(dryRun(legacy)).To(rejected)
-		l.Expect(dryRun()).To(gomega.Succeed())
-		l.Expect(l.mergePatch(object, "metadata: {finalizers: [orphan]}")).To(gomega.Succeed())
-		l.Expect(dryRun()).To(rejected)
-		l.Expect(dryRun(client.PropagationPolicy(metav1.DeletePropagationBackground))).To(gomega.Succeed())
-		l.Expect(dryRun(client.PropagationPolicy(metav1.DeletePropagationForeground))).To(gomega.Succeed())
 	}
 }

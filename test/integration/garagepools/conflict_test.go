@@ -129,6 +129,10 @@ func TestForgedMemberStartsNothing(t *testing.T) {
 	f.Eventually(func() error { return tenant.Create(t.Context(), forged.DeepCopy(), client.DryRunAll) }).
 		Should(gomega.MatchError(gomega.ContainSubstring("Only the operator creates pool members")))
 	f.must(f.operator.Client.Create(t.Context(), forged.DeepCopy(), client.DryRunAll))
+	restored := forged.DeepCopy()
+	restored.OwnerReferences, restored.Annotations = nil, map[string]string{v1beta2.AnnotationSpecDigest: "0"}
+	f.Expect(tenant.Create(t.Context(), restored.DeepCopy(), client.DryRunAll)).NotTo(gomega.Succeed())
+	f.must(f.client.Create(t.Context(), restored, client.DryRunAll))
 
 	f.must(f.client.Create(t.Context(), forged))
 	f.until("its deletion", func() bool {

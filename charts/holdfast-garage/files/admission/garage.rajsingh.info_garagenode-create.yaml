@@ -1,5 +1,6 @@
 # Rejects pool GarageNodes from users who could not activate a Kubernetes Node themselves. Without this policy, the
 # operator still starts no Pod and assigns no role for a GarageNode on a Node that no pool selects.
+# A restore tool removes the owner reference, so the annotation that the operator wrote is accepted in its place.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -17,7 +18,8 @@ spec:
     expression: has(object.spec.nodeLocalPoolName)
   validations:
   - expression: |-
-      dyn(object.metadata).?ownerReferences.orValue([]).exists(o, o.kind == 'GarageCluster' && o.name == object.spec.clusterRef.name) &&
+      (dyn(object.metadata).?ownerReferences.orValue([]).exists(o, o.kind == 'GarageCluster' && o.name == object.spec.clusterRef.name) ||
+      object.metadata.?annotations[?'garage.rajsingh.info/spec-digest'].hasValue()) &&
       authorizer.group('').resource('nodes').check('patch').allowed()
     reason: Forbidden
     message: Only the operator creates pool members. Select the Kubernetes Node with spec.storage.nodeLocalPools instead.

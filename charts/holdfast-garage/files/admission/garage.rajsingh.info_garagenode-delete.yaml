@@ -1,5 +1,8 @@
 # Rejects deletion of a GarageNode that has not been drained. A policy sees only the deleted object, so the operator's
 # finalizer checks again against the live Garage cluster.
+#
+# Two deletions are left to the finalizer, because they stop nothing. A user's node is often deleted just before its
+# GarageCluster, and an orphan deletion leaves the StatefulSet for a recreated node.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -39,10 +42,23 @@ spec:
     expression: oldObject.?status.?teardownSince.hasValue()
   - name: namespaceTerminating
     expression: namespaceObject.metadata.?deletionTimestamp.hasValue()
+  - name: options
+    expression: "has(request.options) ? dyn(request.options) : dyn({})"
+  - name: propagation
+    expression: |-
+      has(variables.options.propagationPolicy) ? variables.options.propagationPolicy :
+      has(variables.options.orphanDependents) && variables.options.orphanDependents == true ? 'Orphan' :
+      'foregroundDeletion' in dyn(oldObject.metadata).?finalizers.orValue([]) ? 'Foreground' : 'Background'
+  - name: keepsRunning
+    expression: |-
+      'garagenode.garage.rajsingh.info/finalizer' in dyn(oldObject.metadata).?finalizers.orValue([]) &&
+      (variables.propagation == 'Orphan' && has(oldObject.spec.storage) ||
+      (variables.propagation != 'Foreground' || has(oldObject.spec.external)) &&
+      !dyn(oldObject.metadata).?ownerReferences.orValue([]).exists(o, o.kind == 'GarageCluster'))
   validations:
   - expression: |-
       variables.neverInLayout || variables.drained || variables.dataLossAccepted ||
-      variables.replacedAsLost || variables.teardown || variables.namespaceTerminating
+      variables.replacedAsLost || variables.teardown || variables.namespaceTerminating || variables.keepsRunning
     reason: Forbidden
     messageExpression: |-
       'GarageNode ' + oldObject.metadata.name + ' has had a layout role and may still store needed data. ' +

@@ -1124,6 +1124,30 @@ spec:
                           to new PVCs.
                         maxProperties: 64
                         type: object
+                      dataSourceRef:
+                        description: |-
+                          dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
+                          by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                        properties:
+                          apiGroup:
+                            description: apiGroup is the group of the source. Omit
+                              it for a PersistentVolumeClaim.
+                            maxLength: 253
+                            type: string
+                          kind:
+                            description: kind is the kind of the source, such as VolumeSnapshot.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the name of the source.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - kind
+                        - name
+                        type: object
                       labels:
                         additionalProperties:
                           type: string
@@ -1186,11 +1210,11 @@ spec:
                     x-kubernetes-validations:
                     - message: size is required for a PVC
                       rule: has(self.type) && self.type == 'EmptyDir' || has(self.size)
-                    - message: 'storageClassName, selector, accessModes, labels and
-                        annotations cannot be set with type: EmptyDir'
+                    - message: 'storageClassName, selector, dataSourceRef, accessModes,
+                        labels and annotations cannot be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
-                        || has(self.selector) || has(self.accessModes) || has(self.labels)
-                        || has(self.annotations))'
+                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                        || has(self.labels) || has(self.annotations))'
                   nodeSelector:
                     additionalProperties:
                       type: string
@@ -2775,6 +2799,30 @@ spec:
                           to new PVCs.
                         maxProperties: 64
                         type: object
+                      dataSourceRef:
+                        description: |-
+                          dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
+                          by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                        properties:
+                          apiGroup:
+                            description: apiGroup is the group of the source. Omit
+                              it for a PersistentVolumeClaim.
+                            maxLength: 253
+                            type: string
+                          kind:
+                            description: kind is the kind of the source, such as VolumeSnapshot.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the name of the source.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - kind
+                        - name
+                        type: object
                       labels:
                         additionalProperties:
                           type: string
@@ -2843,6 +2891,31 @@ spec:
                                     change applies to new PVCs.
                                   maxProperties: 64
                                   type: object
+                                dataSourceRef:
+                                  description: |-
+                                    dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
+                                    by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                                  properties:
+                                    apiGroup:
+                                      description: apiGroup is the group of the source.
+                                        Omit it for a PersistentVolumeClaim.
+                                      maxLength: 253
+                                      type: string
+                                    kind:
+                                      description: kind is the kind of the source,
+                                        such as VolumeSnapshot.
+                                      maxLength: 63
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: name is the name of the source.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - kind
+                                  - name
+                                  type: object
                                 labels:
                                   additionalProperties:
                                     type: string
@@ -2910,13 +2983,13 @@ spec:
                               - message: size is required for a PVC
                                 rule: has(self.type) && self.type == 'EmptyDir' ||
                                   has(self.size)
-                              - message: 'storageClassName, selector, accessModes,
-                                  labels and annotations cannot be set with type:
-                                  EmptyDir'
+                              - message: 'storageClassName, selector, dataSourceRef,
+                                  accessModes, labels and annotations cannot be set
+                                  with type: EmptyDir'
                                 rule: '!has(self.type) || self.type != ''EmptyDir''
                                   || !(has(self.storageClassName) || has(self.selector)
-                                  || has(self.accessModes) || has(self.labels) ||
-                                  has(self.annotations))'
+                                  || has(self.dataSourceRef) || has(self.accessModes)
+                                  || has(self.labels) || has(self.annotations))'
                           required:
                           - path
                           - volume
@@ -2990,15 +3063,16 @@ spec:
                       rule: 'has(self.paths) ? !has(self.size) : has(self.size) ||
                         has(self.type) && self.type == ''EmptyDir'''
                     - message: when paths is set, type, storageClassName, selector,
-                        accessModes, labels and annotations belong in paths[].volume
+                        dataSourceRef, accessModes, labels and annotations belong
+                        in paths[].volume
                       rule: '!has(self.paths) || !(has(self.type) || has(self.storageClassName)
-                        || has(self.selector) || has(self.accessModes) || has(self.labels)
-                        || has(self.annotations))'
-                    - message: 'storageClassName, selector, accessModes, labels and
-                        annotations cannot be set with type: EmptyDir'
+                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                        || has(self.labels) || has(self.annotations))'
+                    - message: 'storageClassName, selector, dataSourceRef, accessModes,
+                        labels and annotations cannot be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
-                        || has(self.selector) || has(self.accessModes) || has(self.labels)
-                        || has(self.annotations))'
+                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                        || has(self.labels) || has(self.annotations))'
                   dataFsync:
                     description: |-
                       dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to false. Changing it restarts the
@@ -3259,6 +3333,30 @@ spec:
                           to new PVCs.
                         maxProperties: 64
                         type: object
+                      dataSourceRef:
+                        description: |-
+                          dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
+                          by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                        properties:
+                          apiGroup:
+                            description: apiGroup is the group of the source. Omit
+                              it for a PersistentVolumeClaim.
+                            maxLength: 253
+                            type: string
+                          kind:
+                            description: kind is the kind of the source, such as VolumeSnapshot.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the name of the source.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - kind
+                        - name
+                        type: object
                       labels:
                         additionalProperties:
                           type: string
@@ -3321,11 +3419,11 @@ spec:
                     x-kubernetes-validations:
                     - message: size is required for a PVC
                       rule: has(self.type) && self.type == 'EmptyDir' || has(self.size)
-                    - message: 'storageClassName, selector, accessModes, labels and
-                        annotations cannot be set with type: EmptyDir'
+                    - message: 'storageClassName, selector, dataSourceRef, accessModes,
+                        labels and annotations cannot be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
-                        || has(self.selector) || has(self.accessModes) || has(self.labels)
-                        || has(self.annotations))'
+                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                        || has(self.labels) || has(self.annotations))'
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
@@ -5524,6 +5622,13 @@ spec:
                 - Deleting
                 - Failed
                 - Unknown
+                type: string
+              poolActivationUid:
+                description: |-
+                  poolActivationUid is the UID of an earlier GarageCluster whose running node-local pools this one took back. The
+                  activation labels on Kubernetes Nodes are derived from it.
+                maxLength: 63
+                minLength: 1
                 type: string
               readyReplicas:
                 description: readyReplicas is the number of nodes that have a known

@@ -1263,6 +1263,30 @@ spec:
                           to new PVCs.
                         maxProperties: 64
                         type: object
+                      dataSourceRef:
+                        description: dataSourceRef fills the PVC from a snapshot,
+                          another PVC or a volume populator. A change applies to new
+                          PVCs.
+                        properties:
+                          apiGroup:
+                            description: apiGroup is the group of the source. Omit
+                              it for a PersistentVolumeClaim.
+                            maxLength: 253
+                            type: string
+                          kind:
+                            description: kind is the kind of the source, such as VolumeSnapshot.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the name of the source.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - kind
+                        - name
+                        type: object
                       existingClaim:
                         description: |-
                           existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
@@ -1333,11 +1357,12 @@ spec:
                         must be set'
                       rule: '[has(self.existingClaim), has(self.size), has(self.type)
                         && self.type == ''EmptyDir''].filter(x, x).size() == 1'
-                    - message: storageClassName, selector, accessModes, labels and
-                        annotations apply only to PVCs that the operator creates;
-                        remove them or set size
+                    - message: storageClassName, selector, dataSourceRef, accessModes,
+                        labels and annotations apply only to PVCs that the operator
+                        creates; remove them or set size
                       rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
-                        || has(self.accessModes) || has(self.labels) || has(self.annotations))
+                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                        || has(self.annotations))
                   dataFsync:
                     description: |-
                       dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to the GarageCluster setting.
@@ -1378,6 +1403,31 @@ spec:
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                           type: string
+                        dataSourceRef:
+                          description: dataSourceRef fills the PVC from a snapshot,
+                            another PVC or a volume populator. A change applies to
+                            new PVCs.
+                          properties:
+                            apiGroup:
+                              description: apiGroup is the group of the source. Omit
+                                it for a PersistentVolumeClaim.
+                              maxLength: 253
+                              type: string
+                            kind:
+                              description: kind is the kind of the source, such as
+                                VolumeSnapshot.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: name is the name of the source.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         existingClaim:
                           description: |-
                             existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
@@ -1469,11 +1519,12 @@ spec:
                           must be set'
                         rule: '[has(self.existingClaim), has(self.size), has(self.type)
                           && self.type == ''EmptyDir''].filter(x, x).size() == 1'
-                      - message: storageClassName, selector, accessModes, labels and
-                          annotations apply only to PVCs that the operator creates;
-                          remove them or set size
+                      - message: storageClassName, selector, dataSourceRef, accessModes,
+                          labels and annotations apply only to PVCs that the operator
+                          creates; remove them or set size
                         rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
-                          || has(self.accessModes) || has(self.labels) || has(self.annotations))
+                          || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                          || has(self.annotations))
                       - message: capacity is required for a writable path that uses
                           existingClaim or EmptyDir
                         rule: has(self.size) || has(self.capacity) || (has(self.readOnly)
@@ -1514,6 +1565,30 @@ spec:
                         description: annotations are added to the PVC. A change applies
                           to new PVCs.
                         maxProperties: 64
+                        type: object
+                      dataSourceRef:
+                        description: dataSourceRef fills the PVC from a snapshot,
+                          another PVC or a volume populator. A change applies to new
+                          PVCs.
+                        properties:
+                          apiGroup:
+                            description: apiGroup is the group of the source. Omit
+                              it for a PersistentVolumeClaim.
+                            maxLength: 253
+                            type: string
+                          kind:
+                            description: kind is the kind of the source, such as VolumeSnapshot.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the name of the source.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - kind
+                        - name
                         type: object
                       existingClaim:
                         description: |-
@@ -1585,11 +1660,12 @@ spec:
                         must be set'
                       rule: '[has(self.existingClaim), has(self.size), has(self.type)
                         && self.type == ''EmptyDir''].filter(x, x).size() == 1'
-                    - message: storageClassName, selector, accessModes, labels and
-                        annotations apply only to PVCs that the operator creates;
-                        remove them or set size
+                    - message: storageClassName, selector, dataSourceRef, accessModes,
+                        labels and annotations apply only to PVCs that the operator
+                        creates; remove them or set size
                       rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
-                        || has(self.accessModes) || has(self.labels) || has(self.annotations))
+                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                        || has(self.annotations))
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -27,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -44,6 +46,9 @@ func (r *Reconciler) Preview(
 		return preview.Only(preview.Wait, "spec.maintenance.suspended is true")
 	case cluster.Status.FactorMigration.Running():
 		return preview.Only(preview.Wait, factor.Summary(cluster.Status.FactorMigration))
+	}
+	if steps := reclaim.Preview(ctx, r.env(), cluster); len(steps) > 0 {
+		return steps
 	}
 	state := reconciliation{
 		env: r.env(), out: &reporter{}, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
@@ -101,7 +106,7 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 		}
 	}
 	var steps preview.Steps
-	secrets := credentials.Preview(ctx, r.env.Live, r.snap.Cluster, r.snap.MayHaveStarted())
+	secrets := credentials.Preview(ctx, r.env, r.snap.Cluster)
 	steps.Note(preview.Unknown, secrets.Wait)
 	steps.Add(preview.Blocked, "the Secret exists and belongs to another owner", secrets.Foreign...)
 	if len(steps) > 0 || !r.readPools(ctx) || !r.checkPodExtras(ctx) {
@@ -109,10 +114,16 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	}
 	objects, ok := r.renderSpec(ctx, secrets, retained)
 	if ok {
-		_, ok = r.checkDiskSettings(ctx, objects)
+		_, ok = r.checkDiskSettings(ctx, objects, func(holders []disksettings.Holder) step.Outcome {
+			if inherited := disksettings.Inherit(r.snap.Cluster, holders).FactorMigration; inherited.Running() {
+				steps.Note(preview.Wait, factor.Summary(inherited))
+				return step.Requeue(0, "")
+			}
+			return step.Outcome{}
+		})
 	}
 	if !ok {
-		return nil, false
+		return steps, false
 	}
 	updateNodes(r.snap, slices.Concat(objects.Nodes, r.snap.Plan.Gateways(), r.pools.DesiredMembers(r.snap.Plan)))
 	r.snap.Zones = zones.Resolve(ctx, r.env.Client, r.snap.Nodes)

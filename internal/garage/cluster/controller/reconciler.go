@@ -73,7 +73,11 @@ type Reconciler struct {
 
 // Reconcile moves one GarageCluster towards its spec.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
-	if cluster.MayTearDown() {
+	orphaning, err := removal.Orphaning(ctx, r.Live, cluster)
+	if err != nil {
+		return outcome.Result(outcome.Failed(err))
+	}
+	if orphaning || cluster.MayTearDown() {
 		return r.tearDown(ctx, cluster)
 	}
 	env, memory := r.env(), r.memories.get(cluster)

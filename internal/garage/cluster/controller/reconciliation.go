@@ -16,10 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
@@ -50,11 +52,15 @@ type reconciliation struct {
 }
 
 func (r *reconciliation) run(ctx context.Context) {
+	reclaimed := r.out.proceed(reclaim.Run(ctx, r.env, r.snap.Cluster))
+	if !reclaimed && r.snap.Cluster.Status.LayoutVersion == nil {
+		return // the Pods may belong to another installation
+	}
 	retained, err := r.readObjects(ctx)
 	switch {
 	case err != nil:
 		r.out.proceed(step.Abort(err))
-	case !r.readPools(ctx):
+	case !r.readPools(ctx), !reclaimed:
 	case !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
 		r.converge(ctx, retained)
 	case r.keepServing(ctx):
@@ -84,7 +90,7 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 	if !ok {
 		return
 	}
-	holders, ok := r.checkDiskSettings(ctx, objects)
+	holders, ok := r.restoreHistory(ctx, objects, retained)
 	if !ok || !r.observeMembers(ctx) || !r.out.proceed(disksettings.Record(ctx, r.env, r.snap.Cluster, holders)) {
 		return
 	}
@@ -146,7 +152,7 @@ func (r *reconciliation) readObjects(ctx context.Context) (workload.Retained, er
 }
 
 func (r *reconciliation) ensureCredentials(ctx context.Context) (credentials.Plan, bool) {
-	secrets, result := credentials.Run(ctx, r.env, r.snap.Cluster, r.snap.MayHaveStarted())
+	secrets, result := credentials.Run(ctx, r.env, r.snap.Cluster)
 	r.env.Admin.Secret, r.env.Admin.Token = secrets.Static, secrets.Token
 	r.out.report.CurrentSnapshot = secrets.Static
 	return secrets, r.out.proceed(result)
@@ -174,13 +180,34 @@ func (r *reconciliation) renderSpec(
 	return objects, r.out.proceed(result) && r.syncPublicEndpoints(ctx)
 }
 
-// checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data.
-func (r *reconciliation) checkDiskSettings(ctx context.Context, want workload.Objects) ([]disksettings.Holder, bool) {
+// restoreHistory completes the statuses of recreated objects from their disks, before any node starts on those.
+func (r *reconciliation) restoreHistory(
+	ctx context.Context, want workload.Objects, retained workload.Retained,
+) ([]disksettings.Holder, bool) {
+	holders, ok := r.checkDiskSettings(ctx, want, func(holders []disksettings.Holder) step.Outcome {
+		return disksettings.RestoreCluster(ctx, r.env, r.snap.Cluster, holders)
+	})
+	return holders, ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
+		r.out.proceed(workload.AddMembers(ctx, r.env, r.snap, want, disksettings.MissingMembers(r.snap, holders))) &&
+		r.out.proceed(cycle.Resume(ctx, r.env, r.snap, retained.PVCs))
+}
+
+// checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data. inherit runs
+// first, because a migration in the disks' history determines the replication factor.
+func (r *reconciliation) checkDiskSettings(
+	ctx context.Context, want workload.Objects, inherit func([]disksettings.Holder) step.Outcome,
+) ([]disksettings.Holder, bool) {
 	holders, err := workload.SettingsHolders(ctx, r.env, r.snap, want.Nodes)
 	if err != nil {
 		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}
 	holders = append(holders, r.pools.SettingsHolders()...)
+	if err := disksettings.Foreign(holders, r.env.Applier.Identity(r.snap.Cluster)); err != nil {
+		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
+	}
+	if !r.out.proceed(inherit(holders)) {
+		return nil, false
+	}
 	problem := disksettings.Check(holders)
 	return holders, problem == "" || r.out.proceed(step.Block(problem))
 }

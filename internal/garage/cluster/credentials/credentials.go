@@ -13,8 +13,8 @@
 // # Crash safety
 //
 // Secrets are read from the API server, never from a cache. Each step is a single create, which fails if the Secret
-// exists, and the next reconcile continues from the Secrets that it finds. A Secret that the GarageCluster does not
-// control is never written. Nothing is created while a required Secret cannot be read.
+// exists, and the next reconcile continues from the Secrets that it finds. A Secret is written only to take
+// it back. Nothing is created while a required Secret cannot be read.
 package credentials
 
 import (
@@ -38,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Input is the observed state that Decide works from.
@@ -45,8 +46,13 @@ type Input struct {
 	// Cluster and UID identify the GarageCluster. The UID determines which Secrets it owns.
 	Cluster string
 	UID     types.UID
-	// NodesMayRun is true if a workload, Pod or recorded node ID exists, or if that is unknown.
-	NodesMayRun bool
+	// Namespace is that of the GarageCluster.
+	Namespace string
+	// NodesMayRun is true if the cluster has a layout or a Garage process, or if that is unknown. PeersMayRun is true if
+	// other sites or external nodes may have the RPC secret of an earlier GarageCluster, and Retained if that left PVCs.
+	NodesMayRun, PeersMayRun, Retained bool
+	// EdgeCopy is the copy of the RPC secret that edge gateways use, or nil.
+	EdgeCopy *Reference
 	// RPC, Admin and Metrics are the Secrets that the spec references. Each is nil if unset.
 	RPC, Admin, Metrics *Reference
 	// OwnRPC and OwnAdmin are the operator's Secrets with the RPC secret and the generated admin token.
@@ -139,13 +145,20 @@ func planRPC(in Input, plan *Plan) bool {
 	if !ok {
 		return false
 	}
-	named, problem := in.RPC.value(rpcForm, "64 hexadecimal digits")
+	source := cmp.Or(in.RPC, in.EdgeCopy)
+	named, problem := source.value(rpcForm, "64 hexadecimal digits")
 	switch {
 	case stored != nil:
 		return checkStoredRPC(plan, string(stored.Data[render.KeyRPCSecret]), named, in.RPC)
 	case in.NodesMayRun:
-		plan.Wait = fmt.Sprintf("Secret %s is missing, and nodes may still use its RPC secret: restore the Secret", plan.RPC)
-	case in.RPC == nil:
+		plan.Wait = fmt.Sprintf("Secret %s is missing, and nodes may still use its RPC secret: restore the Secret. If it "+
+			"is lost, create it with a new key %s and delete all Garage Pods together, which is an outage",
+			plan.RPC, render.KeyRPCSecret)
+	case source == nil && in.PeersMayRun:
+		plan.Wait = fmt.Sprintf("Secret %s is missing, and other sites or external nodes may use its RPC secret. Create "+
+			"it with their value: kubectl create secret generic %[1]s -n %s --from-literal=%s=VALUE",
+			plan.RPC, in.Namespace, render.KeyRPCSecret)
+	case source == nil:
 		plan.Action = &Action{Kind: GenerateRPC, Name: plan.RPC}
 	case problem != "":
 		plan.Wait = problem
@@ -235,7 +248,7 @@ func owned(in Input, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*co
 	case secret == nil:
 		return nil, true
 	}
-	if owner := metav1.GetControllerOf(secret); owner == nil || owner.UID != in.UID {
+	if by := metav1.GetControllerOf(secret); by == nil || by.UID != in.UID {
 		plan.Foreign = append(plan.Foreign, name)
 		return nil, false
 	}
@@ -268,10 +281,13 @@ func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string
 const maxSteps = 4
 
 // Run creates the missing Secrets, and blocks the reconcile while one is missing, invalid or has another owner.
-// nodesMayRun must be true if any node may already have started with the RPC secret.
-func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, step.Outcome) {
+func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Plan, step.Outcome) {
 	for range maxSteps {
-		plan := Decide(observe(ctx, env.Live, cluster, nodesMayRun))
+		in := buildInput(ctx, env, cluster, func(secret *corev1.Secret) error {
+			_, err := env.Applier.Reclaim(ctx, cluster, secret)
+			return err
+		})
+		plan := Decide(in)
 		if len(plan.Foreign) > 0 {
 			return Plan{}, step.Fail(cluster, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign))
 		}
@@ -283,6 +299,10 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node
 		}
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: plan.Action.Name}}
 		env.Events.Action(cluster, secret, "SecretCreated", "Create", "Created Secret "+secret.Name)
+		if plan.Action.Kind == GenerateRPC && in.Retained {
+			env.Events.Warning(cluster, secret, "RPCSecretReplaced", "Create",
+				"The RPC secret of the retained nodes was not restored, so they get a new one. Their data is not affected")
+		}
 	}
 	return Plan{}, step.Fail(cluster, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; "+
 		"check whether another controller deletes them", cluster.Name, maxSteps))
@@ -298,10 +318,32 @@ func (p Plan) outcome() (out step.Outcome) {
 	return out
 }
 
-// observe reads the Secrets from the API server: they are not cached.
-func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, nodesMayRun bool) Input {
+// buildInput looks for the users of the RPC secret only if its Secret is missing.
+func buildInput(
+	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, reclaim func(*corev1.Secret) error,
+) Input {
+	in := observe(ctx, env.Live, cluster, reclaim)
+	if secret, known := in.OwnRPC.Get(); known && secret == nil {
+		in.addUsers(ctx, env, cluster)
+	}
+	return in
+}
+
+// observe reads the Secrets from the API server: they are not cached. It passes the cluster's own to reclaim.
+func observe(
+	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, reclaim func(*corev1.Secret) error,
+) Input {
 	read := func(name string) fact.Fact[*corev1.Secret] {
 		return fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})
+	}
+	readOwn := func(name string) fact.Fact[*corev1.Secret] {
+		found := read(name)
+		if secret, _ := found.Get(); secret != nil {
+			if err := reclaim(secret); err != nil {
+				return fact.Unknown[*corev1.Secret](err.Error())
+			}
+		}
+		return found
 	}
 	named := func(ref *v1beta2.SecretKeyRef, key string) *Reference {
 		if ref == nil {
@@ -312,33 +354,34 @@ func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageClu
 		}
 		return &Reference{Name: ref.Name, Key: key, Secret: read(ref.Name)}
 	}
-	in := Input{Cluster: cluster.Name, UID: cluster.UID, NodesMayRun: nodesMayRun, Static: read}
+	in := Input{Cluster: cluster.Name, UID: cluster.UID, Namespace: cluster.Namespace, Static: readOwn}
 	in.RPC = named(rpcSource(ctx, live, cluster), render.KeyRPCSecret)
 	if admin := cluster.Spec.Admin; admin != nil {
 		in.Admin, in.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken),
 			named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
 	}
-	in.OwnRPC = read(RPCName(cluster.Name, in.RPC != nil))
+	in.OwnRPC = readOwn(RPCName(cluster.Name, in.RPC != nil))
 	if in.Admin == nil {
-		in.OwnAdmin = read(AdminName(cluster.Name))
+		in.OwnAdmin = readOwn(AdminName(cluster.Name))
 	}
 	return in
 }
 
 // rpcSource returns the Secret from which the RPC secret is copied, or nil if the operator generates it.
 func rpcSource(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster) *v1beta2.SecretKeyRef {
-	explicit := func(of *v1beta2.GarageCluster) *v1beta2.SecretKeyRef {
-		return cmp.Or(ptr.Deref(of.Spec.ConnectTo, v1beta2.ConnectToSpec{}).RPCSecretRef,
-			ptr.Deref(of.Spec.Network, v1beta2.NetworkSpec{}).RPCSecretRef)
-	}
-	if ref := explicit(cluster); ref != nil || !cluster.IsEdge() {
+	if ref := explicitRPC(cluster); ref != nil || !cluster.IsEdge() {
 		return ref
 	}
 	var storage v1beta2.GarageCluster
 	key := client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Spec.ConnectTo.ClusterRef.Name}
 	// Only one of the two names exists, so after a failed read the plan at worst waits for the next reconcile.
-	named := live.Get(ctx, key, &storage) == nil && explicit(&storage) != nil
+	named := live.Get(ctx, key, &storage) == nil && explicitRPC(&storage) != nil
 	return &v1beta2.SecretKeyRef{Name: RPCName(key.Name, named)}
+}
+
+func explicitRPC(cluster *v1beta2.GarageCluster) *v1beta2.SecretKeyRef {
+	return cmp.Or(ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{}).RPCSecretRef,
+		ptr.Deref(cluster.Spec.Network, v1beta2.NetworkSpec{}).RPCSecretRef)
 }
 
 // create creates the Secret. It is immutable, so that a restarted container reads the same values.
@@ -367,8 +410,14 @@ func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.Garage
 }
 
 // Preview returns the plan without creating Secrets. A token that is yet to be generated gets a placeholder name.
-func Preview(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, nodesMayRun bool) Plan {
-	in := observe(ctx, live, cluster, nodesMayRun)
+func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) Plan {
+	identity := env.Applier.Identity(cluster)
+	in := buildInput(ctx, env, cluster, func(secret *corev1.Secret) error {
+		if identity.Relation(cluster, secret) == owner.Orphaned {
+			identity.Take(secret, controllerRef(cluster))
+		}
+		return nil
+	})
 	plan := Decide(in)
 	plan.Static, plan.Metrics = cmp.Or(plan.Static, StaticName(cluster.Name, nil)), in.Metrics != nil
 	return plan

@@ -53,6 +53,8 @@ func holding(data map[string][]byte) func(string) fact.Fact[*corev1.Secret] {
 }
 
 func TestDecide(t *testing.T) {
+	const remedy = "restore the Secret. If it is lost, create it with a new key rpc-secret and delete all Garage " +
+		"Pods together, which is an outage"
 	none, unknown := fact.Known[*corev1.Secret](nil), fact.Unknown[*corev1.Secret]("forbidden")
 	static := StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("token")})
 	named := secret("mine", "", render.KeyRPCSecret, digits+"\n", render.KeyAdminToken, "mine-1",
@@ -73,8 +75,22 @@ func TestDecide(t *testing.T) {
 			change: func(in *Input) { in.OwnRPC, in.NodesMayRun = none, true },
 			want: Plan{
 				RPC:  "g-rpc-secret",
-				Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: restore the Secret",
+				Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: " + remedy,
 			},
+		},
+		"RPC secret is not regenerated for a federated site": {
+			change: func(in *Input) { in.OwnRPC, in.PeersMayRun, in.Namespace = none, true, "ns" },
+			want: Plan{
+				RPC: "g-rpc-secret",
+				Wait: "Secret g-rpc-secret is missing, and other sites or external nodes may use its RPC secret. Create " +
+					"it with their value: kubectl create secret generic g-rpc-secret -n ns --from-literal=rpc-secret=VALUE",
+			},
+		},
+		"RPC secret is recovered from edge gateways": {
+			change: func(in *Input) { in.OwnRPC, in.EdgeCopy = none, ref(named, render.KeyRPCSecret) },
+			want: Plan{RPC: "g-rpc-secret", Action: &Action{
+				Kind: CopyRPC, Name: "g-rpc-secret", Data: map[string][]byte{render.KeyRPCSecret: []byte(digits)},
+			}},
 		},
 		"RPC Secret unreadable": {
 			change: func(in *Input) { in.OwnRPC = unknown },
@@ -105,7 +121,7 @@ func TestDecide(t *testing.T) {
 			change: func(in *Input) { in.OwnRPC, in.RPC, in.NodesMayRun = none, ref(named, render.KeyRPCSecret), true },
 			want: Plan{
 				RPC:  "g-rpc-secret-snapshot",
-				Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: restore the Secret",
+				Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: " + remedy,
 			},
 		},
 		"referenced Secret missing": {

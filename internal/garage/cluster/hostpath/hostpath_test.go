@@ -49,7 +49,7 @@ func TestUnknownRecordsAreRejected(t *testing.T) {
 }
 
 func TestOnlyTheActivationKeyDependsOnTheUID(t *testing.T) {
-	first, second := KeysOf(&metav1.ObjectMeta{Name: "g", UID: "1"}), KeysOf(&metav1.ObjectMeta{Name: "g", UID: "2"})
+	first, second := keysOf(&metav1.ObjectMeta{Name: "g"}, "1"), keysOf(&metav1.ObjectMeta{Name: "g"}, "2")
 	if first.Activation("a") == second.Activation("a") || first.Claim("a") != second.Claim("a") ||
 		first.NodeID("a") != second.NodeID("a") {
 		t.Errorf("got %v and %v", first, second)

@@ -1,11 +1,13 @@
 package hostpath
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
@@ -16,16 +18,31 @@ const claimSuffix = "-hostpath-claim"
 type Keys struct{ byName, byUID string }
 
 // KeysOf returns the keys of a GarageCluster.
-func KeysOf(cluster metav1.Object) Keys {
+func KeysOf(cluster *v1beta2.GarageCluster) Keys {
+	return keysOf(cluster, cmp.Or(cluster.Status.PoolActivationUID, cluster.UID))
+}
+
+func keysOf(cluster metav1.Object, uid types.UID) Keys {
 	name := cluster.GetNamespace() + "/" + cluster.GetName()
 	return Keys{
 		byName: v1beta2.NodeKeyPrefix + shortHash(name),
-		byUID:  v1beta2.NodeKeyPrefix + shortHash(name+"/"+string(cluster.GetUID())),
+		byUID:  v1beta2.NodeKeyPrefix + shortHash(name+"/"+string(uid)),
 	}
 }
 
+// IsActivated reports whether a Node still has an activation label of the cluster's incarnation with the given UID.
+func IsActivated(node, cluster metav1.Object, uid types.UID) bool {
+	prefix := keysOf(cluster, uid).byUID
+	for key := range node.GetLabels() {
+		if strings.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // Activation returns the label that a pool's DaemonSet selects. It depends on the GarageCluster's UID, so a recreated
-// GarageCluster does not inherit it.
+// GarageCluster inherits it only through status.poolActivationUid.
 func (k Keys) Activation(pool string) string { return k.byUID + "-node-local-pool-" + shortHash(pool) }
 
 // NodeID returns the annotation with a member's Garage node ID. A recreated GarageCluster inherits it.

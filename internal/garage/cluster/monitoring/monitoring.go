@@ -61,18 +61,32 @@ func syncObject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	if err := env.Live.Get(ctx, client.ObjectKeyFromObject(live), live); client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	switch owned := metav1.IsControlledBy(live, cluster); {
+	owned, err := env.Applier.Reclaim(ctx, cluster, live)
+	switch {
+	case err != nil:
+		return err
 	case !enabled && owned:
 		return env.Applier.Delete(ctx, live, apply.At(live))
 	case !enabled:
 		return nil
 	case live.GetUID() != "" && !owned:
-		return &apply.ForeignError{Kind: live.GetKind(), Namespace: cluster.Namespace, Name: cluster.Name}
+		return errors.New(step.Fail(cluster, apply.ForeignErrors(live.GetKind(), cluster.Namespace, []string{cluster.Name})).
+			Failure)
 	}
+	return applyMonitor(ctx, env, cluster, live)
+}
+
+func applyMonitor(
+	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, live *unstructured.Unstructured,
+) error {
 	desired, err := renderServiceMonitor(cluster)
-	// The digest annotation reveals removed fields, which DeepDerivative ignores along with the CRD's defaults.
-	if err != nil || equality.Semantic.DeepDerivative(desired.Object, live.Object) {
+	if err != nil {
 		return err
+	}
+	env.Applier.Identity(cluster).Mark(desired)
+	// The digest annotation reveals removed fields, which DeepDerivative ignores along with the CRD's defaults.
+	if equality.Semantic.DeepDerivative(desired.Object, live.Object) {
+		return nil
 	}
 	desired.SetResourceVersion(live.GetResourceVersion())
 	body, err := desired.MarshalJSON()

@@ -89,17 +89,6 @@ func (s Snapshot) Bootstrapping() bool {
 	return s.Cluster.Status.LayoutVersion == nil
 }
 
-// MayHaveStarted reports whether any node may already have started with this cluster's credentials.
-func (s Snapshot) MayHaveStarted() bool {
-	for _, node := range s.Nodes {
-		stopped := node.GarageNode.Status.TeardownSince != nil // by a previous GarageCluster with the same name
-		if node.Workload != nil || node.Pod != nil || node.GarageNode.Status.NodeID != "" && !stopped {
-			return true
-		}
-	}
-	return ptr.Deref(s.Cluster.Status.LayoutVersion, 0) > 0
-}
-
 // MixedVersions describes a difference in Garage minor versions between the nodes, or an unknown version. It
 // returns "" if all responding nodes agree.
 func (s Snapshot) MixedVersions() string {

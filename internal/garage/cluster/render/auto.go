@@ -33,6 +33,10 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkSources(storage); err != nil {
+		return nil, err
+	}
+	p.resolveSources(storage, ordinal)
 	return &v1beta1.GarageNode{
 		TypeMeta: metav1.TypeMeta{APIVersion: v1beta1.GroupVersion.String(), Kind: v1beta1.KindGarageNode},
 		ObjectMeta: metav1.ObjectMeta{
@@ -154,7 +158,7 @@ func nodeShape(shape v1beta2.VolumeShape) v1beta1.NodeVolumeShape {
 	shape = *shape.DeepCopy()
 	out := v1beta1.NodeVolumeShape{
 		Type: shape.Type, Size: wholeBytes(shape.Size), AccessModes: shape.AccessModes,
-		StorageClassName: shape.StorageClassName, Selector: shape.Selector,
+		StorageClassName: shape.StorageClassName, Selector: shape.Selector, DataSourceRef: shape.DataSourceRef,
 		Labels: shape.Labels, Annotations: shape.Annotations,
 	}
 	if shape.Type == v1beta2.VolumeTypeEmptyDir {

@@ -57,6 +57,9 @@ func (p *Plan) Sibling(node *v1beta1.GarageNode) (*v1beta1.GarageNode, error) {
 	if err := p.checkRepeatable(node); err != nil {
 		return nil, err
 	}
+	for _, shape := range shapesOf(sibling.Spec.Storage) {
+		shape.DataSourceRef = nil // a copy of the metadata would have the same node ID
+	}
 	if ordinal, auto := Ordinal(node); auto && metav1.IsControlledBy(node, p.cluster) {
 		desired, err := p.AutoNode(ordinal)
 		if err != nil {

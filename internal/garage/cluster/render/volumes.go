@@ -212,6 +212,7 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 				AccessModes:      modes,
 				StorageClassName: disk.shape.StorageClassName,
 				Selector:         disk.shape.Selector.DeepCopy(),
+				DataSourceRef:    dataSource(disk.shape.DataSourceRef),
 				Resources: corev1.VolumeResourceRequirements{
 					Requests: corev1.ResourceList{corev1.ResourceStorage: disk.shape.Size.DeepCopy()},
 				},

@@ -14,7 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Objects are the desired objects of a cluster.
@@ -56,11 +58,11 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 }
 
 func applyConfig(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	desired, owner := snap.Rendered[node.Name()], client.Object(node.GarageNode)
+	desired, parent := snap.Rendered[node.Name()], client.Object(node.GarageNode)
 	if desired.Shared {
-		owner = snap.Cluster
+		parent = snap.Cluster
 	}
-	_, err := env.Applier.Apply(ctx, owner, desired.ConfigMap)
+	_, err := env.Applier.Apply(ctx, parent, desired.ConfigMap)
 	return err
 }
 
@@ -83,15 +85,35 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 	return nil
 }
 
+// AddMembers creates the GarageNodes that an inherited replication factor migration lacks, without their workloads. It
+// ends the reconcile unless missing is empty.
+func AddMembers(ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, missing []string) step.Outcome {
+	if len(missing) == 0 {
+		return step.Outcome{}
+	}
+	result := step.Block(disksettings.MissingMembersMessage(snap.Cluster, missing))
+	for _, desired := range want.Nodes {
+		if !slices.Contains(missing, desired.Name) {
+			continue
+		}
+		if err := applyNode(ctx, env, snap, desired, Plan{Add: missing}); err != nil {
+			return step.Fail(snap.Cluster, err)
+		}
+		result = step.Requeue(step.WhenActed, "the nodes of the migration were created")
+	}
+	return result
+}
+
 // eject hands a GarageNode over to the user. It keeps running and is no longer deleted with the GarageCluster.
 func eject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) error {
 	if !metav1.IsControlledBy(node, cluster) {
 		return nil // it belongs to a previous GarageCluster with the same name
 	}
 	err := apply.Edit(ctx, env.Client, node, func(node *v1beta1.GarageNode) {
-		node.OwnerReferences = slices.DeleteFunc(node.OwnerReferences, func(owner metav1.OwnerReference) bool {
-			return owner.UID == cluster.UID
+		node.OwnerReferences = slices.DeleteFunc(node.OwnerReferences, func(ref metav1.OwnerReference) bool {
+			return ref.UID == cluster.UID
 		})
+		delete(node.Annotations, owner.Annotation)
 		delete(node.Labels, render.LabelInstance) // Argo CD would prune it as part of an Application with that name
 	})
 	if err != nil {

@@ -79,10 +79,12 @@ func isOutdated(
 	switch {
 	case !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
 		return false
+	case deletedUnbound(pvc):
+		return true
 	case !neverBound(pvc):
 		return at < 0 && unused
 	}
-	return at < 0 || pvc.DeletionTimestamp != nil || !sameRequest(templates[at].Spec, pvc.Spec)
+	return at < 0 || !sameRequest(templates[at].Spec, pvc.Spec)
 }
 
 func neverStarted(snap observe.Snapshot, node observe.Node) bool {
@@ -98,11 +100,13 @@ func neverBound(pvc corev1.PersistentVolumeClaim) bool {
 
 // deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound.
 func deletedUnbound(pvc corev1.PersistentVolumeClaim) bool {
-	return neverBound(pvc) && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
+	return pvc.Status.Phase == corev1.ClaimPending && pvc.Spec.VolumeName == "" && pvc.DeletionTimestamp != nil &&
+		slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
 }
 
 func sameRequest(a, b corev1.PersistentVolumeClaimSpec) bool {
 	return ptr.Equal(a.StorageClassName, b.StorageClassName) && slices.Equal(a.AccessModes, b.AccessModes) &&
+		equality.Semantic.DeepEqual(a.DataSourceRef, b.DataSourceRef) &&
 		equality.Semantic.DeepEqual(a.Selector, b.Selector) && equality.Semantic.DeepEqual(a.Resources, b.Resources)
 }
 

@@ -30,7 +30,8 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 			errs = append(errs, fmt.Errorf("reading PVC %s: %w", claim.Name, err))
 		case existing.Annotations[v1beta2.AnnotationLostNodeID] != "":
 			errs = append(errs, fmt.Errorf("PVC %s belonged to a lost node, whose metadata would restore deleted objects; "+
-				"use another PVC, or erase this one and remove its annotation %s", claim.Name, v1beta2.AnnotationLostNodeID))
+				"use another PVC, or save any data that only this one has, erase it and remove its annotation %s",
+				claim.Name, v1beta2.AnnotationLostNodeID))
 		case claim.Existing:
 		case existing.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name ||
 			existing.Labels[v1beta2.LabelNode] != node.Name():

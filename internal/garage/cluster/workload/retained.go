@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // CheckRetained explains why the spec is incompatible with retained PVCs or GarageNodes, or returns "". marked lists
@@ -28,8 +30,9 @@ func CheckRetained(
 	marked []corev1.PersistentVolumeClaim,
 ) string {
 	if left := ejected(cluster, wanted, nodes); len(left) > 0 {
-		return fmt.Sprintf("GarageNodes %s already exist and are user-managed. Set spec.layoutPolicy to Manual, "+
-			"or delete this GarageCluster, then those GarageNodes, and recreate the GarageCluster.", msgfmt.Names(left))
+		return fmt.Sprintf("GarageNodes %s already exist and are user-managed. Set spec.layoutPolicy to Manual, or hand "+
+			"them over: kubectl annotate garagenode %s -n %s --overwrite %s=%s/%s", msgfmt.Names(left),
+			strings.Join(left, " "), cluster.Namespace, owner.AnnotationAdopt, v1beta2.KindGarageCluster, cluster.Name)
 	}
 	specs := map[string]*v1beta1.GarageNode{}
 	for _, node := range wanted {
@@ -43,8 +46,7 @@ func CheckRetained(
 		node, exists := nodes.Get(name)
 		return specs[name] == nil || claim.DeletionTimestamp != nil || exists && neverUsed(cluster, node, claim)
 	})
-	const remedy = ". Restore the previous settings in the spec, or delete all PVCs of these nodes if " +
-		"their data is not needed."
+	const remedy = ". Restore the previous settings in the spec. To start an empty cluster, use another name."
 	if left := unmounted(specs, marked); len(left) > 0 {
 		return "Retained PVCs " + msgfmt.Names(left) + " may contain data, but spec.storage would not mount them" + remedy
 	}

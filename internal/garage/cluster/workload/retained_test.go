@@ -44,8 +44,7 @@ func TestCheckRetained(t *testing.T) {
 		n.Spec.Storage.Data = &v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: "data-n-0"}}
 	}
 	users := func(n *v1beta1.GarageNode) { n.OwnerReferences = nil }
-	const remedy = ". Restore the previous settings in the spec, or delete all PVCs of these nodes if " +
-		"their data is not needed."
+	const remedy = ". Restore the previous settings in the spec. To start an empty cluster, use another name."
 	for name, c := range map[string]struct {
 		wanted, there *v1beta1.GarageNode
 		marked        []corev1.PersistentVolumeClaim
@@ -72,8 +71,8 @@ func TestCheckRetained(t *testing.T) {
 		},
 		"desired node is user-managed": {
 			node(same), node(users), nil,
-			"GarageNodes n already exist and are user-managed. Set spec.layoutPolicy to Manual, or delete this " +
-				"GarageCluster, then those GarageNodes, and recreate the GarageCluster.",
+			"GarageNodes n already exist and are user-managed. Set spec.layoutPolicy to Manual, or hand them over: " +
+				"kubectl annotate garagenode n -n  --overwrite holdfast.dev/adopt=GarageCluster/",
 		},
 		"user-managed node is not desired": {nil, node(users), nil, ""},
 	} {

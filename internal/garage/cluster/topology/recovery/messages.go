@@ -90,7 +90,8 @@ func (d *decision) replaceAdvice(node observe.Node) string {
 
 func (d *decision) outdatedPVCsMessage(node observe.Node) string {
 	return node.Name() + " does not start on the volumes of a lost node, because deleted objects would reappear. " +
-		"Delete them: " + d.kubectl("delete pvc %s", strings.Join(node.OutdatedPVCs(), " "))
+		"They may have the only replica of some data, so set persistentVolumeReclaimPolicy of their PersistentVolumes " +
+		"to Retain. Then release them: " + d.kubectl("delete pvc %s", strings.Join(node.OutdatedPVCs(), " "))
 }
 
 // progressMessage describes a lost node's phase. node is the zero value if its GarageNode no longer exists.

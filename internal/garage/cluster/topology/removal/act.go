@@ -58,6 +58,7 @@ func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 	}
 	return a.patch(ctx, node.PVC(guard.PVC), func(claim client.Object) {
 		controllerutil.AddFinalizer(claim, v1beta2.FinalizerClaim)
+		a.Applier.Identity(objects.Cluster).Mark(claim)
 		meta := &claim.(*corev1.PersistentVolumeClaim).ObjectMeta
 		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationClusterUID, guard.ClusterUID)
 		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationDatabaseEngine, guard.Engine)

@@ -271,6 +271,9 @@ func (in Input) blocker(node Node) string {
 	if node.Recovery != "" {
 		return "the node is lost, and its replicas are not restored yet. See condition StorageRecoveryReady"
 	}
+	if node.Orphaning && !node.LossAccepted {
+		return "" // it keeps running, and a GarageNode with the same name takes it back
+	}
 	return in.dataBlocker(node)
 }
 
@@ -294,7 +297,7 @@ func (in Input) dataBlocker(node Node) string {
 		v1beta2.AnnotationDrain)
 	switch {
 	case role:
-		return "the node has a layout role and may store the only replica of some data. " +
+		return "the node has a layout role and may store the only replica of some data. " + node.wayBack() +
 			"It keeps running until you drain it: " + command
 	case len(unknown) > 0:
 		return "cannot determine whether the node has a layout role: " + msgfmt.Reasons(unknown)

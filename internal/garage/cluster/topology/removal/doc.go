@@ -9,6 +9,7 @@
 //   - It is a gateway whose role has been removed. Its PVC is deleted regardless of the retention policy.
 //   - It is recorded as lost, and package recovery has finished or needs a replacement for it.
 //   - It has no role, is unreachable, and the allow-missing-data annotation names it.
+//   - It is deleted with orphan propagation, so that its workload keeps running for a recreated GarageNode.
 //   - Its GarageCluster is being deleted or is gone, which includes namespace deletion.
 //
 // Unknown state blocks the deletion. Deleting a GarageNode therefore never removes a member from a live cluster, or

@@ -64,6 +64,8 @@ type Node struct {
 	HasWorkload, HasPod bool
 	// UserMetadata is true if the metadata volume is a user-supplied PVC or a host directory.
 	UserMetadata bool
+	// OwnsWorkload is true if the node runs from its own StatefulSet, which a recreated GarageNode can take back.
+	OwnsWorkload bool
 	// Ephemeral is true if the Pod stores metadata or data on an EmptyDir.
 	Ephemeral bool
 	// PVCs are the operator-created PVCs, sorted by name.
@@ -82,6 +84,14 @@ func (n Node) Proved() bool { return n.ID != "" && n.Proof == n.ID }
 // deletedByUser reports whether the PVC is being deleted although the retention policy keeps it.
 func (n Node) deletedByUser(pvc string) bool {
 	return !n.DeletePVCs && slices.ContainsFunc(n.PVCs, func(c PVC) bool { return c.Name == pvc && c.Deleting })
+}
+
+// wayBack explains how to undo the deletion of a node that keeps running, or returns "".
+func (n Node) wayBack() string {
+	if !n.OwnsWorkload {
+		return ""
+	}
+	return "To undo the deletion, delete it again with --cascade=orphan and recreate it. "
 }
 
 // abandoned reports whether the user has allowed the deletion of a node that was not drained.

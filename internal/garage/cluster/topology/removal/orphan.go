@@ -15,13 +15,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 )
 
-// Orphaning reports whether the GarageCluster is being deleted with orphan propagation.
+// Orphaning reports whether the GarageCluster is being deleted with orphan propagation. That stops no node, so
+// the deletion policy does not apply.
 //
 // The garbage collector removes its finalizer as soon as it has removed the owner references, possibly before the
 // operator has seen it. The headless Service, which every cluster with Pods controls, then has no owner. It must be
 // read after the cluster, so that one of the two shows the orphan deletion.
 func Orphaning(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster) (bool, error) {
-	if !cluster.MayTearDown() {
+	if cluster.DeletionTimestamp == nil {
 		return false, nil
 	}
 	if slices.Contains(cluster.Finalizers, metav1.FinalizerOrphanDependents) {
@@ -38,7 +39,7 @@ func Orphaning(ctx context.Context, live client.Reader, cluster *v1beta2.GarageC
 // isOrphaningNode is like Orphaning, for a GarageNode and its workload. A pool member owns no workload to orphan.
 func isOrphaningNode(ctx context.Context, env step.Env, node observe.Node) (bool, error) {
 	switch object := node.GarageNode; {
-	case object.DeletionTimestamp == nil || object.InPool():
+	case object.DeletionTimestamp == nil || object.InPool() || node.External():
 		return false, nil
 	case slices.Contains(object.Finalizers, metav1.FinalizerOrphanDependents):
 		return true, nil

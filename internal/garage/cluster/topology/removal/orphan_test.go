@@ -47,7 +47,7 @@ func TestOrphanDeletionKeepsPodsAndPVCs(t *testing.T) {
 		"drained node": {
 			deletingB(func(_ *Input, b *Node) { b.Proof, b.DeletePVCs, b.Orphaning = b.ID, true, true }), released,
 		},
-		"undrained node": {deletingB(func(_ *Input, b *Node) { b.DeletePVCs, b.Orphaning = true, true }), nil},
+		"undrained node": {deletingB(func(_ *Input, b *Node) { b.DeletePVCs, b.Orphaning = true, true }), released},
 	} {
 		if diff := cmp.Diff(c.want, runToEnd(c.in)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)

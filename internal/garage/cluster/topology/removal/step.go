@@ -173,6 +173,7 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		if in.Cluster.Orphaning, err = Orphaning(ctx, env.Live, cluster); err != nil {
 			return observed{}, err
 		}
+		in.Cluster.Deleting = in.Cluster.Deleting || in.Cluster.Orphaning
 	}
 	nodes := slices.Clone(snap.Nodes)
 	for i := range nodes {
@@ -282,6 +283,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		HasWorkload:  node.Workload != nil,
 		Proof:        drain.ProvedNodeID(cluster, object.Status),
 		UserMetadata: object.InPool() || object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
+		OwnsWorkload: object.Spec.Storage != nil,
 		Ephemeral:    node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "",
 		LossTarget:   observe.LossTarget(object),
 		LossAccepted: observe.AllowsMissingData(object),

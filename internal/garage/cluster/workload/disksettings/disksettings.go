@@ -1,4 +1,5 @@
-// Package disksettings records with a node's disks the settings that Garage needs to read them again.
+// Package disksettings records with a node's disks the settings that Garage needs to read them again, and
+// the History that a recreated GarageCluster or GarageNode needs to continue safely.
 //
 // Admission cannot compare a recreated GarageCluster or GarageNode with its predecessor. With another database engine
 // or metadata volume, Garage would silently start empty. Without one of its data volumes, it would lack those blocks,
@@ -25,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Settings describe how Garage uses the disks of one node.
@@ -36,11 +38,13 @@ type Settings struct {
 	// Metadata and Data are PVC names or host paths. An EmptyDir is omitted.
 	Metadata string   `json:"metadata,omitempty"`
 	Data     []string `json:"data,omitempty"`
+
+	History
 }
 
 // Of returns the settings of a cluster's node with the given disks.
 func Of(cluster *v1beta2.GarageCluster, metadata string, data []string) Settings {
-	return Settings{cluster.UID, render.Engine(cluster), render.Factor(cluster), metadata, data}
+	return Settings{cluster.UID, render.Engine(cluster), render.Factor(cluster), metadata, data, historyOf(cluster)}
 }
 
 func parse(text string) (settings Settings, valid bool) {
@@ -61,7 +65,7 @@ func (s Settings) mismatch(next Settings) string {
 	switch {
 	case s.Engine != next.Engine:
 		return fmt.Sprintf("was written with spec.database.engine %s, and %s cannot read it", s.Engine, next.Engine)
-	case s.Factor != next.Factor:
+	case s.Factor != next.Factor && (!s.Migration.Running() || s.Migration.PurgeID != next.Migration.PurgeID):
 		return fmt.Sprintf("was written with spec.replication.factor %d, and Garage does not start with %d",
 			s.Factor, next.Factor)
 	case s.Metadata != "" && s.Metadata != next.Metadata:
@@ -142,6 +146,10 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 	if lost || h.Node.Status.DrainProof.NodeID != "" {
 		return changes
 	}
+	h.Next.Node, h.Next.NodeID = h.Node.Name, h.Node.Status.NodeID
+	if _, requested := h.Object.GetAnnotations()[owner.AnnotationAdopt]; requested {
+		changes[owner.AnnotationAdopt] = nil
+	}
 	text, _ := json.Marshal(h.Next) // cannot fail for strings and numbers
 	if changes[h.Key] = string(text); h.Object.GetAnnotations()[h.Key] == string(text) {
 		delete(changes, h.Key)
@@ -153,7 +161,11 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 // the same objects with an outdated resourceVersion.
 func Record(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Outcome {
 	var result step.Outcome
+	joined := members(holders)
 	for _, h := range holders {
+		if h.Next.OwnerID = env.Applier.Identity(cluster).ID; h.Next.Migration.Running() {
+			h.Next.Members = joined
+		}
 		changes := h.changes(cluster)
 		if len(changes) == 0 {
 			continue

@@ -1,0 +1,86 @@
+package credentials
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// addUsers finds out who may still use an RPC secret that is missing. An unknown state counts as a running node.
+func (in *Input) addUsers(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) {
+	var (
+		podList  corev1.PodList
+		pvcs     corev1.PersistentVolumeClaimList
+		nodes    v1beta1.GarageNodeList
+		clusters v1beta2.GarageClusterList
+	)
+	labelled := client.MatchingLabels{v1beta2.LabelCluster: cluster.Name}
+	for list, labels := range map[client.ObjectList]client.MatchingLabels{
+		&podList: labelled, &pvcs: labelled, &nodes: {}, &clusters: {},
+	} {
+		if env.Client.List(ctx, list, client.InNamespace(cluster.Namespace), labels) != nil {
+			in.NodesMayRun = true
+			return
+		}
+	}
+	in.NodesMayRun = cluster.Status.LayoutVersion != nil || slices.ContainsFunc(podList.Items, mayRun)
+	in.Retained = len(pvcs.Items) > 0
+	hasExternal := slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
+		return node.Spec.ClusterRef.Name == cluster.Name && node.Spec.External != nil
+	})
+	// Host directories and the user's own PVCs do not show here whether they have been used.
+	mayHaveJoined := in.Retained || len(cluster.Spec.Storage.NodeLocalPools) > 0 ||
+		render.Policy(cluster) == v1beta2.LayoutPolicyManual
+	in.PeersMayRun = cluster.IsFederated() && mayHaveJoined || hasExternal && in.Retained
+	in.EdgeCopy = edgeCopy(ctx, env.Live, cluster, clusters.Items)
+}
+
+// mayRun reports whether the Pod may have a Garage process. A waiting container needs the Secret in order to start.
+func mayRun(pod corev1.Pod) bool {
+	isGarage := func(container corev1.Container) bool { return container.Name == render.ContainerGarage }
+	garage := pods.Container(&pod, render.ContainerGarage)
+	return pod.Spec.NodeName != "" && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded &&
+		slices.ContainsFunc(pod.Spec.Containers, isGarage) && (garage == nil || garage.State.Waiting == nil)
+}
+
+// edgeCopy returns the Secret into which edge gateways have copied the cluster's RPC secret, or nil.
+func edgeCopy(
+	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, others []v1beta2.GarageCluster,
+) *Reference {
+	for i := range others {
+		edge := &others[i]
+		if !edge.IsEdge() || edge.Spec.ConnectTo.ClusterRef.Name != cluster.Name || explicitRPC(edge) != nil {
+			continue
+		}
+		name := RPCName(edge.Name, true)
+		found := fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: edge.Namespace, Name: name})
+		if secret, known := found.Get(); !known || secret != nil {
+			return &Reference{Name: name, Key: render.KeyRPCSecret, Secret: found}
+		}
+	}
+	return nil
+}
+
+// Existing returns the Secrets that have the names of the cluster's own, whoever they belong to.
+func Existing(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster) (found []client.Object) {
+	Decide(observe(ctx, live, cluster, func(secret *corev1.Secret) error {
+		found = append(found, secret.DeepCopy())
+		secret.OwnerReferences = []metav1.OwnerReference{controllerRef(cluster)}
+		return nil
+	}))
+	return found
+}
+
+func controllerRef(cluster *v1beta2.GarageCluster) metav1.OwnerReference {
+	return *metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
+}

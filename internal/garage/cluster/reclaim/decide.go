@@ -1,0 +1,203 @@
+package reclaim
+
+import (
+	"cmp"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+// unknownCluster stands for the UID of the GarageCluster that wrote an adopted PVC. The PVC then counts as undrained.
+const unknownCluster = "unknown"
+
+// Input is the state that Decide evaluates.
+type Input struct {
+	Cluster *v1beta2.GarageCluster
+	OwnerID owner.ID
+	// Nodes are the GarageNodes that reference the cluster.
+	Nodes []*v1beta1.GarageNode
+	// Children are the other objects that an operator wrote for a cluster of this name.
+	Children []client.Object
+	// PVCs include those with the cluster's label, and may include any others in the namespace.
+	PVCs []corev1.PersistentVolumeClaim
+}
+
+// An Action takes back or marks one object.
+type Action struct {
+	// Owner is the GarageCluster or a GarageNode.
+	Owner, Object client.Object
+	// Node names the GarageNode of a PVC.
+	Node string
+	// MarkOnly is true if the operator already uses the object, which lacks only the marker.
+	MarkOnly bool
+}
+
+// Name returns the kind and name of the action's object.
+func (a Action) Name() string { return kindOf(a.Object) + " " + a.Object.GetName() }
+
+func kindOf(object client.Object) string { return reflect.TypeOf(object).Elem().Name() }
+
+// Plan is the result of Decide.
+type Plan struct {
+	Actions []Action
+	// Foreign has an *apply.ForeignError for each object that only a user can hand over.
+	Foreign []error
+}
+
+func (p *Plan) reject(object client.Object) {
+	p.Foreign = append(p.Foreign,
+		&apply.ForeignError{Kind: kindOf(object), Namespace: object.GetNamespace(), Name: object.GetName()})
+}
+
+// take adds the action that the relation calls for, and reports whether the object is related at all.
+func (p *Plan) take(identity owner.Identity, resource, object client.Object) bool {
+	relation := identity.Relation(resource, object)
+	needed := relation == owner.Orphaned || relation == owner.Controlled && !identity.IsMarked(object)
+	if needed && object.GetDeletionTimestamp() == nil && resource.GetUID() != "" {
+		p.Actions = append(p.Actions, Action{Owner: resource, Object: object, MarkOnly: relation == owner.Controlled})
+	}
+	return relation != owner.Unrelated
+}
+
+// Decide returns the objects to take back, and those that need a user's decision. It rewrites, in memory, a request to
+// adopt the child of a GarageNode, so that one command can name the GarageCluster for all objects.
+func Decide(in Input) Plan {
+	var plan Plan
+	for i := range in.PVCs {
+		in.planPVC(&plan, &in.PVCs[i])
+	}
+	for _, child := range in.Children {
+		_, isPod := child.(*corev1.Pod)
+		if !in.planChild(&plan, child) && in.isNew() && isAbandoned(child) && !isPod {
+			plan.reject(child)
+		}
+	}
+	restored := len(plan.Foreign) > 0
+	for _, node := range in.Nodes {
+		// Without a marker, it looks like a node that was handed over to the user.
+		unclaimed := metav1.HasAnnotation(node.ObjectMeta, owner.Annotation) || restored && in.isGenerated(node)
+		if !plan.take(in.identity(), in.Cluster, node) && in.isNew() && isAbandoned(node) && unclaimed {
+			plan.reject(node)
+		}
+	}
+	slices.SortFunc(plan.Foreign, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return plan
+}
+
+func (in Input) identity() owner.Identity {
+	return in.OwnerID.Of(v1beta2.KindGarageCluster, in.Cluster)
+}
+
+// isNew reports whether this GarageCluster has not seen a layout. Afterwards, a name conflict blocks only its own node.
+func (in Input) isNew() bool { return in.Cluster.Status.LayoutVersion == nil }
+
+func (in Input) isHandedOver(object client.Object) bool {
+	return object.GetAnnotations()[owner.AnnotationAdopt] == v1beta2.KindGarageCluster+"/"+in.Cluster.Name
+}
+
+func isAbandoned(object client.Object) bool {
+	return metav1.GetControllerOfNoCopy(object) == nil && object.GetDeletionTimestamp() == nil
+}
+
+func (in Input) isGenerated(node *v1beta1.GarageNode) bool {
+	return node.InPool() || in.wants(node.Name)
+}
+
+// wants reports whether the spec calls for a generated node with this name, or with its ordinal.
+func (in Input) wants(node string) bool {
+	ordinal, _, ok := render.Slot(in.Cluster.Name, node)
+	return ok && ordinal < int(render.Replicas(in.Cluster)) || slices.Contains(render.GatewayNames(in.Cluster), node)
+}
+
+// planChild reports whether the child belongs to the cluster or to one of its nodes, which need not exist yet.
+func (in Input) planChild(plan *Plan, child client.Object) bool {
+	name := child.GetLabels()[v1beta2.LabelNode]
+	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: in.Cluster.Namespace, Name: name}}
+	if i := slices.IndexFunc(in.Nodes, func(n *v1beta1.GarageNode) bool { return n.Name == name }); i >= 0 {
+		node = in.Nodes[i]
+	}
+	switch child.(type) {
+	case *appsv1.StatefulSet, *corev1.ConfigMap:
+		if name != "" && in.isHandedOver(child) {
+			child.GetAnnotations()[owner.AnnotationAdopt] = v1beta1.KindGarageNode + "/" + name
+		}
+	}
+	return name != "" && plan.take(in.OwnerID.Of(v1beta1.KindGarageNode, node), node, child) ||
+		plan.take(in.identity(), in.Cluster, child)
+}
+
+var pvcName = regexp.MustCompile(`^(?:metadata|data|data-\d+)-(.+)-0$`)
+
+// userOf returns the name of the node that would mount the PVC because of its name, or "".
+func (in Input) userOf(pvc *corev1.PersistentVolumeClaim) string {
+	for _, node := range in.Nodes {
+		if strings.Contains(pvc.Name, node.Name) && slices.Contains(render.ManagedPVCNames(node), pvc.Name) {
+			return node.Name
+		}
+	}
+	// The names of a cycled node can be those of another cluster.
+	other := cmp.Or(pvc.Labels[v1beta2.LabelCluster], in.Cluster.Name) != in.Cluster.Name && !in.isHandedOver(pvc)
+	if match := pvcName.FindStringSubmatch(pvc.Name); match != nil && in.wants(match[1]) && !other {
+		return match[1]
+	}
+	return ""
+}
+
+func (in Input) planPVC(plan *Plan, pvc *corev1.PersistentVolumeClaim) {
+	switch node := pvc.Labels[v1beta2.LabelNode]; {
+	case pvc.Labels[v1beta2.LabelCluster] == in.Cluster.Name && node != "":
+		in.planLabelledPVC(plan, pvc, node)
+	case in.userOf(pvc) == "" || pvc.DeletionTimestamp != nil:
+	case pvc.Annotations[owner.Annotation] == in.identity().String() || in.isHandedOver(pvc):
+		plan.Actions = append(plan.Actions, Action{Owner: in.Cluster, Object: pvc, Node: in.userOf(pvc)})
+	case in.isNew():
+		plan.reject(pvc)
+	}
+}
+
+func (in Input) planLabelledPVC(plan *Plan, pvc *corev1.PersistentVolumeClaim, node string) {
+	marker, writer := pvc.Annotations[owner.Annotation], pvc.Annotations[v1beta2.AnnotationClusterUID]
+	switch {
+	case in.identity().IsMarked(pvc):
+	case in.isHandedOver(pvc):
+		plan.Actions = append(plan.Actions, Action{Owner: in.Cluster, Object: pvc, Node: node})
+	case marker == "" && writer == "": // package removal marks a new PVC when it adds the finalizer
+	case marker == "" || writer == string(in.Cluster.UID):
+		plan.Actions = append(plan.Actions, Action{Owner: in.Cluster, Object: pvc, Node: node, MarkOnly: true})
+	case marker != in.identity().String():
+		plan.reject(pvc)
+	}
+}
+
+// claim applies an action to a PVC, in memory.
+func (in Input) claim(pvc *corev1.PersistentVolumeClaim, action Action) {
+	in.identity().Mark(pvc)
+	metav1.SetMetaDataLabel(&pvc.ObjectMeta, v1beta2.LabelCluster, in.Cluster.Name)
+	metav1.SetMetaDataLabel(&pvc.ObjectMeta, v1beta2.LabelNode, action.Node)
+	if in.isNew() && pvc.Annotations[v1beta2.AnnotationClusterUID]+pvc.Annotations[v1beta2.AnnotationLostNodeID] == "" {
+		pvc.Annotations[v1beta2.AnnotationClusterUID] = unknownCluster
+	}
+}
+
+// mayMissPVCs reports whether a node could be about to mount a PVC that is not in in.PVCs.
+func (in Input) mayMissPVCs() bool {
+	known := map[string]bool{}
+	for i := range in.PVCs {
+		known[in.PVCs[i].Name] = true
+	}
+	return in.isNew() || slices.ContainsFunc(in.Nodes, func(node *v1beta1.GarageNode) bool {
+		return slices.ContainsFunc(render.ManagedPVCNames(node), func(name string) bool { return !known[name] })
+	})
+}

@@ -1,0 +1,151 @@
+// Package reclaim lets a recreated or restored GarageCluster take back its Kubernetes objects, and marks the objects of
+// earlier versions in place. It runs before any other step could conclude that an object is missing.
+//
+// # Guarantees
+//
+// Only metadata changes, so no Pod restarts. An object is taken if it carries the identity of the GarageCluster or of
+// one of its GarageNodes, or if a user has annotated it for adoption. A PVC from an earlier version is recognized by
+// its labels. Objects that need a user's decision are all reported together, before anything is created.
+//
+// # Crash safety
+//
+// Each object is taken in one write with a resourceVersion precondition, and the next reconcile takes the rest.
+package reclaim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+)
+
+// Run takes back the cluster's objects. It blocks the reconcile, and takes nothing, while a user must decide on any.
+func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) step.Outcome {
+	in, err := read(ctx, env, cluster)
+	if err != nil {
+		return step.Fail(cluster, err)
+	}
+	plan := Decide(in)
+	if len(plan.Foreign) > 0 {
+		return step.Fail(cluster, errors.Join(plan.Foreign...))
+	}
+	var taken []string
+	defer func() {
+		if len(taken) > 0 {
+			env.Events.Action(cluster, nil, "Reclaimed", "Reclaim", "Took back "+msgfmt.Names(taken))
+		}
+	}()
+	var result step.Outcome
+	for _, action := range plan.Actions {
+		switch err := act(ctx, env, in, action); {
+		case err == nil && !action.MarkOnly:
+			taken = append(taken, action.Name())
+		case err != nil && action.MarkOnly: // the cluster works without the marker
+			result.Incomplete = true
+		case err != nil:
+			return step.Fail(cluster, err)
+		}
+	}
+	if len(taken) > 0 {
+		return step.Requeue(step.WhenActed, "objects were taken back")
+	}
+	return result
+}
+
+// Preview returns what Run would take back or report. It is empty if the other steps can be predicted without that.
+func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (steps preview.Steps) {
+	in, err := read(ctx, env, cluster)
+	if err != nil {
+		return preview.Only(preview.Unknown, err.Error())
+	}
+	plan := Decide(in)
+	if len(plan.Foreign) > 0 {
+		return preview.Only(preview.Blocked, step.Fail(cluster, errors.Join(plan.Foreign...)).Failure)
+	}
+	for _, action := range plan.Actions {
+		if !action.MarkOnly {
+			steps.Add(preview.Unknown, "is taken back without a restart; other changes can be predicted after that",
+				action.Name())
+		}
+	}
+	return steps
+}
+
+func act(ctx context.Context, env step.Env, in Input, action Action) error {
+	if pvc, is := action.Object.(*corev1.PersistentVolumeClaim); is {
+		return apply.Edit(ctx, env.Client, pvc, func(pvc *corev1.PersistentVolumeClaim) { in.claim(pvc, action) },
+			client.FieldOwner(env.Applier.Owner+"-owner"))
+	}
+	_, err := env.Applier.Reclaim(ctx, action.Owner, action.Object)
+	return err
+}
+
+func read(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Input, error) {
+	in := Input{Cluster: cluster, OwnerID: env.Applier.OwnerID}
+	var nodes v1beta1.GarageNodeList
+	if err := env.Client.List(ctx, &nodes, client.InNamespace(cluster.Namespace)); err != nil {
+		return in, fmt.Errorf("listing GarageNodes: %w", err)
+	}
+	for i := range nodes.Items {
+		if nodes.Items[i].Spec.ClusterRef.Name == cluster.Name {
+			in.Nodes = append(in.Nodes, &nodes.Items[i])
+		}
+	}
+	var err error
+	if in.Children, err = listChildren(ctx, env, cluster); err != nil {
+		return in, err
+	}
+	if in.isNew() { // package credentials takes back the Secrets at any other time
+		in.Children = append(in.Children, credentials.Existing(ctx, env.Live, cluster)...)
+	}
+	var pvcs corev1.PersistentVolumeClaimList
+	err = observe.ListLabelled(ctx, env.Client, cluster, &pvcs)
+	if in.PVCs = pvcs.Items; err == nil && in.mayMissPVCs() { // the cache has only labelled PVCs
+		pvcs = corev1.PersistentVolumeClaimList{}
+		err = env.Live.List(ctx, &pvcs, client.InNamespace(cluster.Namespace))
+		in.PVCs = pvcs.Items
+	}
+	if err != nil {
+		return in, fmt.Errorf("listing PVCs: %w", err)
+	}
+	return in, nil
+}
+
+func listChildren(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) ([]client.Object, error) {
+	lists := []client.ObjectList{
+		&appsv1.StatefulSetList{}, &corev1.ServiceList{}, &corev1.ConfigMapList{}, &policyv1.PodDisruptionBudgetList{},
+		&corev1.PodList{},
+	}
+	if env.Version != nil {
+		lists = append(lists, &appsv1.DaemonSetList{})
+	}
+	var children []client.Object
+	for _, list := range lists {
+		if err := observe.ListLabelled(ctx, env.Client, cluster, list); err != nil {
+			return nil, fmt.Errorf("listing the objects of the cluster: %w", err)
+		}
+		_ = meta.EachListItem(list, func(item runtime.Object) error { // fails only for a type that is not a list
+			// The digest shows that the operator wrote the object, unlike a Pod of a workload.
+			if child := item.(client.Object); child.GetAnnotations()[v1beta2.AnnotationSpecDigest] != "" {
+				children = append(children, child)
+			}
+			return nil
+		})
+	}
+	return children, nil
+}

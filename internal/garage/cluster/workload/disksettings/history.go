@@ -1,0 +1,224 @@
+package disksettings
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+// History is the part of the statuses that keeps data safe and cannot be observed again. Every disk has a copy, which
+// is written before the operator acts on a change. Records of earlier versions have none.
+type History struct {
+	// OwnerID and Cluster identify the GarageCluster.
+	OwnerID owner.ID `json:"ownerID,omitempty"`
+	Cluster string   `json:"cluster,omitempty"`
+	// Node and NodeID identify the Garage node that wrote the disks.
+	Node   string `json:"node,omitempty"`
+	NodeID string `json:"nodeID,omitempty"`
+	// Activation is the UID from which the activation labels of the pools are derived.
+	Activation types.UID `json:"activation,omitempty"`
+	// Lost are the nodes that must never run again.
+	Lost []v1beta2.LostNode `json:"lost,omitempty"`
+	// Migration is a running change of the replication factor, and Members are the nodes that take part in it.
+	Migration v1beta2.FactorMigration `json:"migration,omitzero"`
+	Members   []string                `json:"members,omitempty"`
+}
+
+// historyOf omits the details that change often and that the steps derive again.
+func historyOf(cluster *v1beta2.GarageCluster) History {
+	history := History{Cluster: cluster.Name, Lost: slices.Clone(cluster.Status.LostNodes)}
+	for i := range history.Lost {
+		if history.Lost[i].Step != v1beta2.RecoveryCompleted {
+			history.Lost[i].Step = v1beta2.RecoveryFencing
+		}
+	}
+	if cluster.Status.FactorMigration.Running() {
+		history.Migration = cluster.Status.FactorMigration
+		history.Migration.Message = ""
+	}
+	if len(cluster.Spec.Storage.NodeLocalPools) > 0 {
+		history.Activation = cmp.Or(cluster.Status.PoolActivationUID, cluster.UID)
+	}
+	return history
+}
+
+// members returns the names of the holders' nodes that have had a role.
+func members(holders []Holder) (names []string) {
+	for _, h := range holders {
+		if h.Node != nil && !observe.NeverInLayout(h.Node.Status) {
+			names = append(names, h.Node.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// own returns the record that a GarageCluster of this name wrote, or the zero value.
+func (h Holder) own() Settings {
+	if recorded := h.records()[h.Key]; recorded.Cluster == h.Next.Cluster {
+		return recorded
+	}
+	return Settings{}
+}
+
+// Foreign returns an *apply.ForeignError for each holder that an installation with another owner ID wrote, and that a
+// user has not handed over.
+func Foreign(holders []Holder, identity owner.Identity) error {
+	var errs []error
+	for _, h := range holders {
+		recorded, annotations := h.records()[h.Key], h.Object.GetAnnotations()
+		if cmp.Or(recorded.OwnerID, identity.ID) == identity.ID || recorded.ClusterUID == h.Next.ClusterUID ||
+			annotations[owner.Annotation] == identity.String() ||
+			annotations[owner.AnnotationAdopt] == identity.Kind+"/"+identity.Name {
+			continue
+		}
+		errs = append(errs, &apply.ForeignError{Kind: h.Kind, Namespace: identity.Namespace, Name: h.Object.GetName()})
+	}
+	return errors.Join(errs...)
+}
+
+// inherited returns the holders with the history of an earlier GarageCluster. It returns nil once this one has written
+// a record, so that a disk which is added later cannot change a running cluster.
+func inherited(cluster *v1beta2.GarageCluster, holders []Holder) (found []Holder) {
+	for _, h := range holders {
+		switch h.own().ClusterUID {
+		case cluster.UID:
+			return nil
+		case "":
+		default:
+			found = append(found, h)
+		}
+	}
+	return found
+}
+
+// latestMigration returns the record with the most advanced phase of a migration, or the zero value unless all records
+// have that migration. The operator does not act while they differ, so it has then not begun, or has already ended.
+func latestMigration(holders []Holder) (latest Settings) {
+	for i, h := range holders {
+		switch recorded := h.own(); {
+		case !recorded.Migration.Running() || i > 0 && recorded.Migration.PurgeID != latest.Migration.PurgeID:
+			return Settings{}
+		case i == 0 || latest.Migration.PhaseStartedAt.Before(recorded.Migration.PhaseStartedAt):
+			latest = recorded
+		}
+	}
+	return latest
+}
+
+const maxLostNodes = 128
+
+// Inherit returns the cluster's status, completed with the history that an earlier GarageCluster left on its disks.
+func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClusterStatus {
+	next := cluster.DeepCopy()
+	holders = inherited(cluster, holders)
+	for _, h := range holders {
+		recorded := h.own()
+		for _, lost := range recorded.Lost {
+			if _, known := observe.Lost(next, adminapi.NodeID(lost.NodeID)); !known &&
+				len(next.Status.LostNodes) < maxLostNodes {
+				next.Status.LostNodes = append(next.Status.LostNodes, lost)
+			}
+		}
+		if next.Status.PoolActivationUID == "" && hostpath.IsActivated(h.Object, cluster, recorded.Activation) {
+			next.Status.PoolActivationUID = recorded.Activation
+		}
+	}
+	if latest := latestMigration(holders); latest.Migration.Running() &&
+		latest.Migration.PurgeID != next.Status.FactorMigration.PurgeID {
+		next.Status.FactorMigration, next.Status.ReplicationFactor = latest.Migration, latest.Factor
+		next.Status.LayoutVersion = cmp.Or(next.Status.LayoutVersion, new(int64(1)))
+	}
+	return next.Status
+}
+
+// RestoreCluster writes the result of Inherit, and ends the reconcile if it differs from the status.
+func RestoreCluster(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Outcome {
+	next := cluster.DeepCopy()
+	if next.Status = Inherit(cluster, holders); equality.Semantic.DeepEqual(next.Status, cluster.Status) {
+		return step.Outcome{}
+	}
+	if err := env.Client.Status().Update(ctx, next); err != nil {
+		return step.Fail(cluster, fmt.Errorf("restoring the status from the disks: %w", err))
+	}
+	next.DeepCopyInto(cluster)
+	env.Events.Action(cluster, nil, "HistoryRestored", "Restore",
+		"Restored the records that an earlier GarageCluster left with the disks")
+	return step.Requeue(step.WhenActed, "the status was restored")
+}
+
+// MissingMembers names the nodes without which an inherited migration must not continue. It would not purge their
+// layouts or wait for their data.
+func MissingMembers(snap observe.Snapshot, holders []Holder) []string {
+	latest := latestMigration(inherited(snap.Cluster, holders))
+	if snap.Cluster.Annotations[v1beta2.AnnotationPurgeClusterLayoutAbort] == latest.Migration.PurgeID {
+		return nil
+	}
+	return slices.DeleteFunc(latest.Members, func(name string) bool {
+		_, exists := snap.Nodes.Get(name)
+		return exists
+	})
+}
+
+// MissingMembersMessage explains what an inherited migration waits for.
+func MissingMembersMessage(cluster *v1beta2.GarageCluster, missing []string) string {
+	return fmt.Sprintf("The replication factor migration needs GarageNode %s. Restore the nodes that it began with. "+
+		"To abandon it and leave the replicas unverified, run: kubectl annotate garagecluster %s -n %s --overwrite %s=%s",
+		msgfmt.Names(missing), cluster.Name, cluster.Namespace, v1beta2.AnnotationPurgeClusterLayoutAbort,
+		cluster.Status.FactorMigration.PurgeID)
+}
+
+// formerID returns the ID that a node without one had on the same disks, or "". Pools keep their own record of IDs.
+func (h Holder) formerID(snap observe.Snapshot) string {
+	recorded := h.own()
+	if h.Node == nil || h.Node.Status.NodeID != "" || h.Node.InPool() || recorded.Node != h.Node.Name ||
+		recorded.Metadata == "" || h.Object.GetAnnotations()[v1beta2.AnnotationLostNodeID] != "" {
+		return ""
+	}
+	if _, taken := snap.Nodes.WithID(adminapi.NodeID(recorded.NodeID)); taken {
+		return ""
+	}
+	return recorded.NodeID
+}
+
+// RestoreNodes gives recreated GarageNodes their former IDs, so that a node on an empty or wrong volume is not taken
+// for a new one. Call it after Check, because the volumes of a node with an ID are immutable.
+func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, holders []Holder) step.Outcome {
+	var result step.Outcome
+	for _, h := range holders {
+		id := h.formerID(snap)
+		if id == "" {
+			continue
+		}
+		next := h.Node.DeepCopy()
+		next.Status = withID(next.Status, id)
+		if err := env.Client.Status().Update(ctx, next); err != nil {
+			return step.Fail(snap.Cluster, fmt.Errorf("restoring the node ID of %s: %w", next.Name, err))
+		}
+		next.DeepCopyInto(h.Node)
+		env.Events.Action(h.Node, h.Object, "HistoryRestored", "Restore", "Restored node ID "+id)
+		result = step.Requeue(step.WhenActed, "node IDs were restored")
+	}
+	return result
+}
+
+// withID uses role version 1 for an unknown one, which is enough to detect a role that a drain has removed.
+func withID(status v1beta1.GarageNodeStatus, id string) v1beta1.GarageNodeStatus {
+	status.NodeID, status.EverInLayout, status.RoleVersion = id, new(true), cmp.Or(status.RoleVersion, 1)
+	return status
+}
