@@ -55,9 +55,9 @@ type GarageReferenceGrantSpec struct {
 // GrantFrom selects referring objects by kind and namespace.
 // +kubebuilder:validation:XValidation:rule="has(self.__namespace__) != has(self.namespaceSelector)",message="exactly one of namespace and namespaceSelector must be set"
 type GrantFrom struct {
-	// kind is the kind of the referring objects.
+	// kind is the kind of the referring objects. GarageAdminToken is accepted for compatibility and allows nothing.
 	// +required
-	// +kubebuilder:validation:Enum=GarageBucket;GarageKey
+	// +kubebuilder:validation:Enum=GarageBucket;GarageKey;GarageAdminToken
 	Kind string `json:"kind,omitempty"`
 	// namespace is their namespace.
 	// +optional

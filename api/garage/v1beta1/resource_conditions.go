@@ -4,6 +4,9 @@ package v1beta1
 const (
 	// ConditionPermissionsConfigured reports whether a GarageBucket's keyPermissions and localAliases are applied.
 	ConditionPermissionsConfigured = "PermissionsConfigured"
+	// ConditionEndpointVerified reports whether Garage answers at the endpoint in a GarageKey's Secret. Only keys of a
+	// management handle have it.
+	ConditionEndpointVerified = "EndpointVerified"
 	// ConditionInUse reports whether any object uses a GarageReferenceGrant.
 	ConditionInUse = "InUse"
 )
@@ -30,7 +33,7 @@ const (
 	ReasonLifecycleUnsupported = "LifecycleUnsupported"
 	// ReasonKeyConflict (False) means that the access key ID cannot be imported.
 	ReasonKeyConflict = "KeyConflict"
-	// ReasonSecretNotReady (False) means that the Secret to import is missing or incomplete.
+	// ReasonSecretNotReady (False) means that the Secret to import is missing or incomplete, or the key's own is taken.
 	ReasonSecretNotReady = "SecretNotReady"
 	// ReasonBucketNotReady (False) means that a bucket that the key needs does not exist yet.
 	ReasonBucketNotReady = "BucketNotReady"
@@ -40,6 +43,12 @@ const (
 	ReasonRotationPending = "RotationPending"
 	// ReasonKeyExpired (False) means that Garage no longer accepts the key.
 	ReasonKeyExpired = "KeyExpired"
+	// ReasonEndpointUnverified (False) means that the operator gets no answer from Garage at the S3 endpoint.
+	ReasonEndpointUnverified = "EndpointUnverified"
+	// ReasonEndpointAnswers (True) means that Garage answers at the S3 endpoint.
+	ReasonEndpointAnswers = "EndpointAnswers"
+	// ReasonWebsiteNotServed (False) means that the bucket has a website, but the cluster's web endpoint is disabled.
+	ReasonWebsiteNotServed = "WebsiteNotServed"
 	// ReasonTokenNotUsed (False) means that the GarageCluster does not refer to the token's Secret.
 	ReasonTokenNotUsed = "TokenNotUsed"
 	// ReasonTokenInUse (False) means that a GarageCluster blocks the token's deletion.

@@ -19,4 +19,5 @@
 {{- include "holdfast.controller" (dict
   "root" $ "values" .Values.operator "program" "garage-operator" "suffix" "garage-operator" "lease" "garage.rajsingh.info" "args" $args
   "recreate" (not $election.enabled) "webhook" (and .Values.webhook.enabled .Values.webhook.port) "revokes" true
+  "resolves" true
 ) }}

@@ -38,8 +38,8 @@ type Error struct {
 	// Message gives the details, usually from Garage, as one line of at most 500 bytes.
 	Message string
 
-	code    string
-	mutates bool
+	code, region string
+	mutates      bool
 	// tooLarge is true if the call succeeded, but its reply was too large to read.
 	tooLarge bool
 	cause    error
@@ -83,6 +83,14 @@ func IgnoreTooLarge(err error) error {
 		return nil
 	}
 	return err
+}
+
+// RegionOf returns the S3 region in an error from Garage, or "". No successful reply of the Admin API has it.
+func RegionOf(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.region
+	}
+	return ""
 }
 
 // MayHaveHappened reports whether the call may have changed the cluster despite the error. It is false for read-only
@@ -138,17 +146,20 @@ func (c *Client) status(op call, status int, body []byte) *Error {
 	if status == 403 {
 		return c.fail(op, AccessDenied, "check that the token is the admin_token of this member")
 	}
-	var parsed struct{ Code, Message string }
+	var parsed struct{ Code, Message, Region string }
 	if err := decode(body, func(o *object) {
 		parsed.Code = required[string](o, "code")
 		parsed.Message = required[string](o, "message")
+		parsed.Region, _ = maybe[string](o, "region").Get()
 	}); err != nil {
 		if status >= 500 {
 			return c.fail(op, op.uncertainClass(), fmt.Sprintf("status %d", status))
 		}
 		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d without a Garage error body", status))
 	}
-	return c.apiError(op, status, parsed.Code, parsed.Message)
+	e := c.apiError(op, status, parsed.Code, parsed.Message)
+	e.region = parsed.Region
+	return e
 }
 
 // nodeErrorPattern matches a per-node error such as "InvalidRequest (400): Bad request: …". Other text indicates an RPC

@@ -7,8 +7,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -73,6 +75,12 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 	if ref := secretRef(token); !usesToken(target.Cluster, token) {
 		return resource.Waiting(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token. "+
 			"Set its adminTokenSecretRef to {name: %s, key: %s}.", target.Cluster.Name, ref.Name, ref.Key)
+	}
+	if target.Cluster.Spec.ConnectTo != nil &&
+		!meta.IsStatusConditionTrue(target.Cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady) {
+		return resource.Waiting(v1beta1.ReasonClusterNotReady, "The servers of GarageCluster %s do not accept the token, or "+
+			"do not answer. Copy it from Secret %s to their admin_token.", target.Cluster.Name, secretRef(token).Name).
+			After(10 * time.Second)
 	}
 	return nil
 }

@@ -79,6 +79,10 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 		s.Buckets.Put(s.Target, s.observed.ID, s.Version(), s.observed, started)
 	}
 	s.fillStatus()
+	if err == nil && s.observed.Website.Enabled && bucket.Spec.Website != nil && !s.Target.ServesWebsites() {
+		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served. "+
+			"Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website.")
+	}
 	return cmp.Or(s.reportPermissions(ctx), err)
 }
 

@@ -32,6 +32,8 @@ var ErrClusterGone = errors.New("does not exist or is being deleted")
 type Target struct {
 	// Cluster runs the nodes or has their Admin API endpoint. It is at the end of any connectTo.clusterRef chain.
 	Cluster *v1beta2.GarageCluster
+	// edge is the first GarageCluster in that chain with its own gateways, if any.
+	edge *v1beta2.GarageCluster
 	// S3 is the URL for S3 clients.
 	S3 string
 	// Path has the names of the GarageClusters that lead to Cluster, including its own.
@@ -60,6 +62,7 @@ func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Tar
 		s3       string
 		path     []string
 		deleting bool
+		edge     *v1beta2.GarageCluster
 	)
 	for range maxHops {
 		cluster := &v1beta2.GarageCluster{}
@@ -73,14 +76,12 @@ func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Tar
 		path, deleting = append(path, name.Name), deleting || cluster.DeletionTimestamp != nil
 		to := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{})
 		s3, name.Name = cmp.Or(s3, strings.TrimSuffix(to.S3Endpoint, "/")), to.ClusterRef.Name
-		if s3 == "" && cluster.IsEdge() {
-			if s3, err = defaultS3(cluster); err != nil {
-				return Target{}, err
-			}
+		if edge == nil && cluster.IsEdge() {
+			edge = cluster
 		}
 		if name.Name == "" {
-			fallback, err := defaultS3(cluster)
-			return Target{Cluster: cluster, S3: cmp.Or(s3, fallback), Path: path, Deleting: deleting}, err
+			fallback, err := defaultS3(cmp.Or(edge, cluster))
+			return Target{Cluster: cluster, edge: edge, S3: cmp.Or(s3, fallback), Path: path, Deleting: deleting}, err
 		}
 	}
 	return Target{}, fmt.Errorf("connectTo.clusterRef forms a cycle, or a chain of over %d GarageClusters", maxHops)
@@ -111,19 +112,30 @@ func (t Target) IsLocal() bool {
 		len(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).BootstrapPeers) == 0
 }
 
-// Region returns the region that S3 clients must sign for.
-func (t Target) Region() string {
-	return cmp.Or(ptr.Deref(t.Cluster.Spec.S3API, v1beta2.S3APISpec{}).Region, "garage")
+// front returns the GarageCluster whose servers answer S3 clients.
+func (t Target) front() *v1beta2.GarageCluster { return cmp.Or(t.edge, t.Cluster) }
+
+// DeclaredRegion returns spec.s3Api.region of the GarageCluster that serves S3 clients, or "".
+func (t Target) DeclaredRegion() string {
+	return ptr.Deref(t.front().Spec.S3API, v1beta2.S3APISpec{}).Region
+}
+
+// IsExternal reports whether S3 clients use servers that the operator does not configure.
+func (t Target) IsExternal() bool { return t.front().IsHandle() }
+
+// ServesWebsites reports whether the GarageCluster's web endpoint is enabled.
+func (t Target) ServesWebsites() bool {
+	return ptr.Deref(ptr.Deref(t.front().Spec.WebAPI, v1beta2.WebAPISpec{}).Enabled, true)
 }
 
 // WebsiteURL returns the URL of a bucket's website, or "" if the cluster serves none or its domain is unknown.
 func (t Target) WebsiteURL(alias string) string {
-	web := ptr.Deref(t.Cluster.Spec.WebAPI, v1beta2.WebAPISpec{})
-	domain := strings.TrimPrefix(web.RootDomain, ".")
-	if !ptr.Deref(web.Enabled, true) || domain == "" && t.Cluster.Spec.ConnectTo != nil {
+	front := t.front()
+	domain := strings.TrimPrefix(ptr.Deref(front.Spec.WebAPI, v1beta2.WebAPISpec{}).RootDomain, ".")
+	if !t.ServesWebsites() || domain == "" && t.IsExternal() {
 		return ""
 	}
-	return "http://" + alias + "." + cmp.Or(domain, t.Cluster.Name+"."+t.Cluster.Namespace+".svc")
+	return "http://" + alias + "." + cmp.Or(domain, front.Name+"."+front.Namespace+".svc")
 }
 
 // Endpoint returns a client for spec.connectTo.adminApiEndpoint, which must be set. It fails if the token is unusable.

@@ -32,8 +32,8 @@ const (
 type Pool struct {
 	cached, live client.Reader
 	transport    http.RoundTripper
-	// Both caches are keyed by Connection.Member.
-	clients, failures *utilcache.Expiring
+	// The caches are keyed by Connection.Member.
+	clients, failures, regions, probes *utilcache.Expiring
 }
 
 // NewPool returns a Pool that reads Pods from cached and Secrets from live. transport may be nil.
@@ -41,6 +41,7 @@ func NewPool(cached, live client.Reader, transport http.RoundTripper) *Pool {
 	return &Pool{
 		cached: cached, live: live, transport: transport,
 		clients: utilcache.NewExpiring(), failures: utilcache.NewExpiring(),
+		regions: utilcache.NewExpiring(), probes: utilcache.NewExpiring(),
 	}
 }
 

@@ -30,7 +30,6 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageReferenceGrant]{
 		Kind: resource.Kind[*v1beta1.GarageReferenceGrant]{
 			Name: v1beta1.KindGarageReferenceGrant, Object: &v1beta1.GarageReferenceGrant{},
-			ReadyReason: v1beta1.ReasonGrantReady, ReadyMessage: "The grant is valid.",
 		},
 		Sync: sync,
 	})
@@ -61,11 +60,16 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 	} else {
 		s.SetCondition(v1beta1.ConditionInUse, false, v1beta1.ReasonUnreferenced, "No object uses the grant.")
 	}
+	message := "The grant is valid."
 	for i, from := range grant.Spec.From {
+		if from.Kind == v1beta1.KindGarageAdminToken {
+			message = "The grant is valid. Its entries for GarageAdminToken have no effect: a token cannot cross namespaces."
+		}
 		if _, err := metav1.LabelSelectorAsSelector(from.NamespaceSelector); err != nil {
 			return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.from[%d].namespaceSelector allows nothing: %v", i, err)
 		}
 	}
+	s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonGrantReady, message)
 	return nil
 }
 

@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 const finalizer = v1beta2.FinalizerRevocation
@@ -150,25 +151,39 @@ func (r reconciler) protect(ctx context.Context, cluster *v1beta2.GarageCluster)
 	if unreadable != nil {
 		return nil //nolint:nilerr // ManagementHandleReady reports this, and the copy keeps the last token
 	}
+	err := r.copyToken(ctx, cluster, token)
+	if err != nil {
+		r.Events.Warning(cluster, nil, "TokenCopyFailed", "Sync",
+			"Deleting the namespace would not revoke its keys, because the admin token cannot be copied: "+err.Error())
+	}
+	return err
+}
+
+func (r reconciler) copyToken(ctx context.Context, cluster *v1beta2.GarageCluster, token string) error {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
 		Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name),
 	}}
 	data := map[string][]byte{render.KeyAdminToken: []byte(token)}
 	err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret)
+	identity, isProtected := r.Applier.Identity(cluster), controllerutil.ContainsFinalizer(secret, finalizer)
 	switch {
 	case apierrors.IsNotFound(err):
 		secret.Finalizers, secret.Data = []string{finalizer}, data
-		secret.Labels = map[string]string{"app.kubernetes.io/managed-by": r.Applier.Owner}
+		// A restored copy would keep its finalizer, even if the GarageCluster did not come back.
+		secret.Labels = map[string]string{
+			"app.kubernetes.io/managed-by": r.Applier.Owner, "velero.io/exclude-from-backup": "true",
+		}
+		identity.Mark(secret)
 		err = r.Client.Create(ctx, secret)
 	case err != nil:
-	case !controllerutil.ContainsFinalizer(secret, finalizer):
+	case !isProtected && identity.Relation(cluster, secret) == owner.Unrelated:
 		err = &apply.ForeignError{Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
-	case string(secret.Data[render.KeyAdminToken]) != token:
-		_, err = apply.Patch(ctx, r.Client, secret, func(next *corev1.Secret) { next.Data = data })
-	}
-	if err != nil {
-		r.Events.Warning(cluster, nil, "TokenCopyFailed", "Sync",
-			"Deleting the namespace would not revoke its keys, because the admin token cannot be copied: "+err.Error())
+	case !isProtected || !identity.IsMarked(secret) || string(secret.Data[render.KeyAdminToken]) != token:
+		_, err = apply.Patch(ctx, r.Client, secret, func(next *corev1.Secret) {
+			next.Data = data
+			identity.Mark(next)
+			controllerutil.AddFinalizer(next, finalizer)
+		})
 	}
 	return err
 }

@@ -62,6 +62,7 @@ type syncer struct {
 	// isFresh is false if observed is from an earlier reconcile.
 	isFresh  bool
 	declared declaration
+	region   string
 	// checkedAt is when checkpoint last looked for withdrawn access, and isInterrupted is true if it found any.
 	checkedAt     time.Time
 	isInterrupted bool
@@ -85,7 +86,8 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.retirePrevious}
 	if denied == nil {
 		steps = append(steps,
-			s.validate, s.AddFinalizer, s.ensureKey, s.updateKey, s.grant, s.prepareRotation, s.writeSecret, s.startOverlap)
+			s.validate, s.AddFinalizer, s.ensureKey, s.updateKey, s.grant, s.prepareRotation, s.checkEndpoint,
+			s.writeSecret, s.startOverlap)
 	}
 	for _, run := range steps {
 		if err := run(ctx); err != nil {
@@ -104,7 +106,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 
 // observe reads the Secret and the key. A cached key is used only while the Secret still has the right secret key.
 func (s *syncer) observe(ctx context.Context) (err error) {
-	s.secret, err = s.ReadSecret(ctx, cmp.Or(s.key.Spec.SecretTemplate.Name, s.key.Name))
+	s.secret, err = s.ReadSecret(ctx, secretName(s.key))
 	if err != nil {
 		return err
 	}
@@ -142,7 +144,7 @@ func (s *syncer) validate(ctx context.Context) error {
 	if err := s.checkImportSource(); err != nil {
 		return err
 	}
-	return s.ClaimSecret(ctx, s.secret)
+	return s.claimSecret(ctx)
 }
 
 // checkImportSource preempts the usual advice for a name conflict, which would delete the credentials to import.

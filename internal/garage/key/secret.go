@@ -5,9 +5,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -59,7 +62,7 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 		put(cmp.Or(t.SchemeKey, "scheme"), scheme)
 	}
 	if ptr.Deref(t.IncludeRegion, true) {
-		put(cmp.Or(t.RegionKey, "region"), s.Target.Region())
+		put(cmp.Or(t.RegionKey, "region"), s.region)
 	}
 	if key := cmp.Or(t.BucketNameKey, "bucket"); t.IncludeBucketName {
 		put(key, cmp.Or(s.declared.bucketName, string(s.secret.Data[key]))) // keep the name while the bucket is unavailable
@@ -83,15 +86,64 @@ func (s *syncer) writeSecret(ctx context.Context) error {
 	if err := s.WriteSecret(ctx, s.secret, t.SecretMetadata, secretType, data); err != nil {
 		return err
 	}
-	if ref := s.key.Status.SecretRef; ref != nil && ref.Name != s.secret.Name {
-		old, err := s.ReadSecret(ctx, ref.Name)
-		if err == nil && s.Identity().Relation(s.key, old) != owner.Unrelated {
-			err = s.Applier.Delete(ctx, old, apply.At(old))
-		}
-		if err != nil {
-			return err
-		}
+	if err := s.deleteRenamedSecret(ctx); err != nil {
+		return err
 	}
 	s.key.Status.SecretRef = &v1beta1.ObjectReference{Namespace: s.secret.Namespace, Name: s.secret.Name}
+	return nil
+}
+
+func (s *syncer) deleteRenamedSecret(ctx context.Context) error {
+	ref := s.key.Status.SecretRef
+	if ref == nil || ref.Name == s.secret.Name {
+		return nil
+	}
+	old, err := s.ReadSecret(ctx, ref.Name)
+	if err != nil || s.Identity().Relation(s.key, old) == owner.Unrelated {
+		return err
+	}
+	return s.Applier.Delete(ctx, old, apply.At(old))
+}
+
+func secretName(key *v1beta1.GarageKey) string { return cmp.Or(key.Spec.SecretTemplate.Name, key.Name) }
+
+// claimSecret waits for a Secret that another GarageKey is renaming. It gives up its own old Secret first, because the
+// two may be exchanging names. The credentials stay in Garage.
+func (s *syncer) claimSecret(ctx context.Context) error {
+	err := s.ClaimSecret(ctx, s.secret)
+	controller := metav1.GetControllerOf(s.secret)
+	if len(apply.Foreign(err)) == 0 || controller == nil {
+		return err
+	}
+	var other v1beta1.GarageKey
+	if s.Client.Get(ctx, client.ObjectKey{Namespace: s.key.Namespace, Name: controller.Name}, &other) != nil ||
+		other.UID != controller.UID || secretName(&other) == s.secret.Name {
+		return err
+	}
+	return cmp.Or[error](s.deleteRenamedSecret(ctx), resource.Waiting(v1beta1.ReasonSecretNotReady,
+		"Waiting for GarageKey %s to give up Secret %s.", other.Name, s.secret.Name).After(3*time.Second))
+}
+
+// checkEndpoint finds the region for the Secret, and reports whether an external endpoint answers. That does not affect
+// Ready, because clients may reach an endpoint that the operator cannot.
+func (s *syncer) checkEndpoint(ctx context.Context) error {
+	const condition = v1beta1.ConditionEndpointVerified
+	region, isVerified, err := s.Pool.Region(ctx, s.Target, s.Garage)
+	if s.region = region; err != nil {
+		return err
+	}
+	note := ""
+	if declared := s.Target.DeclaredRegion(); declared != "" && declared != region {
+		note = fmt.Sprintf(" The Secret has the server's region %.64q instead of the GarageCluster's %q.", region, declared)
+	}
+	switch {
+	case !s.Target.IsExternal() || !ptr.Deref(s.key.Spec.SecretTemplate.IncludeEndpoint, true):
+		s.RemoveConditions(condition)
+	case isVerified:
+		s.SetCondition(condition, true, v1beta1.ReasonEndpointAnswers, "Garage answers at "+s.Target.S3+"."+note)
+	default:
+		s.SetCondition(condition, false, v1beta1.ReasonEndpointUnverified, "The operator gets no answer from Garage at "+
+			s.Target.S3+". If clients get none either, correct spec.connectTo.s3Endpoint of the GarageCluster."+note)
+	}
 	return nil
 }

@@ -61,12 +61,12 @@ type Kind[T Object] struct {
 const EventReclaimed = "Reclaimed"
 
 var eventRules = events.Rules{
-	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionPermissionsConfigured},
+	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionPermissionsConfigured, v1beta1.ConditionEndpointVerified},
 	Warnings: []string{
 		v1beta1.ReasonReconcileFailed, v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonInvalidSpec,
 		v1beta1.ReasonBucketConflict, v1beta1.ReasonBucketMissing, v1beta1.ReasonBucketNotEmpty,
 		v1beta1.ReasonLifecycleUnsupported, v1beta1.ReasonKeyConflict, v1beta1.ReasonKeyExpired, v1beta1.ReasonTokenInUse,
-		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced,
+		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced, v1beta1.ReasonEndpointUnverified,
 	},
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/handle"
 	"github.com/holdfast-dev/holdfast/internal/garage/key"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/orphan"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -65,7 +66,7 @@ func SetupResources(
 	}
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
 	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{
-		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup,
+		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup, orphan.Setup,
 	} {
 		options.RateLimiter = manager.RateLimiter() // a bucket and a key often have the same name
 		errs = append(errs, setup(mgr, options, env))

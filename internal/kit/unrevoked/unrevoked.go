@@ -68,11 +68,10 @@ type Recorder struct {
 // Record creates the record of a credential, unless it exists. Call it before removing the resource's finalizer, and
 // keep the finalizer if it returns an error.
 func (r Recorder) Record(ctx context.Context, c Credential) error {
-	hash := digest.Of([]string{c.Namespace, c.Name, c.ID + c.Holder, c.Server})[:16]
 	record := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: r.namespace(), Labels: map[string]string{Label: c.Namespace},
-			Name: "unrevoked-" + strings.ToLower(c.Kind) + "-" + hash,
+			Name: c.recordName(),
 		},
 		Data: map[string]string{
 			"kind": c.Kind, "namespace": c.Namespace, "name": c.Name, "id": c.ID, "server": c.Server, "cause": c.Cause,
@@ -94,6 +93,37 @@ func (r Recorder) Record(ctx context.Context, c Credential) error {
 		"Key %s of %s %s/%s may still be valid on %s. Revoke it by hand, then delete this ConfigMap. Cause: %s",
 		c.ID, c.Kind, c.Namespace, c.Name, c.Server, c.Cause))
 	return nil
+}
+
+func (c Credential) recordName() string {
+	hash := digest.Of([]string{c.Namespace, c.Name, c.ID + c.Holder, c.Server})[:16]
+	return "unrevoked-" + strings.ToLower(c.Kind) + "-" + hash
+}
+
+// List returns the recorded credentials of one kind.
+func (r Recorder) List(ctx context.Context, live client.Reader, kind string) ([]Credential, error) {
+	var records corev1.ConfigMapList
+	if err := live.List(ctx, &records, client.InNamespace(r.namespace()), client.HasLabels{Label}); err != nil {
+		return nil, fmt.Errorf("listing the records of unrevoked credentials: %w", err)
+	}
+	var found []Credential
+	for _, record := range records.Items {
+		data := record.Data
+		c := Credential{
+			Kind: data["kind"], Namespace: data["namespace"], Name: data["name"], ID: data["id"], Holder: data["holder"],
+			Server: data["server"], Cause: data["cause"],
+		}
+		if c.Kind == kind && c.recordName() == record.Name {
+			found = append(found, c)
+		}
+	}
+	return found, nil
+}
+
+// Resolve deletes the record of a credential that was revoked, or that a resource manages again.
+func (r Recorder) Resolve(ctx context.Context, c Credential) error {
+	record := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: r.namespace(), Name: c.recordName()}}
+	return client.IgnoreNotFound(r.Client.Delete(ctx, record))
 }
 
 func (r Recorder) namespace() string {

@@ -191,12 +191,14 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 func TestCallsAndSteadyState(t *testing.T) {
 	t.Parallel()
 	var (
-		calls    atomic.Int32
-		requests env.Requests
+		calls, lists atomic.Int32
+		requests     env.Requests
 	)
 	f := newFixture(t, 0)
 	f.startOperator(requests.Through, roundTripper(func(request *http.Request) (*http.Response, error) {
-		if endpointOf(request) != "GetClusterHealth" {
+		if endpoint := endpointOf(request); strings.HasPrefix(endpoint, "List") {
+			lists.Add(1)
+		} else if endpoint != "GetClusterHealth" && endpoint != "/" {
 			calls.Add(1)
 		}
 		return http.DefaultTransport.RoundTrip(request)
@@ -228,6 +230,7 @@ func TestCallsAndSteadyState(t *testing.T) {
 		return secretReads
 	}).Should(gomega.BeNumerically(">=", 8))
 	f.Expect(calls.Load()).To(gomega.BeZero())
+	f.Expect(lists.Load()).To(gomega.BeNumerically("<=", 3), "one list of each kind, and one for orphans")
 }
 
 func TestBucketsAndKeysReconcileDuringDisruptions(t *testing.T) {

@@ -245,7 +245,7 @@ func TestKeySecretAndSettings(t *testing.T) {
 	f.await(keyKind, "app", v1beta1.ReasonKeyExpired)
 	f.Expect(app.list()).To(beForbidden())
 	f.ready(keyKind, "app", readWrite+
-		"neverExpires: true, secretTemplate: {type: example.com/s3, includeRegion: false, includeEndpoint: false}")
+		"secretTemplate: {type: example.com/s3, includeRegion: false, includeEndpoint: false}")
 	f.must(app.list())
 	f.Expect(f.s3("app", "refused").put("", "")).To(beForbidden())
 	f.Expect(f.secret("app")).To(gomega.HaveLen(2))

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,7 +25,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
@@ -66,20 +66,28 @@ type fixture struct {
 	admin   *adminapi.Client
 	web     string
 	// log receives the operator's events and actions. It is optional.
-	log logr.Logger
+	log   logr.Logger
+	clock *shiftedClock
 }
+
+// A shiftedClock is the real time, plus an offset by which a test skips a grace period.
+type shiftedClock struct{ offset atomic.Int64 }
+
+func (c *shiftedClock) Now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
+
+func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 // newFixture creates the namespaces and a user with the chart's RBAC permissions.
 func newFixture(t *testing.T, tenants int) *fixture {
 	t.Helper()
-	f := &fixture{T: t, WithT: gomega.NewWithT(t), env: env.Start(t)}
+	f := &fixture{T: t, WithT: gomega.NewWithT(t), env: env.Start(t), clock: &shiftedClock{}}
 	f.SetDefaultEventuallyTimeout(2 * time.Minute)
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
 	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}, &rbacv1.Role{
 		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}, // the operator's namespace
 		Rules: []rbacv1.PolicyRule{
-			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}},
+			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"}},
 		},
 	}}
 	for i := range 1 + tenants {
@@ -120,7 +128,7 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 	options := manager.Options{FieldOwner: garagecontroller.Owner, Cached: operator.Cached(), WatchNamespaces: f.watched}
 	return env.Run(f.T, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		clusters := &garagecontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Transport: garage,
+			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: f.clock, Transport: garage,
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner), Log: f.log},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
 			DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "garage-operator", ResyncPeriod: time.Second,

@@ -281,7 +281,8 @@ func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	f.apply(clusterKind, "alias", "connectTo: {clusterRef: {name: garage}}")
 	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: admin}}", f.server.Admin)
 	f.apply(tokenKind, "admin", "clusterRef: {name: other}")
-	f.await(tokenKind, "admin", v1beta1.ReasonTokenReady)
+	f.Eventually(f.await).WithArguments(tokenKind, "admin", v1beta1.ReasonClusterNotReady).
+		Should(gomega.ContainSubstring("do not accept the token"))
 	f.ready(keyKind, "app", "")
 	f.ready(keyKind, "indirect", "clusterRef: {name: alias}")
 	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).Should(gomega.HaveLen(1))

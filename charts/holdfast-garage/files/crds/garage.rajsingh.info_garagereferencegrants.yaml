@@ -62,10 +62,12 @@ spec:
                   description: GrantFrom selects referring objects by kind and namespace.
                   properties:
                     kind:
-                      description: kind is the kind of the referring objects.
+                      description: kind is the kind of the referring objects. GarageAdminToken
+                        is accepted for compatibility and allows nothing.
                       enum:
                       - GarageBucket
                       - GarageKey
+                      - GarageAdminToken
                       type: string
                     namespace:
                       description: namespace is their namespace.

@@ -97,7 +97,7 @@ rules:
   {{- if .revokes }}
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [create]
+    verbs: [create{{ if .resolves }}, list, delete{{ end }}]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -12,6 +12,7 @@ Each template takes a dict that describes one controller:
   webhook   the port of the webhook server (optional)
   recreate  true if two replicas must never run at once, even during an update (optional)
   revokes   true if the controller records credentials that it could not revoke (optional)
+  resolves  true if it also revokes them later, and deletes their records (optional)
 */}}
 {{- define "holdfast.controller" -}}
 {{- range list "serviceaccount" "rbac" "services" "poddisruptionbudget" "networkpolicy" "deployment" "monitoring" "test" }}

@@ -1,0 +1,78 @@
+package connect
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+)
+
+const (
+	probeTimeout = 3 * time.Second
+	// probeLifetime is the interval between checks of an S3 endpoint, and regionLifetime between queries to the Admin API
+	// while that endpoint does not answer.
+	probeLifetime  = time.Minute
+	regionLifetime = time.Hour
+	defaultRegion  = "garage"
+	maxProbeReply  = 4096
+)
+
+// Region returns the region that S3 clients must sign for. External servers are asked for it. isVerified is true if
+// Garage answers at the target's S3 endpoint.
+func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (region string, isVerified bool, err error) {
+	declared := cmp.Or(target.DeclaredRegion(), defaultRegion)
+	if !target.IsExternal() {
+		return declared, false, nil
+	}
+	probed, known := p.probes.Get(garage.Member + target.S3)
+	if !known {
+		probed = p.probe(ctx, target.S3)
+		p.probes.Set(garage.Member+target.S3, probed, probeLifetime)
+	}
+	if probed != "" {
+		return probed.(string), true, nil
+	}
+	reported, known := p.regions.Get(garage.Member)
+	if !known {
+		_, err := garage.GetBucket(ctx, strings.Repeat("0", 64))
+		if adminapi.IgnoreNotFound(err) != nil {
+			return "", false, err
+		}
+		reported = adminapi.RegionOf(err)
+		p.regions.Set(garage.Member, reported, regionLifetime)
+	}
+	return cmp.Or(reported.(string), declared), false, nil
+}
+
+// probe returns the region in Garage's refusal of an anonymous S3 request, or "" if there is no such reply.
+func (p *Pool) probe(ctx context.Context, endpoint string) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/", nil)
+	if err != nil {
+		return ""
+	}
+	request.Close = true
+	transport := p.transport
+	if transport == nil {
+		transport = &http.Transport{} // no proxy, as for the Admin API
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = response.Body.Close() }()
+	var refusal struct {
+		XMLName xml.Name `xml:"Error"`
+		Region  string
+	}
+	if xml.NewDecoder(io.LimitReader(response.Body, maxProbeReply)).Decode(&refusal) != nil {
+		return ""
+	}
+	return refusal.Region
+}

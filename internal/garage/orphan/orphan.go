@@ -1,0 +1,262 @@
+// Package orphan revokes the keys that carry this installation's marker, but that no GarageKey manages.
+//
+// It lists a cluster's keys when the operator first reaches the cluster and after a GarageKey is deleted, and sends no
+// request to Garage otherwise. policy.DecideOrphan decides about each key.
+//
+// # Crash safety
+//
+// A restart only starts the grace period again. One request expires a key and records its earlier expiry in the marker.
+// The record of a pending deletion is removed after the key.
+package orphan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	garagekey "github.com/holdfast-dev/holdfast/internal/garage/key"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+)
+
+const (
+	// settle is the delay between a reason to list the keys and the list. It lets one list cover many deletions, and
+	// lets the GarageKeys that were applied together with a cluster arrive.
+	settle = 5 * time.Second
+	// poll is the interval while a cluster is not ready, or a key is in its grace period.
+	poll = 15 * time.Second
+)
+
+// Setup registers the reconciler with the manager.
+func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	r := &reconciler{Env: env}
+	deletions := handler.Funcs{DeleteFunc: func(
+		ctx context.Context, deleted event.DeleteEvent, queue workqueue.TypedRateLimitingInterface[reconcile.Request],
+	) {
+		if key, ok := deleted.Object.(*v1beta1.GarageKey); ok {
+			namespace := client.InNamespace(managed.Locate(key, key.Spec.ClusterRef).Namespace)
+			for _, request := range env.Requests(ctx, &v1beta2.GarageClusterList{}, namespace) {
+				r.requested.LoadOrStore(request.NamespacedName, time.Now())
+				queue.Add(request)
+			}
+		}
+	}}
+	gone := func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
+		r.clusters.Delete(request.NamespacedName)
+		r.requested.Delete(request.NamespacedName)
+		return reconcile.Result{}, nil
+	}
+	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(options).
+		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).
+		Complete(manager.ByName(env.Client, r, gone))
+}
+
+type reconciler struct {
+	managed.Env
+	// clusters has a *memory for each GarageCluster, and requested has the time since which it needs a new list.
+	clusters, requested sync.Map
+}
+
+// memory is what the reconciler remembers about one version of a GarageCluster.
+type memory struct {
+	uid        types.UID
+	generation int64
+	// pending has the keys that may still need an action, and since has the time at which each orphan was first seen.
+	pending  []adminapi.Key
+	since    map[string]time.Time
+	reported map[string]bool
+}
+
+// Reconcile revokes the orphans of one GarageCluster.
+func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
+	name := client.ObjectKeyFromObject(cluster)
+	isAlias := cluster.Spec.ConnectTo != nil && cluster.Spec.ConnectTo.ClusterRef.Name != ""
+	if isAlias || cluster.DeletionTimestamp != nil {
+		return reconcile.Result{}, nil
+	}
+	s := sweep{Env: r.Env, memory: r.remember(cluster), target: connect.Target{Cluster: cluster}}
+	requested, needsList := r.requested.Load(name)
+	if !needsList && len(s.pending) == 0 {
+		return reconcile.Result{}, nil
+	}
+	var unready error
+	if s.garage, unready = r.Pool.Connect(ctx, cluster); unready != nil {
+		return outcome.Result(outcome.Retry(poll, "the cluster is not ready"))
+	}
+	if at, _ := requested.(time.Time); time.Since(at) < settle {
+		return outcome.Result(outcome.Retry(settle-time.Since(at), "more objects may follow"))
+	}
+	r.requested.Delete(name)
+	if err := s.run(ctx, needsList); err != nil {
+		r.Pool.MarkFailed(s.garage)
+		r.requested.LoadOrStore(name, time.Now())
+		return outcome.Result(outcome.Failed(err))
+	}
+	if len(s.pending) > 0 {
+		return outcome.Result(outcome.Retry(min(poll, r.ResyncPeriod), "keys are in their grace period"))
+	}
+	return reconcile.Result{}, nil
+}
+
+func (r *reconciler) remember(cluster *v1beta2.GarageCluster) *memory {
+	name := client.ObjectKeyFromObject(cluster)
+	value, _ := r.clusters.Load(name)
+	known, _ := value.(*memory)
+	if known == nil || known.uid != cluster.UID {
+		known = &memory{uid: cluster.UID, since: map[string]time.Time{}, reported: map[string]bool{}}
+		r.clusters.Store(name, known)
+	}
+	if known.generation != cluster.Generation {
+		known.generation = cluster.Generation
+		r.requested.LoadOrStore(name, time.Now())
+	}
+	return known
+}
+
+// A sweep is one reconcile.
+type sweep struct {
+	managed.Env
+	*memory
+	target  connect.Target
+	garage  connect.Connection
+	records []unrevoked.Credential
+}
+
+func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
+	var unreadable error
+	if s.records, unreadable = s.Unrevoked.List(ctx, s.Live, v1beta1.KindGarageKey); unreadable != nil {
+		log.FromContext(ctx).Error(unreadable, "Pending deletions of keys are not carried out")
+	}
+	if !needsList && !slices.ContainsFunc(s.pending, func(key adminapi.Key) bool {
+		return s.decide(ctx, s.Client, key) != policy.OrphanWait
+	}) {
+		return nil
+	}
+	all, err := s.Inventory.Keys(ctx, s.garage, time.Now())
+	if err != nil {
+		return err
+	}
+	s.pending = nil
+	for _, key := range all {
+		if marker.OfKey(key).Identity.ID != s.OwnerID.Of("", s.target.Cluster).ID {
+			continue
+		}
+		action := s.decide(ctx, s.Client, key)
+		if action != policy.OrphanIgnore && action != policy.OrphanWait {
+			failed = errors.Join(failed, s.act(ctx, key))
+		}
+		if action != policy.OrphanIgnore {
+			s.pending = append(s.pending, key)
+		}
+	}
+	return failed
+}
+
+// recordsOf returns the key's records. Those of other namespaces' GarageClusters do not count, because a tenant's
+// server can report any key.
+func (s *sweep) recordsOf(key adminapi.Key) []unrevoked.Credential {
+	identity := marker.OfKey(key).Identity
+	return slices.DeleteFunc(slices.Clone(s.records), func(record unrevoked.Credential) bool {
+		return record.ID != key.ID || record.Namespace != identity.Namespace || record.Name != identity.Name ||
+			!strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
+	})
+}
+
+func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.Key) policy.OrphanAction {
+	marked, records, now := marker.OfKey(key), s.recordsOf(key), s.Clock.Now()
+	var resource v1beta1.GarageKey
+	err := reader.Get(ctx, client.ObjectKey{Namespace: marked.Identity.Namespace, Name: marked.Identity.Name}, &resource)
+	if client.IgnoreNotFound(err) != nil { // the namespace may belong to another installation
+		return policy.OrphanIgnore
+	}
+	isManaged := slices.Contains(managed.KeyIDs(&resource), key.ID)
+	if isManaged {
+		delete(s.since, key.ID)
+	} else {
+		s.since[key.ID] = cmp.Or(s.since[key.ID], now)
+	}
+	return policy.DecideOrphan(policy.Orphan{
+		Marker: marked, IsManaged: isManaged, HasResource: err == nil, IsLocal: s.target.IsLocal(),
+		HasRecord: len(records) > 0, IsReported: s.reported[key.ID],
+		IsDeleted: slices.ContainsFunc(records, func(r unrevoked.Credential) bool { return r.Holder == marked.Holder }),
+		IsExpired: !key.Expiration.IsZero() && !key.Expiration.After(now), Age: now.Sub(s.since[key.ID]),
+	})
+}
+
+// act decides again without the cache, while no GarageKey can take the key back.
+func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
+	cluster, identity := s.target.Cluster, marker.OfKey(key).Identity
+	unlock := s.Inventory.TryLock(identity)
+	if unlock == nil {
+		return fmt.Errorf("GarageKey %s/%s is taking back its key", identity.Namespace, identity.Name)
+	}
+	defer unlock()
+	describe := fmt.Sprintf("Key %s was issued for GarageKey %s/%s, which no longer manages it", key.ID,
+		identity.Namespace, identity.Name)
+	switch s.decide(ctx, s.Live, key) {
+	case policy.OrphanReport:
+		s.reported[key.ID] = true
+		s.Events.Warning(cluster, nil, "KeyOrphaned", "Revoke", describe+". Unless another Kubernetes cluster with owner "+
+			"ID "+identity.ID.String()+" uses it, revoke it with: garage key set --expires-in 0s "+key.ID)
+	case policy.OrphanDisable:
+		if err := s.disable(ctx, key); err != nil {
+			return err
+		}
+		s.Events.Warning(cluster, nil, "KeyDisabled", "Revoke",
+			describe+". The key is expired until a GarageKey with that name takes it back")
+	case policy.OrphanDelete:
+		expired, err := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
+		if err == nil {
+			err = garagekey.Delete(ctx, s.garage.Client, expired, nil, s.Events, cluster)
+		}
+		if adminapi.IgnoreTooLarge(err) != nil {
+			return err
+		}
+		return s.forget(ctx, key)
+	case policy.OrphanForget:
+		return s.forget(ctx, key)
+	case policy.OrphanIgnore, policy.OrphanWait:
+	}
+	return nil
+}
+
+func (s *sweep) disable(ctx context.Context, key adminapi.Key) error {
+	label, marked := marker.SplitKey(key.Name)
+	if !marked.Disabled {
+		marked.Disabled, marked.Expiration = true, key.Expiration
+	}
+	_, err := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Name: marked.Name(label), Expiration: policy.LongAgo})
+	s.Inventory.NoteMarked(marked.Identity, err)
+	return adminapi.IgnoreTooLarge(err)
+}
+
+func (s *sweep) forget(ctx context.Context, key adminapi.Key) (failed error) {
+	for _, record := range s.recordsOf(key) {
+		failed = errors.Join(failed, s.Unrevoked.Resolve(ctx, record))
+	}
+	return failed
+}

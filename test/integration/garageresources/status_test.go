@@ -1,0 +1,98 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/onsi/gomega"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+func TestSecretHasTheServersRegion(t *testing.T) {
+	t.Parallel()
+	const condition = v1beta1.ConditionEndpointVerified
+	f, s3 := newFixture(t, 0), ports.Address(t)
+	f.startOperator(nil, nil)
+	program, err := realgarage.ShortDelay()
+	f.must(err)
+	f.useServer(realgarage.StartSingle(t, program, map[string]any{
+		"s3_api": map[string]any{"api_bind_addr": s3, "s3_region": "us-east-1"},
+	}))
+	f.applyHandle()
+	f.ready(keyKind, "app", "")
+	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("region", "us-east-1"))
+	f.awaitCondition(keyKind, "app", condition, v1beta1.ReasonEndpointUnverified)
+
+	f.apply(clusterKind, "garage", `s3Api: {region: wrong}, webApi: {enabled: false},
+		connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}, s3Endpoint: "http://%s"}`, f.server.Admin, s3)
+	f.Expect(f.awaitCondition(keyKind, "app", condition, v1beta1.ReasonEndpointAnswers)).
+		To(gomega.ContainSubstring(`instead of the GarageCluster's "wrong"`))
+	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("region", "us-east-1"))
+	f.apply(bucketKind, "site", "website: {enabled: true}")
+	f.await(bucketKind, "site", v1beta1.ReasonWebsiteNotServed)
+}
+
+func TestOneCommitExchangesNames(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	other := map[string]string{"blue": "green", "green": "blue"}
+	for name := range other {
+		f.ready(bucketKind, name, "")
+		f.ready(keyKind, name, "")
+	}
+	for name := range other {
+		f.apply(bucketKind, name, "globalAlias: %s", other[name])
+		f.apply(keyKind, name, "secretTemplate: {name: %s}", other[name])
+	}
+	for name := range other {
+		f.await(bucketKind, name, v1beta1.ReasonBucketReady)
+		f.await(keyKind, name, v1beta1.ReasonKeyReady)
+		f.Expect(f.observed(other[name]).ID).To(gomega.Equal(f.bucket(name).BucketID))
+		f.Expect(f.secret(other[name])).To(gomega.HaveKeyWithValue("access-key-id", f.key(name).AccessKeyID))
+	}
+
+	// A bucket keeps its name while the new one is taken for good.
+	f.apply(bucketKind, "blue", "")
+	f.await(bucketKind, "blue", v1beta1.ReasonBucketConflict)
+	f.Expect(f.observed("green").ID).To(gomega.Equal(f.bucket("blue").BucketID))
+}
+
+func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	env.Policy(t, f.env.Client, f.namespace, "garage.rajsingh.info_resource-warnings.yaml")
+	var warnings bytes.Buffer
+	config := rest.CopyConfig(f.env.Config)
+	config.WarningHandler = rest.NewWarningWriter(&warnings, rest.WarningWriterOptions{})
+	config.WarningHandlerWithContext = nil
+	user, err := client.New(config, client.Options{FieldValidation: "Strict"})
+	f.must(err)
+	create := func(kind, spec string) (string, error) {
+		warnings.Reset()
+		object := f.object(kind, "example")
+		object.Object["spec"] = env.Decode(t, []byte("spec: {"+spec+"}"))[0].Object["spec"]
+		err := user.Create(t.Context(), object, client.DryRunAll)
+		return warnings.String(), err
+	}
+	const cluster = "clusterRef: {name: garage}, "
+	f.Eventually(create).
+		WithArguments(grantKind, "from: [{kind: GarageKey, namespace: apps}, {kind: GarageAdminToken, namespace: apps}]").
+		Should(gomega.ContainSubstring("GarageAdminToken have no effect"))
+	f.Expect(create(keyKind, cluster+"secretTemplate: {bucketNameKey: b}")).To(gomega.ContainSubstring("bucketNameKey has no"))
+	f.Expect(create(bucketKind, cluster+"website: {indexDocument: a}")).To(gomega.ContainSubstring("website.enabled is not"))
+	for kind, spec := range map[string]string{
+		keyKind:    cluster + "secretTemplate: {includeBucketName: true, bucketNameKey: b, hostKey: h}",
+		bucketKind: cluster + "website: {enabled: true, indexDocument: a}", grantKind: allTenants,
+		v1beta1.KindGarageAdminToken: cluster,
+	} {
+		f.Expect(create(kind, spec)).To(gomega.BeEmpty(), kind)
+	}
+}
