@@ -53,7 +53,7 @@ type reconciliation struct {
 
 func (r *reconciliation) run(ctx context.Context) {
 	reclaimed := r.out.proceed(reclaim.Run(ctx, r.env, r.snap.Cluster))
-	if !reclaimed && r.snap.Cluster.Status.LayoutVersion == nil {
+	if r.out.failed() && r.snap.Cluster.Status.LayoutVersion == nil {
 		return // the Pods may belong to another installation
 	}
 	retained, err := r.readObjects(ctx)

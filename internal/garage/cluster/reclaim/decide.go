@@ -65,7 +65,8 @@ func (p *Plan) reject(object client.Object) {
 func (p *Plan) take(identity owner.Identity, resource, object client.Object) bool {
 	relation := identity.Relation(resource, object)
 	needed := relation == owner.Orphaned || relation == owner.Controlled && !identity.IsMarked(object)
-	if needed && object.GetDeletionTimestamp() == nil && resource.GetUID() != "" {
+	// An orphan deletion of the resource is what removes the reference.
+	if needed && object.GetDeletionTimestamp() == nil && resource.GetDeletionTimestamp() == nil && resource.GetUID() != "" {
 		p.Actions = append(p.Actions, Action{Owner: resource, Object: object, MarkOnly: relation == owner.Controlled})
 	}
 	return relation != owner.Unrelated
