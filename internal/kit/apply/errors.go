@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -64,7 +65,7 @@ func describeError(err error, owner metav1.OwnerReference) (message string, fore
 	}
 	return fmt.Sprintf("Name conflict with existing objects that do not belong to this %s: %s. If they belong to "+
 		"something else, use another name. If they were restored for this %s and have no other controller, adopt them: "+
-		"kubectl annotate -n %s --overwrite %s %s=%s/%s", kind, strings.Join(names, ", "), kind,
+		"kubectl annotate -n %s --overwrite %s %s=%s/%s", kind, msgfmt.Names(names), kind,
 		objects[0].Namespace, strings.Join(arguments, " "), kitowner.AnnotationAdopt, kind, owner.Name), true
 }
 

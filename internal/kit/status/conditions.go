@@ -2,23 +2,29 @@ package status
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
 // maxMessage limits a condition message, in runes, so that the status does not grow with the cluster.
 const maxMessage = 1024
 
+// maxAdoptionMessage applies instead to a message with an adoption command, which must name every object. The API
+// allows 32768 characters.
+const maxAdoptionMessage = 32000
+
 // Set returns a new condition list with exactly the wanted conditions, in order. A condition keeps a non-zero
 // ObservedGeneration, which lets callers carry it over without re-evaluating it. The others get generation.
 //
 // LastTransitionTime is copied from previous while the status is unchanged, so that steady state needs no write. New
 // times are truncated to seconds, as the API server stores them. Messages are redacted, and truncated to
-// 1024 runes.
+// 1024 runes unless they have an adoption command.
 func Set(previous []metav1.Condition, generation int64, now time.Time, wanted ...metav1.Condition) []metav1.Condition {
 	var next []metav1.Condition
 	for _, want := range wanted {
@@ -46,8 +52,12 @@ func CurrentMessage(list []metav1.Condition, generation int64, kind, reason stri
 }
 
 func truncate(message string) string {
-	if runes := []rune(message); len(runes) > maxMessage {
-		return string(runes[:maxMessage-1]) + "…"
+	limit := maxMessage
+	if strings.Contains(message, " "+owner.AnnotationAdopt+"=") {
+		limit = maxAdoptionMessage
+	}
+	if runes := []rune(message); len(runes) > limit {
+		return string(runes[:limit-1]) + "…"
 	}
 	return message
 }
