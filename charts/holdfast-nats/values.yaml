@@ -114,6 +114,9 @@ auth:
   # NAMESPACE/NAME of the NatsConnection to the system account, such as default/auth-controller. Without it, accounts
   # and revocations are signed but do not reach the servers.
   systemConnection: ""
+  # How long a user or account stays valid after its object vanished without being finalized. Set it to more than a
+  # restore takes to create all NatsAccounts and NatsUsers.
+  orphanGrace: 5m
   # One replica is the leader, and the others are on standby.
   replicas: 2
   image:

@@ -15,7 +15,6 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a server may have a public certificate
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
@@ -28,19 +27,19 @@ import (
 func main() { manager.Main("nats-auth-controller", run) }
 
 func run(ctx context.Context, args []string) error {
-	options, connection, err := parse(args)
+	options, auth, err := parse(args)
 	if err != nil {
 		return err
 	}
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
-		return controller.Setup(ctx, mgr, options.Controller(), controller.Options{
-			SystemConnection: connection, Registry: metrics.Registry, Log: mgr.GetLogger(), ResyncPeriod: options.ResyncPeriod,
-			OwnerID: options.OwnerID,
-		})
+		auth.Registry, auth.Log = metrics.Registry, mgr.GetLogger()
+		auth.ResyncPeriod, auth.OwnerID = options.ResyncPeriod, options.OwnerID
+		return controller.Setup(ctx, mgr, options.Controller(), auth)
 	})
 }
 
-func parse(args []string) (options manager.Options, connection client.ObjectKey, err error) {
+func parse(args []string) (options manager.Options, auth controller.Options, err error) {
+	connection := &auth.SystemConnection
 	options = manager.Options{
 		Scheme: runtime.NewScheme(), FieldOwner: controller.Owner, Cached: controller.Cached(),
 		AccessProbe: v1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
@@ -48,6 +47,8 @@ func parse(args []string) (options manager.Options, connection client.ObjectKey,
 	flags := flag.NewFlagSet("nats-auth-controller", flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
 	options.BindOwnerID(flags)
+	flags.DurationVar(&auth.OrphanGrace, "orphan-grace", controller.DefaultOrphanGrace,
+		"how long a user or account stays valid after its object vanished without being finalized, as in a restore")
 	flags.Func("system-connection",
 		"namespace/name of the NatsConnection to the system account (default: sign JWTs without pushing them)",
 		func(value string) error {
@@ -58,15 +59,18 @@ func parse(args []string) (options manager.Options, connection client.ObjectKey,
 			return nil
 		})
 	if err := flags.Parse(args); err != nil {
-		return options, connection, err
+		return options, auth, err
 	}
 	if flags.NArg() > 0 {
-		return options, connection, fmt.Errorf("unknown argument %q", flags.Arg(0))
+		return options, auth, fmt.Errorf("unknown argument %q", flags.Arg(0))
+	}
+	if auth.OrphanGrace <= 0 {
+		return options, auth, errors.New("--orphan-grace must be positive")
 	}
 	if watched := options.WatchNamespaces; connection.Name != "" && len(watched) > 0 &&
 		!slices.Contains(watched, connection.Namespace) {
-		return options, connection, errors.New("--watch-namespaces must include the namespace of --system-connection")
+		return options, auth, errors.New("--watch-namespaces must include the namespace of --system-connection")
 	}
-	return options, connection, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
+	return options, auth, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
 		v1beta1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme))
 }

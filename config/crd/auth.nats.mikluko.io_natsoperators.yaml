@@ -178,8 +178,9 @@ spec:
             minProperties: 1
             properties:
               conditions:
-                description: conditions include Ready, ReferencesResolved, RetiringKeysInUse
-                  and RevocationsUnrecovered.
+                description: |-
+                  conditions include Ready, ReferencesResolved, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost and
+                  OrphanedKeys.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -252,6 +253,12 @@ spec:
                         permanent.
                       format: date-time
                       type: string
+                    namespace:
+                      description: namespace is that of the NatsAccount. It can be
+                        unset for the NatsOperator's own namespace.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
                     publicKey:
                       description: publicKey is the account's identity.
                       maxLength: 56
@@ -291,6 +298,13 @@ spec:
                 properties:
                   identity:
                     description: identity is the Secret with the identity seed.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  records:
+                    description: |-
+                      records is the Secret with the revocations, issued keys and deleted accounts. It changes with them. A generated seed
+                      Secret also has a copy.
                     maxLength: 253
                     minLength: 1
                     type: string

@@ -206,8 +206,9 @@ spec:
             minProperties: 1
             properties:
               conditions:
-                description: conditions include Ready, ReferencesResolved, Distributed,
-                  RetiringKeysInUse and RevocationsUnrecovered.
+                description: |-
+                  conditions include Ready, ReferencesResolved, Distributed, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost
+                  and OrphanedKeys.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -314,6 +315,29 @@ spec:
                   have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
                 format: date-time
                 type: string
+              holder:
+                description: holder records that this object has written the account
+                  on the servers, or that another one has taken it.
+                minProperties: 1
+                properties:
+                  displacedBy:
+                    description: displacedBy is the UID of the object that has the
+                      account instead.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  since:
+                    description: since is the time of issue of the JWT with which
+                      this object took the account.
+                    format: date-time
+                    type: string
+                  uid:
+                    description: uid is the metadata.uid that the other fields apply
+                      to.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                type: object
               jwtHash:
                 description: jwtHash identifies the current JWT.
                 maxLength: 64
@@ -371,6 +395,13 @@ spec:
                 properties:
                   identity:
                     description: identity is the Secret with the identity seed.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  records:
+                    description: |-
+                      records is the Secret with the revocations, issued keys and deleted accounts. It changes with them. A generated seed
+                      Secret also has a copy.
                     maxLength: 253
                     minLength: 1
                     type: string

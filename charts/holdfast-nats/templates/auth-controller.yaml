@@ -1,10 +1,10 @@
 {{- if .Values.auth.enabled }}
-{{- $args := list }}
+{{- $args := list (printf "--orphan-grace=%s" .Values.auth.orphanGrace) }}
 {{- with .Values.auth.systemConnection }}
 {{- if and $.Values.watchNamespaces (not (has (dir .) $.Values.watchNamespaces)) }}
 {{- fail "watchNamespaces must include the namespace of auth.systemConnection" }}
 {{- end }}
-{{- $args = list (printf "--system-connection=%s" .) }}
+{{- $args = append $args (printf "--system-connection=%s" .) }}
 {{- end }}
 {{- include "holdfast.controller" (dict
   "root" $ "values" .Values.auth "program" "nats-auth-controller" "suffix" "auth-controller" "lease" "auth.nats.mikluko.io" "args" $args

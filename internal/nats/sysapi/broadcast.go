@@ -33,10 +33,25 @@ type Sender struct {
 	JetStream                 bool
 }
 
-// Stats is the part of a STATSZ reply that shows which other servers exist.
+// Stats is the part of a STATSZ reply that shows which other servers exist, and the JetStream storage.
 type Stats struct {
 	Routes        []struct{ Name string }
 	ActiveServers int `json:"active_servers"`
+	JetStream     JetStreamStats
+}
+
+// JetStreamStats has a server's storage limits, and what its streams reserve with their maximum sizes, in bytes.
+type JetStreamStats struct {
+	// Config is nil without JetStream, and Meta is nil for a standalone server.
+	Config *struct {
+		Memory int64 `json:"max_memory"`
+		Disk   int64 `json:"max_storage"`
+	}
+	Stats struct {
+		Memory uint64 `json:"reserved_memory"`
+		Disk   uint64 `json:"reserved_storage"`
+	}
+	Meta *struct{}
 }
 
 // A Reply is one server's response to a broadcast.

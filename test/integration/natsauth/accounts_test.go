@@ -27,8 +27,9 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 	l := runningLab(t, 1, 3)
 	l.awaitReady(operatorKind, "demo", v1beta1.ReasonSigned)
 	operator := l.operator()
-	l.Expect(operator.SeedSecrets).To(gomega.Equal(
-		v1beta1.SeedSecrets{Identity: "demo-operator-identity", Signing: []string{"demo-operator-signing-1"}}))
+	l.Expect(operator.SeedSecrets).To(gomega.Equal(v1beta1.SeedSecrets{
+		Identity: "demo-operator-identity", Signing: []string{"demo-operator-signing-1"}, Records: "demo-operator-records",
+	}))
 	l.Expect(l.credentials("shop")).To(gomega.MatchRegexp(seedPattern.String()), "the leak scan must recognize seeds")
 	l.Expect(os.ReadFile(l.logFile)).To(gomega.ContainSubstring("Generated a key"), "the leak scan must see the log")
 

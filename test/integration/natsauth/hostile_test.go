@@ -48,7 +48,7 @@ func TestRevocationIgnoresBrokenSpecsAndSecrets(t *testing.T) {
 			team.edit(userKind, user, narrowed)
 		},
 		"disowned": func(user string) {
-			editSecret(user, func(s *corev1.Secret) { s.OwnerReferences = nil })
+			editSecret(user, func(s *corev1.Secret) { s.OwnerReferences, s.Annotations = nil, nil })
 			team.edit(userKind, user, narrowed)
 		},
 		"foreign": func(user string) {
@@ -294,7 +294,9 @@ func TestUnloadedAccountIsNotTreatedAsEmpty(t *testing.T) {
 	l.restart(server)
 	l.start()
 	l.Eventually(l.operator).Should(gomega.HaveField("DeletedAccounts",
-		gomega.ConsistOf(v1beta1.DeletedAccount{PublicKey: key, State: v1beta1.DeletedAccountDisabled})))
+		gomega.ConsistOf(v1beta1.DeletedAccount{
+			PublicKey: key, Namespace: team.namespace, State: v1beta1.DeletedAccountDisabled,
+		})))
 	l.grant("accounts", team, accountKind, operatorKind)
 	l.awaitStream(l.connect(0, owner))
 }

@@ -207,9 +207,9 @@ func TestControllerSurvivesReplacementOfItsOwnSigningKey(t *testing.T) {
 	l.restart(l.servers[0])
 	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
 
-	t.Log("Deleting the NatsConnection completes the deletion of the controller's own user.")
-	l.remove(userKind, "auth-controller")
+	t.Log("The controller's own user can be deleted and created again.")
+	l.removeAndWait(userKind, "auth-controller")
 	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
-	l.remove("NatsConnection", "auth-controller")
-	l.awaitGone(userKind, "auth-controller")
+	l.addUser("auth-controller", "sys", "preset: auth-controller")
+	l.awaitDistributed("orders")
 }

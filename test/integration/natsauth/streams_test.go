@@ -202,3 +202,38 @@ func (l *lab) restartUntilHealthy(server *realnats.Server) {
 		g.Expect(response).To(gomega.HaveHTTPStatus(http.StatusOK))
 	}).Should(gomega.Succeed())
 }
+
+// A standalone server stores such limits, and does not become ready after its next restart.
+func TestLimitsBeyondTheServerAreRefused(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1, 1)
+	server := l.servers[0]
+	storage, _ := server.Config["jetstream"].(map[string]any)
+	storage["max_file_store"], storage["max_memory_store"] = 16<<30, 1<<30
+	l.start()
+	l.bootstrap()
+	owner := l.credentials("orders-admin")
+	l.addStream(l.connect(0, owner), jetstream.FileStorage)
+	for _, limits := range []string{"diskStorage: 100Gi", "diskStorage: 10Gi, memoryStorage: 2Gi"} {
+		l.edit(accountKind, "orders", "limits: {jetstream: {"+limits+"}}")
+		l.awaitReady(accountKind, "orders", v1beta1.ReasonLimitsExceedServer)
+	}
+	l.create(accountKind, "tiered", l.operatorRef(),
+		"limits: {jetstream: {tiers: [{name: R1, diskStorage: 4Gi}, {name: R3, diskStorage: 4Gi}]}}")
+	l.awaitReady(accountKind, "tiered", v1beta1.ReasonLimitsExceedServer)
+	l.restartUntilHealthy(server)
+	l.awaitStream(l.connect(0, owner))
+
+	t.Log("An account is retried when another one makes room.")
+	l.edit(accountKind, "orders", "limits: {jetstream: {diskStorage: 8Gi, memoryStorage: null}}")
+	l.awaitDistributed("tiered")
+	l.awaitDistributed("orders")
+
+	t.Log("Limits that are already in effect are reported.")
+	storage["max_file_store"] = 12 << 30
+	l.restart(server)
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonLimitsExceedServer)
+	l.edit(accountKind, "orders", "limits: {jetstream: {diskStorage: 4Gi}}")
+	l.awaitDistributed("orders")
+	l.restartUntilHealthy(server)
+}

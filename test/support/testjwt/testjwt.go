@@ -113,7 +113,7 @@ func (a Account) User(name string, permissions ...jwt.Permissions) []byte {
 func ClusterController() jwt.Permissions {
 	var p jwt.Permissions
 	p.Pub.Allow.Add(
-		"$SYS.REQ.SERVER.PING.STATSZ", "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.GATEWAYZ",
+		"$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.GATEWAYZ",
 		"$SYS.REQ.SERVER.PING.LEAFZ", "$SYS.REQ.SERVER.PING.HEALTHZ", "$SYS.REQ.SERVER.PING.ACCOUNTZ",
 		"$SYS.REQ.SERVER.*.VARZ", "$SYS.REQ.SERVER.*.RELOAD",
 		"$JS.API.SERVER.EVACUATE", "$JS.API.SERVER.REMOVE", "$JS.API.META.LEADER.STEPDOWN",

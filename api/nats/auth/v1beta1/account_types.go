@@ -49,7 +49,8 @@ const (
 
 // AccountStatus contains the status fields that NatsAccount and NatsSystemAccount share.
 type AccountStatus struct {
-	// conditions include Ready, ReferencesResolved, Distributed, RetiringKeysInUse and RevocationsUnrecovered.
+	// conditions include Ready, ReferencesResolved, Distributed, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost
+	// and OrphanedKeys.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -86,6 +87,9 @@ type AccountStatus struct {
 	// distribution reports which servers have the current JWT. It is unset until a server has the account.
 	// +optional
 	Distribution *Distribution `json:"distribution,omitempty"`
+	// holder records that this object has written the account on the servers, or that another one has taken it.
+	// +optional
+	Holder Holder `json:"holder,omitzero"`
 	// revocations lists the revoked user keys. Rotating the signing key clears it. If it is full, the next revocation
 	// replaces it with the key *, which revokes every user JWT issued until then.
 	// +optional
@@ -99,6 +103,24 @@ type AccountStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=512
 	DroppedClaims []string `json:"droppedClaims,omitempty"`
+}
+
+// Holder tells an account object from its earlier incarnations and its copies in other Kubernetes clusters.
+// +kubebuilder:validation:MinProperties=1
+type Holder struct {
+	// uid is the metadata.uid that the other fields apply to.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	UID string `json:"uid,omitempty"`
+	// since is the time of issue of the JWT with which this object took the account.
+	// +optional
+	Since *metav1.Time `json:"since,omitempty"`
+	// displacedBy is the UID of the object that has the account instead.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	DisplacedBy string `json:"displacedBy,omitempty"`
 }
 
 // Distribution is the last observed state of an account JWT on the servers.

@@ -14,6 +14,10 @@ const (
 	ConditionRetiringKeysInUse = "RetiringKeysInUse"
 	// ConditionRevocationsUnrecovered is True while a signed JWT has not been compared with the servers' JWTs.
 	ConditionRevocationsUnrecovered = "RevocationsUnrecovered"
+	// ConditionHistoryLost is True if credentials may be valid that the controller has no record of.
+	ConditionHistoryLost = "HistoryLost"
+	// ConditionOrphanedKeys is True while recorded users or accounts wait for their objects to be restored.
+	ConditionOrphanedKeys = "OrphanedKeys"
 )
 
 // Reasons of Ready.
@@ -32,12 +36,18 @@ const (
 	ReasonInvalidKeys = "InvalidKeys"
 	// ReasonInvalidJWT means that a supplied JWT, or the claims built from the spec, are invalid.
 	ReasonInvalidJWT = "InvalidJWT"
-	// ReasonSeedLost means that the Secret of a generated identity or account signing key is missing.
+	// ReasonSeedLost means that the Secret of a generated identity or signing key is missing.
 	ReasonSeedLost = "SeedLost"
 	// ReasonSecretConflict means that a Secret exists but belongs to something else.
 	ReasonSecretConflict = "SecretConflict"
 	// ReasonPublicKeyInUse means that another object has the same key.
 	ReasonPublicKeyInUse = "PublicKeyInUse"
+	// ReasonDisplaced means that a copy of the account, or another installation, has it on the servers.
+	ReasonDisplaced = "Displaced"
+	// ReasonTooManyAccounts means that a namespace has used up its share of the NatsOperator's accounts.
+	ReasonTooManyAccounts = "TooManyAccounts"
+	// ReasonLimitsExceedServer means that a standalone server cannot reserve the account's JetStream storage limits.
+	ReasonLimitsExceedServer = "LimitsExceedServer"
 	// ReasonReferenceNotFound means that a referenced object does not exist.
 	ReasonReferenceNotFound = "ReferenceNotFound"
 	// ReasonReferenceNotPermitted means that no NatsReferenceGrant allows a reference.
@@ -101,3 +111,16 @@ const (
 	// ReasonNoneInUse means that no managed JWT depends on a retiring key.
 	ReasonNoneInUse = "NoneInUse"
 )
+
+// Reasons of HistoryLost.
+const (
+	// ReasonRecordsMissing means that the keys were used before, and their records Secret was not restored.
+	ReasonRecordsMissing = "RecordsMissing"
+	// ReasonRecordsRestored means that the records are from a backup, and no server has confirmed the revocations.
+	ReasonRecordsRestored = "RecordsRestored"
+	// ReasonRecordsFull means that there are more keys than the records Secret can list.
+	ReasonRecordsFull = "RecordsFull"
+)
+
+// ReasonAwaitingOwners is the reason of OrphanedKeys.
+const ReasonAwaitingOwners = "AwaitingOwners"

@@ -23,6 +23,15 @@ const (
 const (
 	// AnnotationGeneratedFor marks a generated seed Secret with its object, for example account/orders.
 	AnnotationGeneratedFor = "auth.nats.mikluko.io/generated-for"
+	// AnnotationGeneratedBy is the UID of the object that generated a seed Secret.
+	AnnotationGeneratedBy = "auth.nats.mikluko.io/generated-by"
+	// AnnotationSecretUID is a records Secret's own UID. A restored copy has another one.
+	AnnotationSecretUID = "auth.nats.mikluko.io/secret-uid"
+	// AnnotationReplaceKey is set by a user, to the identity of an earlier object of the same name. It allows a
+	// NatsOperator or an account to start with other keys, which invalidates everything that the earlier ones signed.
+	AnnotationReplaceKey = "auth.nats.mikluko.io/replace-lost-key"
+	// AnnotationAcknowledgeHistoryLost is set by a user, to the value in the message of HistoryLost, and clears it.
+	AnnotationAcknowledgeHistoryLost = "auth.nats.mikluko.io/acknowledge-history-lost"
 	// AnnotationForceDelete allows the deletion of a NatsAccount that may have streams. The streams stay on the servers.
 	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"
 	// FinalizerDelete keeps a NatsAccount until its NatsOperator records the deletion.

@@ -53,7 +53,7 @@ type SeedSecretKeySelector struct {
 	Key string `json:"key,omitempty"`
 }
 
-// SeedSecrets names the Secrets with generated seeds.
+// SeedSecrets names the generated Secrets that a restore needs.
 // +kubebuilder:validation:MinProperties=1
 type SeedSecrets struct {
 	// identity is the Secret with the identity seed.
@@ -68,4 +68,10 @@ type SeedSecrets struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=253
 	Signing []string `json:"signing,omitempty"`
+	// records is the Secret with the revocations, issued keys and deleted accounts. It changes with them. A generated seed
+	// Secret also has a copy.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Records string `json:"records,omitempty"`
 }

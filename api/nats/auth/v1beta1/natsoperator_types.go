@@ -59,7 +59,8 @@ type NatsOperatorSpec struct {
 // NatsOperatorStatus contains the public keys and JWTs of a NATS operator.
 // +kubebuilder:validation:MinProperties=1
 type NatsOperatorStatus struct {
-	// conditions include Ready, ReferencesResolved, RetiringKeysInUse and RevocationsUnrecovered.
+	// conditions include Ready, ReferencesResolved, RetiringKeysInUse, RevocationsUnrecovered, HistoryLost and
+	// OrphanedKeys.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -125,6 +126,11 @@ type DeletedAccount struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=56
 	PublicKey string `json:"publicKey,omitempty"`
+	// namespace is that of the NatsAccount. It can be unset for the NatsOperator's own namespace.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Namespace string `json:"namespace,omitempty"`
 	// expires is when every JWT of the account has expired and this entry is removed. If it is unset, the entry is
 	// permanent.
 	// +optional

@@ -18,6 +18,16 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is out of date on some servers.
+- alert: NatsAuthHistoryLost
+  expr: |
+    max by (kind, namespace, name) (nats_operator_condition{
+      kind=~"Nats(Operator|SystemAccount|Account)", type="HistoryLost", status="True"
+    })
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} may accept credentials that were withdrawn.
 - alert: NatsAuthResourceNotReady
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{

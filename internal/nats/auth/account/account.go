@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -31,6 +32,12 @@ type State struct {
 	Requests []revocation.Request
 	// Others are the servers' JWTs that differ from the current one, oldest first.
 	Others []*jwt.AccountClaims
+	// OnServers is Others, and the JWT that was current when the servers were queried if one of them had it.
+	OnServers []*jwt.AccountClaims
+	// Archived are the revocations in the account's record.
+	Archived []v1beta1.Revocation
+	// OwnerID is the installation.
+	OwnerID owner.ID
 	// MaxSize is the size of the largest JWT that can be stored and pushed, in bytes.
 	MaxSize int
 }
@@ -50,15 +57,22 @@ func (s *State) SetJWT(token string) {
 	}
 }
 
+// Observe stores the servers' JWTs that differ from the current one, and whether a server has the current one.
+func (s *State) Observe(others []*jwt.AccountClaims, hasCurrent bool) {
+	if s.Others, s.OnServers = others, others; hasCurrent && s.Current != nil {
+		s.OnServers = append(slices.Clone(others), s.Current)
+	}
+}
+
 // IsRecovering reports whether the servers may have a JWT of the account that the controller has not seen.
 func (s *State) IsRecovering() bool {
 	return s.Current == nil || s.Is(v1beta1.ConditionRevocationsUnrecovered)
 }
 
 // Revocations merges the revocations from every source, for a JWT with the given signing keys, if they are known.
-func (s *State) Revocations(signingKeys []string, archived ...v1beta1.Revocation) []v1beta1.Revocation {
+func (s *State) Revocations(signingKeys []string) []v1beta1.Revocation {
 	sources := revocation.Sources{
-		Recorded: slices.Concat(s.Status.Revocations, archived), JWTs: slices.Clone(s.Others), Requests: s.Requests,
+		Recorded: slices.Concat(s.Status.Revocations, s.Archived), JWTs: slices.Clone(s.Others), Requests: s.Requests,
 		Identity: s.Status.PublicKey, Adopted: keys.OwnerOf(s.Object).IsAdopted(), SigningKeys: signingKeys,
 	}
 	if s.Current != nil {
@@ -70,7 +84,10 @@ func (s *State) Revocations(signingKeys []string, archived ...v1beta1.Revocation
 // Build returns the claims of the spec, unless they are invalid or leave no room for the revocations.
 func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, error) {
 	wanted, err := claims.Account(s.Object.GetName(), s.Spec, set, imports)
-	if err == nil && revocation.Capacity(wanted, s.MaxSize) < max(len(s.Revocations(set.Signers.Public())), 1) {
+	if err != nil {
+		return nil, err
+	}
+	if s.marker().Set(wanted); revocation.Capacity(wanted, s.MaxSize) < max(len(s.Revocations(set.Signers.Public())), 1) {
 		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes. Remove exports or imports, "+
 			"rotate the signing key to clear the revocations, or raise the servers' maxPayload.", s.MaxSize)
 	}
@@ -103,16 +120,19 @@ func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
 	hasMore := func(other *jwt.AccountClaims) bool {
 		return len(claims.RetainImports(other.Imports, wanted.Imports)) < len(other.Imports)
 	}
-	return s.Current != nil && (len(s.Requests) > 0 || hasMore(s.Current) || slices.ContainsFunc(s.Others, hasMore))
+	isUnsigned := func(entry v1beta1.Revocation) bool {
+		return !s.Current.Revocations.IsRevoked(entry.PublicKey, entry.At.Time)
+	}
+	return s.Current != nil && (len(s.Requests) > 0 || slices.ContainsFunc(s.Archived, isUnsigned) ||
+		hasMore(s.Current) || slices.ContainsFunc(s.Others, hasMore))
 }
 
-// AddRevocations puts the revocations into wanted and returns them. If the JWT removes access and would be too large,
-// it also shrinks wanted and returns what that discards.
-func (s *State) AddRevocations(
-	wanted *jwt.AccountClaims, archived []v1beta1.Revocation, now time.Time,
-) (revocations []v1beta1.Revocation, lost loss.Loss) {
-	revocations = s.Revocations(wanted.SigningKeys.Keys(), archived...)
-	if s.RemovesAccess(wanted) {
+// Complete puts the owner's marker and the revocations into wanted, and returns the revocations. If the JWT removes
+// access and would be too large, it also shrinks wanted and returns what that discards.
+func (s *State) Complete(wanted *jwt.AccountClaims, now time.Time) (revocations []v1beta1.Revocation, lost loss.Loss) {
+	s.marker().Set(wanted)
+	revocations = s.Revocations(wanted.SigningKeys.Keys())
+	if disabled := len(wanted.SigningKeys) == 0; disabled || s.RemovesAccess(wanted) {
 		if revocation.Capacity(wanted, s.MaxSize) < 1 {
 			wanted.Imports, wanted.Exports = nil, nil
 			lost = append(lost, loss.Whole("the imports and exports of account", s.Status.PublicKey))

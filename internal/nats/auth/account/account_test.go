@@ -122,7 +122,7 @@ func TestOnlyARevocationShrinksTheJWT(t *testing.T) {
 		if name == "an import is dropped" {
 			s.Current.Imports.Add(&jwt.Import{Subject: "a"})
 		}
-		_, lost := s.AddRevocations(wanted, nil, time.Unix(2, 0))
+		_, lost := s.Complete(wanted, time.Unix(2, 0))
 		if len(wanted.Revocations) != tc.revocations || len(wanted.Exports) != tc.exports || len(lost) != tc.lost {
 			t.Errorf("%s: %d revocations, %d exports, lost %v", name, len(wanted.Revocations), len(wanted.Exports), lost)
 		}
@@ -349,5 +349,52 @@ func TestRetiringKeys(t *testing.T) {
 	users := []v1beta1.NatsUser{{Status: v1beta1.NatsUserStatus{Issuer: retiring.Public}}, {}}
 	if got := UsingRetiringKeys(keys.Signers{retiring, next}, users, accounts); len(got) != 1 {
 		t.Errorf("users: %v", got)
+	}
+}
+
+func TestCheckHolder(t *testing.T) {
+	since := new(metav1.Unix(100, 0))
+	for name, tc := range map[string]struct {
+		status    v1beta1.Holder
+		id        string
+		issued    int64
+		reclaim   string
+		displaced bool
+	}{
+		"a new incarnation":      {v1beta1.Holder{}, "default", 200, "", false},
+		"a restored status":      {v1beta1.Holder{UID: "old", Since: since}, "default", 200, "", false},
+		"a server that was away": {v1beta1.Holder{UID: "own", Since: since}, "default", 50, "", false},
+		"a copy":                 {v1beta1.Holder{UID: "own", Since: since}, "default", 200, "", true},
+		"reclaimed":              {v1beta1.Holder{UID: "own", Since: since}, "default", 200, "other", false},
+		"reclaimed from a third": {v1beta1.Holder{UID: "own", Since: since}, "default", 200, "third", true},
+		"another owner ID":       {v1beta1.Holder{}, "staging", 50, "", true},
+	} {
+		s, stored := newState(t, "a"), jwt.NewAccountClaims("key")
+		s.Object.SetUID("own")
+		s.Object.SetAnnotations(map[string]string{"holdfast.dev/reclaim": tc.reclaim})
+		s.Status.Holder, stored.IssuedAt, stored.Tags = tc.status, tc.issued, jwt.TagList{"managed-by:holdfast"}
+		claims.Marker{ID: tc.id, Holder: "other"}.Set(stored)
+		s.Observe([]*jwt.AccountClaims{stored}, false)
+		for _, observed := range []bool{true, false} {
+			if err := s.CheckHolder(observed); err != nil != tc.displaced {
+				t.Errorf("%s, observed %t: got %v", name, observed, err)
+			}
+		}
+	}
+}
+
+func TestTenantCannotFillTheDeletedAccounts(t *testing.T) {
+	s, sibling := newState(t, "a"), newState(t, "b")
+	s.Spec.OperatorRef.Namespace = "platform"
+	removals := []v1beta1.DeletedAccount{{PublicKey: "foreign", Namespace: "other"}}
+	for i := range maxPerNamespace - 1 {
+		removals = append(removals, v1beta1.DeletedAccount{PublicKey: fmt.Sprint(i), Namespace: "ns"})
+	}
+	if err := s.CheckQuota("new", nil, removals); err != nil {
+		t.Errorf("below the limit: %v", err)
+	}
+	siblings := []refs.Account{sibling.Account}
+	if s.CheckQuota("new", siblings, removals) == nil || s.CheckQuota("7", siblings, removals) != nil {
+		t.Error("at the limit, only a deleted account may return")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
 // A Lister returns the account's stream replicas, and an error if there may be more.
@@ -105,10 +106,38 @@ func (s *State) CheckDeletion(list Lister, now time.Time) error {
 	return s.CheckEmpty(s.Current, list, now)
 }
 
+// maxPerNamespace is the number of accounts, living or deleted, that a NatsOperator accepts from another namespace.
+const maxPerNamespace = 1024
+
+// CheckQuota returns a problem if a new account could help its tenant to fill the NatsOperator's list of deleted
+// accounts, which would block the deletions of other tenants.
+func (s *State) CheckQuota(key string, siblings []refs.Account, removals []v1beta1.DeletedAccount) error {
+	namespace, used := s.Object.GetNamespace(), sets.New[string]()
+	for _, sibling := range siblings {
+		if sibling.Object.GetNamespace() == namespace {
+			used.Insert(sibling.Status.PublicKey)
+		}
+	}
+	for _, removal := range removals {
+		if removal.Namespace == namespace {
+			used.Insert(removal.PublicKey)
+		}
+	}
+	if namespace == s.Operator().Namespace || used.Has(key) || used.Delete("").Len() < maxPerNamespace {
+		return nil
+	}
+	return resource.Waiting(v1beta1.ReasonTooManyAccounts,
+		"This namespace has %d accounts, including those in status.deletedAccounts of %s. "+
+			"Wait until those entries expire, or use another namespace.", maxPerNamespace, s.Operator())
+}
+
 // Removal returns the entry that makes the NatsOperator delete an account that is known to be empty, and disable any
 // other.
 func (s *State) Removal(empty bool, now time.Time) v1beta1.DeletedAccount {
 	entry := v1beta1.DeletedAccount{PublicKey: s.Status.PublicKey}
+	if namespace := s.Object.GetNamespace(); namespace != s.Operator().Namespace {
+		entry.Namespace = namespace
+	}
 	if !empty {
 		entry.State = v1beta1.DeletedAccountDisabled
 	} else if last := s.lastExpiry(now.Unix()); s.Current != nil && last < never {

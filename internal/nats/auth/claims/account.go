@@ -16,9 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
-// managedTag distinguishes the controller's account JWTs from those that it adopts.
-const managedTag = "managed-by:holdfast"
-
 const (
 	streamStepdown   = "$JS.API.STREAM.LEADER.STEPDOWN.*"
 	consumerStepdown = "$JS.API.CONSUMER.LEADER.STEPDOWN.*.*"
@@ -50,13 +47,14 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 }
 
 // Disabled returns claims that let servers load an account's streams, but allow no connections, imports or exports.
-// They do not expire, and keep the JetStream limits and revocations of previous, which may be nil.
+// They do not expire, and keep the marker, JetStream limits and revocations of previous, which may be nil.
 func Disabled(publicKey string, previous *jwt.AccountClaims) *jwt.AccountClaims {
 	claims := jwt.NewAccountClaims(publicKey)
 	claims.Tags.Add(managedTag)
 	claims.Limits.Conn, claims.Limits.LeafNodeConn = 0, 0
 	if previous != nil {
 		claims.Name, claims.Revocations = previous.Name, previous.Revocations
+		MarkerOf(previous).Set(claims)
 		CopyJetStreamLimits(claims, previous)
 	}
 	if !claims.Limits.IsJSEnabled() {

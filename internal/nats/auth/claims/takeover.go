@@ -14,7 +14,7 @@ import (
 //
 // The comparison uses the JSON encoding, so it covers every claim that the JWT library knows.
 func Dropped(existing, wanted *jwt.AccountClaims) []string {
-	if existing.Tags.Contains(managedTag) {
+	if IsManaged(existing) {
 		return nil
 	}
 	before, after, defaults := flatten(existing), flatten(wanted), flatten(jwt.NewAccountClaims(existing.Subject))

@@ -8,11 +8,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// presetSubjects lists the subjects that each preset can publish to. Removing one revokes the existing credentials
-// of that preset on upgrade.
+// presetSubjects lists the subjects that each preset can publish to. Move one that is no longer used to
+// formerSubjects.
 var presetSubjects = map[v1beta1.UserPreset][]string{
 	v1beta1.PresetClusterController: {
-		"$SYS.REQ.SERVER.PING.STATSZ", "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.GATEWAYZ",
+		"$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.GATEWAYZ",
 		"$SYS.REQ.SERVER.PING.LEAFZ", "$SYS.REQ.SERVER.PING.HEALTHZ", "$SYS.REQ.SERVER.PING.ACCOUNTZ",
 		"$SYS.REQ.SERVER.*.VARZ", "$SYS.REQ.SERVER.*.RELOAD",
 		"$JS.API.SERVER.EVACUATE", "$JS.API.SERVER.REMOVE", "$JS.API.META.LEADER.STEPDOWN",
@@ -31,6 +31,18 @@ var presetSubjects = map[v1beta1.UserPreset][]string{
 		"$JS.API.INFO", "$JS.API.STREAM.NAMES", "$JS.API.STREAM.LIST", "$JS.API.STREAM.INFO.*",
 		"$JS.API.CONSUMER.NAMES.*", "$JS.API.CONSUMER.LIST.*", "$JS.API.CONSUMER.INFO.*.*",
 	},
+}
+
+// formerSubjects lists the subjects that a preset had in earlier versions.
+var formerSubjects = map[v1beta1.UserPreset][]string{
+	v1beta1.PresetClusterController: {"$SYS.REQ.SERVER.PING.STATSZ"},
+}
+
+// Tolerated adds the former subjects of a preset to its claims, so that an upgrade does not revoke credentials that
+// were copied to other Kubernetes clusters.
+func Tolerated(wanted *jwt.UserClaims, preset v1beta1.UserPreset) *jwt.UserClaims {
+	wanted.Pub.Allow.Add(formerSubjects[preset]...)
+	return wanted
 }
 
 // inbox returns the reply prefix that a client with the preset must use.

@@ -13,8 +13,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -26,6 +28,8 @@ type accountRun struct {
 	operator v1beta1.NatsOperator
 	// users share memory with the cache.
 	users v1beta1.NatsUserList
+	// book is the account's record.
+	book *history.Book
 	// link is set when the servers were queried. pushed is the JWT that this reconcile sent to them.
 	link   *distribute.Link
 	pushed string
@@ -34,11 +38,11 @@ type accountRun struct {
 }
 
 func (r *shared) startAccount(s *resource.Session, object client.Object) resource.Handler {
-	a := &accountRun{shared: r, Session: s, State: account.State{Account: refs.View(object)}}
+	a := &accountRun{shared: r, Session: s, State: account.State{Account: refs.View(object), OwnerID: s.OwnerID}}
 	a.Current = claims.DecodeAccount(a.JWT, a.Status.PublicKey)
 	return resource.Handler{
-		Sync: func(ctx context.Context) error { return a.sync(ctx, false) }, Finalize: a.finalize, Explain: explain(s),
-		Report: func(*resource.Problem) { r.expiry.set(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires) },
+		Sync: func(ctx context.Context) error { return a.sync(ctx, false) }, Finalize: a.finalize, Explain: report.Explain(s),
+		Report: func(*resource.Problem) { r.expiry.Set(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires) },
 	}
 }
 
@@ -58,29 +62,36 @@ func (a *accountRun) sync(ctx context.Context, disable bool) error {
 		// Users can be deleted in the meantime. They must stay revoked if the account is signed again.
 		a.Status.Revocations, _ = revocation.Compact(a.Revocations(nil), revocation.Limit, a.Clock.Now())
 	}
-	return err
+	unsaved := a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey)
+	return cmp.Or(resource.IgnoreProblem(err), resource.IgnoreProblem(unsaved), err, unsaved)
 }
 
 // listUsers also finds the keys that the users have journalled, and those that they should have. A tenant can keep the
-// controller from writing a NatsUser, but cannot change its status.
+// controller from writing a NatsUser, but cannot change its status. The record adds the keys that no user has.
 func (a *accountRun) listUsers(ctx context.Context) error {
-	err := a.Client.List(ctx, &a.users, refs.To(a.ID()), client.UnsafeDisableDeepCopy)
+	if err := a.Client.List(ctx, &a.users, refs.To(a.ID()), client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	if a.book == nil {
+		a.book = a.records.Open(ctx, a.Session, a.Object)
+	}
 	recorded, denied := revocation.List(a.Status.Revocations), map[string]bool{}
 	a.Requests = nil
 	for i := range a.users.Items {
 		user := &a.users.Items[i]
-		if _, checked := denied[user.Namespace]; !checked && user.Status.PublicKey != "" {
+		if _, checked := denied[user.Namespace]; !checked && (user.Status.PublicKey != "" || a.book.HasUser(user)) {
 			denied[user.Namespace] = refs.IsDenied(refs.Authorize(ctx, a.Client, user, a.ID())) &&
 				refs.ConfirmDenial(ctx, a.Live, user, a.ID()) == nil
 		}
 		a.Requests = append(a.Requests, revocation.Due(user, denied[user.Namespace], recorded, a.Clock.Now())...)
 	}
-	return err
+	a.book.ReviewUsers(&a.State, a.users.Items, denied)
+	return nil
 }
 
 func (a *accountRun) resolveOperator(ctx context.Context) error {
 	id := a.Operator()
-	switch err := setReferences(a.Session, refs.Resolve(ctx, a.Client, a.Object, id, &a.operator)); {
+	switch err := report.SetReferences(a.Session, refs.Resolve(ctx, a.Client, a.Object, id, &a.operator)); {
 	case refs.IsDenied(err) && a.JWT != "":
 		return cmp.Or(a.withdraw(ctx), err)
 	case err != nil:
@@ -100,8 +111,7 @@ func (a *accountRun) resolveOperator(ctx context.Context) error {
 
 // applySpec signs and distributes the spec. If the spec or the keys are unusable, it keeps the last valid claims.
 func (a *accountRun) applySpec(ctx context.Context) error {
-	owner := keys.OwnerOf(a.Object)
-	set, invalid := a.keys.Ensure(ctx, owner)
+	set, invalid := a.book.AccountKeys(ctx, &a.State, &a.operator, a.users.Items)
 	key := cmp.Or(set.Identity.Public, a.Status.PublicKey)
 	if key == "" {
 		return invalid
@@ -115,7 +125,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	}
 	var wanted *jwt.AccountClaims
 	if invalid == nil {
-		a.Status.SeedSecrets, a.MaxSize = owner.Generated(), a.maxSize(ctx)
+		a.Status.SeedSecrets, a.MaxSize = keys.OwnerOf(a.Object).Generated(), a.maxSize(ctx)
 		wanted, invalid = a.Build(set, imports.Allowed)
 	}
 	if invalid != nil {
@@ -127,7 +137,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	} else if importers, err := refs.ListAccounts(ctx, a.Client, refs.To(a.ID())); err != nil {
 		return err
 	} else {
-		setRetiring(a.Session, account.UsingRetiringKeys(set.Signers, a.users.Items, importers))
+		report.SetRetiring(a.Session, account.UsingRetiringKeys(set.Signers, a.users.Items, importers))
 	}
 	retained, err := a.publish(ctx, wanted)
 	if err := cmp.Or(err, retained, invalid, imports.Omitted); err != nil {
@@ -149,12 +159,13 @@ func (a *accountRun) claimKey(ctx context.Context, key string) error {
 		}
 		return nil
 	}
+	unobserved := a.observe(ctx, key)
 	defer lock(a.claiming, key)()
-	if err := a.checkKey(ctx, key); resource.ReasonOf(err) != "" {
+	if err := cmp.Or(a.checkKey(ctx, key), a.book.Admit(ctx, &a.State, &a.operator, key)); resource.ReasonOf(err) != "" {
 		a.Status.PublicKey = ""
 		a.clearJWT()
 		return err
-	} else if err := cmp.Or(err, a.AddFinalizer(ctx)); err != nil {
+	} else if err := cmp.Or(err, unobserved, a.AddFinalizer(ctx)); err != nil {
 		return err
 	}
 	contestable := a.Status.PublicKey == "" && keys.OwnerOf(a.Object).IsAdopted() && !isDeleting(a.Object)
@@ -215,6 +226,6 @@ func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account
 		reason, message = v1beta1.ReasonImportsUnresolved, imports.Omitted.Error()
 	}
 	a.SetCondition(v1beta1.ConditionReferencesResolved, imports.Omitted == nil, reason, message)
-	retryIf(a.Session, imports.Retiring)
+	report.RetryIf(a.Session, imports.Retiring)
 	return imports, nil
 }

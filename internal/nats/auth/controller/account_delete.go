@@ -19,22 +19,22 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/watch"
 )
 
 // finalize hands the deletion to the NatsOperator, which retries it for as long as the last JWT is valid. An account
 // that has to wait stays in service, so it still needs renewals and revocations.
 func (a *accountRun) finalize(ctx context.Context) error {
 	a.RequeueAfter(a.RetryPeriod)
-	if hasEmptyStatus(a.Object) {
+	if watch.HasEmptyStatus(a.Object) {
 		return cmp.Or[error](a.sync(ctx, false), resource.Waiting(v1beta1.ReasonPending, "Finding the key to delete."))
 	}
 	empty, remains := a.checkDeletion(ctx)
 	if remains == nil {
-		if err := a.remove(ctx, empty); err != nil {
+		if err := cmp.Or(a.remove(ctx, empty), a.listUsers(ctx)); err != nil {
 			return err
 		}
-		return a.archiveRevocations(ctx)
+		return resource.IgnoreProblem(a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey))
 	} else if resource.ReasonOf(remains) == "" {
 		return remains
 	}
@@ -60,17 +60,25 @@ func (a *accountRun) finalize(ctx context.Context) error {
 }
 
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
-// without its NatsOperator, grant or system connection cannot stay in service, so it does not wait.
+// without its NatsOperator or grant cannot stay in service, so it does not wait. Neither does a displaced one.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
 	_, forced := a.Object.GetAnnotations()[v1beta1.AnnotationForceDelete]
-	if forced || a.Status.Distribution == nil || !a.isConnected(ctx) {
+	if forced || a.Status.Distribution == nil {
 		return false, nil
 	}
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil || a.removalIndex() >= 0 {
 		return false, resource.IgnoreProblem(err)
 	}
+	if a.isDisplaced(ctx) {
+		return false, nil
+	}
 	err = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
 	return err == nil, err
+}
+
+// isDisplaced requires the NatsOperator to be loaded.
+func (a *accountRun) isDisplaced(ctx context.Context) bool {
+	return resource.ReasonOf(a.checkHolder(ctx)) == v1beta1.ReasonDisplaced
 }
 
 // isConnected reports whether a system connection exists, working or not.
@@ -111,6 +119,8 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	id := a.Operator()
 	if err := a.Client.Get(ctx, id.ObjectKey, &a.operator); client.IgnoreNotFound(err) != nil {
 		return err
+	} else if a.isDisplaced(ctx) {
+		return nil
 	}
 	empty = empty || a.removalIndex() < 0 && a.CheckDeletion(a.listStreams(ctx), a.Clock.Now()) == nil
 	entry := a.Removal(empty, a.Clock.Now())
@@ -196,15 +206,5 @@ func (r *shared) recordUnrevoked(ctx context.Context, id refs.ID, key string, pa
 	return r.unrevoked.Record(ctx, unrevoked.Credential{
 		Kind: id.Kind, Namespace: id.Namespace, Name: id.Name, ID: key, Cause: cause,
 		Server: "the servers of " + parent.String(),
-	})
-}
-
-func (a *accountRun) archiveRevocations(ctx context.Context) error {
-	if err := a.listUsers(ctx); err != nil {
-		return err
-	}
-	return a.keys.Archive(ctx, a.ID(), func(archived []v1beta1.Revocation) []v1beta1.Revocation {
-		merged, _ := revocation.Compact(a.Revocations(a.Status.SigningKeys, archived...), revocation.Limit, a.Clock.Now())
-		return merged
 	})
 }

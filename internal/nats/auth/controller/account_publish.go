@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -40,7 +41,7 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 	if disable {
 		wanted = claims.Disabled(a.Status.PublicKey, a.Current)
 	}
-	if err := a.observe(ctx); err != nil {
+	if err := a.checkHolder(ctx); err != nil {
 		return err
 	}
 	hash, urgent := a.Status.JWTHash, disable || a.RemovesAccess(wanted)
@@ -69,7 +70,7 @@ func (a *accountRun) isLatest(ctx context.Context, hash string) bool {
 // publish signs wanted if necessary, and pushes the JWT after storing it. retained is the reason why the previous
 // JetStream limits stay, if they do.
 func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (retained, err error) {
-	if err := a.observe(ctx); err != nil {
+	if err := a.checkHolder(ctx); err != nil {
 		return nil, err
 	}
 	recovering, complete := a.IsRecovering(), a.link.Stored.Complete
@@ -82,6 +83,9 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	if a.link.IsConfigured() || a.Status.Distribution != nil {
 		retained = a.RetainJetStream(wanted, a.listStreams(ctx), a.Clock.Now())
 	}
+	release, exceeded := a.capacity.Reserve(ctx, &a.State, wanted, a.link.Err == nil && (complete || !recovering))
+	defer release()
+	retained = cmp.Or(retained, exceeded)
 	token, err := a.sign(ctx, wanted, true)
 	if err != nil {
 		return nil, err
@@ -104,15 +108,23 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	return retained, nil
 }
 
-// observe queries the servers, once per reconcile.
-func (a *accountRun) observe(ctx context.Context) error {
+// checkHolder returns a problem unless this object may change the account on the servers.
+func (a *accountRun) checkHolder(ctx context.Context) error {
+	unobserved := a.observe(ctx, a.Status.PublicKey)
+	return cmp.Or(a.hold(a.CheckHolder(unobserved == nil && a.link.Err == nil)), unobserved)
+}
+
+// observe queries the servers for the account's key, once per reconcile.
+func (a *accountRun) observe(ctx context.Context, key string) error {
 	if a.link != nil {
 		return nil
 	}
 	signers, err := a.keys.Listed(ctx, &a.operator, a.operator.Status.SigningKeys)
 	if err == nil {
 		a.link = distribute.Open(ctx, a.roster, signers, a.Status.Distribution != nil)
-		a.Others, a.MaxSize = a.link.Lookup(ctx, a.Status.PublicKey, a.JWT), a.maxSize(ctx)
+		others := a.link.Lookup(ctx, key, a.JWT)
+		a.Observe(others, a.link.Stored.Count(a.JWT) > 0)
+		a.MaxSize = a.maxSize(ctx)
 	}
 	return err
 }
@@ -128,7 +140,7 @@ func (r *shared) maxSize(ctx context.Context) int {
 // hold reports that the servers' JWT is left unchanged if err is a problem, and returns err.
 func (a *accountRun) hold(err error) error {
 	if reason := resource.ReasonOf(err); reason != "" {
-		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "See the Ready condition.")
+		report.SetUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "See the Ready condition.")
 		if a.Condition(v1beta1.ConditionReady).Reason != reason {
 			a.Events.Warning(a.Object, nil, "JWTHeld", "Push", err.Error())
 		}
@@ -139,19 +151,15 @@ func (a *accountRun) hold(err error) error {
 // sign returns the JWT for wanted and the revocations from every source, which it also records.
 func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) (string, error) {
 	signer, err := a.ChooseSigner(a.link.Signers, a.link.Accepted, a.operator.Status.SigningKeys)
-	var archived []v1beta1.Revocation
-	if retryIf(a.Session, signer.Retiring); err == nil && a.Current == nil {
-		archived, err = a.keys.ReadArchive(ctx, a.ID())
-	}
-	if err != nil {
+	if report.RetryIf(a.Session, signer.Retiring); err != nil {
 		return "", a.hold(err)
 	}
-	revocations, lost := a.AddRevocations(wanted, archived, a.Clock.Now())
+	revocations, lost := a.Complete(wanted, a.Clock.Now())
 	token, err := a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 	if errors.Is(err, claims.ErrSameSecond) && a.signed {
 		// restrict has used this second. After a requeue, a steady stream of revocations could take every second.
 		select {
-		case <-time.After(untilNextSecond(a.Session)):
+		case <-time.After(report.UntilNextSecond(a.Session)):
 			token, err = a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 		case <-ctx.Done():
 		}
@@ -196,7 +204,7 @@ func (a *accountRun) storeNew(ctx context.Context) error {
 		a.Status.Distribution.Current = new(int32(0))
 	}
 	if a.Condition(v1beta1.ConditionDistributed).Status != metav1.ConditionFalse {
-		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
+		report.SetUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
 	}
 	if err := a.SaveStatus(ctx); err != nil {
 		return err
@@ -223,6 +231,9 @@ func (a *accountRun) push(ctx context.Context) {
 	if err == nil && a.RecordPush(result.Total, slices.Sorted(maps.Keys(result.Failed)), result.Needed, a.Clock.Now()) {
 		a.Events.Action(a.Object, nil, "JWTPushed", "Push", message)
 	}
+	if err == nil && len(result.Failed) < result.Total && a.Hold() {
+		a.Events.Action(a.Object, nil, "Reclaimed", "Push", "Took back the account "+a.Status.PublicKey+".")
+	}
 	switch {
 	case err != nil:
 		reason, message = resource.ReasonOf(err), err.Error()
@@ -233,5 +244,5 @@ func (a *accountRun) push(ctx context.Context) {
 	}
 	done := reason == v1beta1.ReasonAllServersCurrent
 	a.SetCondition(v1beta1.ConditionDistributed, done, reason, message)
-	retryIf(a.Session, !done && a.link.IsConfigured())
+	report.RetryIf(a.Session, !done && a.link.IsConfigured())
 }

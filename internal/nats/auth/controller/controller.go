@@ -1,6 +1,6 @@
 // Package controller reconciles NATS operators, accounts, users and the trust objects that reference them.
 //
-// It only wires: packages account, user, claims and revocation decide, and keys and distribute act.
+// It only wires: packages account, user, claims and revocation decide, and keys, history and distribute act.
 //
 // The reconcilers communicate through status, which contains only public keys and JWTs. Signing never requires a
 // running server, because servers need the signed system account to start. See package revocation for the crash-safety
@@ -28,14 +28,19 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/capacity"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/watch"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 )
 
@@ -46,6 +51,8 @@ const (
 	defaultRetryPeriod = 5 * time.Second
 	defaultPollPeriod  = 2 * time.Second
 	defaultServerGrace = 30 * time.Second
+	// DefaultOrphanGrace is the default of Options.OrphanGrace.
+	DefaultOrphanGrace = 5 * time.Minute
 	keyLocks           = 64
 )
 
@@ -69,15 +76,20 @@ type Options struct {
 	PollPeriod time.Duration
 	// ServerGrace is how long the controller waits for a server that has left its cluster. It defaults to 30s.
 	ServerGrace time.Duration
+	// OrphanGrace is how long a user or account stays valid after its object vanished without being finalized.
+	OrphanGrace time.Duration
 }
 
 // shared contains the dependencies that all kinds share, besides those of the resource loop.
 type shared struct {
-	cache            client.Reader
+	watch.Mapper
 	systemConnection client.ObjectKey
 	unrevoked        unrevoked.Recorder
-	expiry           *expiryCollector
+	expiry           *report.Expiry
 	keys             *keys.Store
+	records          *history.Keeper
+	capacity         *capacity.Checker
+	applier          *apply.Applier
 	pool             *connect.Pool
 	roster           *resolver.Roster
 	// rosterWatchers has one channel per kind that depends on the server roster.
@@ -113,14 +125,15 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		FailureReason: v1beta1.ReasonReconcileError,
 	}
 	r := &shared{
-		cache: env.Client, systemConnection: options.SystemConnection,
+		Mapper: watch.Mapper{Cache: env.Client}, systemConnection: options.SystemConnection,
 		unrevoked: unrevoked.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
-		expiry:    &expiryCollector{times: map[refs.ID]int64{}},
+		expiry:    report.NewExpiry(),
 		keys:      keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
 		pool: &connect.Pool{
 			Preset: string(v1beta1.PresetAuthController), Secrets: mgr.GetAPIReader(),
 			TryHeadless: true, // a server with streams of an unknown account is not ready until it gets the JWT
 		},
+		applier:   &apply.Applier{Client: env.Client, Reader: env.Live, Owner: Owner, OwnerID: env.OwnerID},
 		claiming:  keymutex.NewHashed(keyLocks),
 		deletions: keymutex.NewHashed(keyLocks),
 	}
@@ -128,6 +141,8 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		Connect: r.connect, OnChange: r.notifyRosterWatchers,
 		Period: cmp.Or(options.PollPeriod, defaultPollPeriod), Grace: cmp.Or(options.ServerGrace, defaultServerGrace),
 	})
+	r.records = history.NewKeeper(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
+	r.capacity = capacity.NewChecker(env.Client, r.roster)
 	for kind := range Cached() {
 		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, refs.Index, refs.IndexValues); err != nil {
 			return fmt.Errorf("indexing %T: %w", kind, err)
@@ -151,7 +166,7 @@ func (r *shared) connect(ctx context.Context) (*nats.Conn, error) {
 		return nil, fmt.Errorf("%w: set the chart value auth.systemConnection", resolver.ErrNotConfigured)
 	}
 	var connection natsv1beta1.NatsConnection
-	if err := r.cache.Get(ctx, name, &connection); apierrors.IsNotFound(err) {
+	if err := r.Cache.Get(ctx, name, &connection); apierrors.IsNotFound(err) {
 		r.pool.Forget(name)
 		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
 	} else if err != nil {

@@ -17,8 +17,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 )
 
 // An operatorRun is one reconcile of a NatsOperator. The account reconcilers write status.systemAccount.jwt and edit
@@ -27,17 +29,22 @@ type operatorRun struct {
 	*shared
 	*resource.Session
 	operator *v1beta1.NatsOperator
+	book     *history.Book
 }
 
 func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperator) resource.Handler {
-	o := operatorRun{r, s, operator}
 	return resource.Handler{Sync: func(ctx context.Context) error {
-		unsent := o.sendRemovals(ctx) // first, and even if the spec is invalid
+		o := operatorRun{r, s, operator, r.records.Open(ctx, s, operator)}
+		active, unsent := o.book.RestoreRemovals(ctx, operator)
+		if active {
+			unsent = o.sendRemovals(ctx) // first, and even if the spec is invalid
+		}
 		err := o.sign(ctx)
 		if err != nil {
 			s.RemoveConditions(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 		}
-		return cmp.Or(err, unsent)
+		unsaved := o.book.SaveOperator(ctx, operator, active)
+		return cmp.Or(resource.IgnoreProblem(unsaved), err, unsent, unsaved)
 	}}
 }
 
@@ -62,7 +69,7 @@ func (o operatorRun) sendRemovals(ctx context.Context) error {
 	} else if resource.ReasonOf(err) == v1beta1.ReasonServersBehind {
 		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", err.Error())
 	}
-	retryIf(o.Session, err != nil) // the system account reports any other cause
+	report.RetryIf(o.Session, err != nil) // the system account reports any other cause
 	return nil
 }
 
@@ -86,14 +93,13 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 		}
 		owner.Offline = signed.Subject
 	}
-	set, err := o.keys.Ensure(ctx, owner)
+	system, unresolved := o.resolveSystemAccount(ctx)
+	set, err := o.book.OperatorKeys(ctx, owner, system, unresolved)
 	if err != nil {
 		return err
 	}
-	status.PublicKey, status.SeedSecrets = set.Identity.Public, owner.Generated()
-	system, err := o.resolveSystemAccount(ctx)
-	if err != nil {
-		return err
+	if status.PublicKey, status.SeedSecrets = set.Identity.Public, owner.Generated(); unresolved != nil {
+		return unresolved
 	}
 	systemKey := system.Status.PublicKey
 	if signed != nil {
@@ -115,13 +121,13 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 		return systemAccountPending(system)
 	}
 	accounts, err := refs.ListAccounts(ctx, o.Client, refs.To(refs.Of(o.operator)))
-	setRetiring(o.Session, account.UsingRetiringOperatorKeys(set.Signers, system.In(o.operator), accounts))
+	report.SetRetiring(o.Session, account.UsingRetiringOperatorKeys(set.Signers, system.In(o.operator), accounts))
 	return err
 }
 
 func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, error) {
 	id, object := refs.SystemAccountOf(o.operator), &v1beta1.NatsSystemAccount{}
-	if err := setReferences(o.Session, refs.Resolve(ctx, o.Client, o.operator, id, object)); err != nil {
+	if err := report.SetReferences(o.Session, refs.Resolve(ctx, o.Client, o.operator, id, object)); err != nil {
 		return refs.Account{}, err
 	}
 	system := refs.View(object)
@@ -130,7 +136,7 @@ func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, er
 			"%s belongs to %s. Correct spec.systemAccountRef.", id, system.Operator())
 	}
 	const unrecovered = v1beta1.ConditionRevocationsUnrecovered
-	if copyCondition(o.Session, unrecovered, system.Condition(unrecovered)); system.Status.PublicKey == "" {
+	if report.CopyCondition(o.Session, unrecovered, system.Condition(unrecovered)); system.Status.PublicKey == "" {
 		return system, systemAccountPending(system)
 	}
 	return system, nil

@@ -9,6 +9,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 )
 
 func startOperatorTrust(s *resource.Session, trust *natsv1beta1.NatsOperatorTrust) resource.Handler {
@@ -45,7 +46,7 @@ func mirror(
 			return nil
 		}
 		id := refs.Target(trust, refs.Of(source).Kind, ref)
-		if err := setReferences(s, refs.Resolve(ctx, s.Client, trust, id, source)); err != nil {
+		if err := report.SetReferences(s, refs.Resolve(ctx, s.Client, trust, id, source)); err != nil {
 			return err
 		} else if !copyJWTs() {
 			return refs.NotSigned(id)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/nats-io/nkeys"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/user"
 )
@@ -56,7 +56,7 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 
 func (u *userRun) sync(ctx context.Context) error {
 	object := refs.EmptyAccount(u.accountID.Kind)
-	err := setReferences(u.Session, refs.Resolve(ctx, u.Client, u.User, u.accountID, object))
+	err := report.SetReferences(u.Session, refs.Resolve(ctx, u.Client, u.User, u.accountID, object))
 	if refs.IsDenied(err) {
 		return cmp.Or(u.withdraw(ctx, err), err)
 	}
@@ -68,11 +68,14 @@ func (u *userRun) sync(ctx context.Context) error {
 		return resource.Waiting(v1beta1.ReasonAccountNotAdmitted, "%s is not admitted. %v", u.accountID, err)
 	} else if err := cmp.Or(err, u.setAccount(ctx, object)); err != nil {
 		return err
-	} else if u.Claims == nil {
-		return refs.NotSigned(u.accountID)
+	} else if err := u.CheckAccount(); err != nil {
+		return err
+	}
+	if creds.Key.Public == "" && u.IsReturning() {
+		creds, unusable = u.readCredentials(ctx)
 	}
 	if u.RemoveConditions(v1beta1.ConditionDistributed); u.Account.LacksSystemConnection() {
-		copyCondition(u.Session, v1beta1.ConditionDistributed, u.Account.Condition(v1beta1.ConditionDistributed))
+		report.CopyCondition(u.Session, v1beta1.ConditionDistributed, u.Account.Condition(v1beta1.ConditionDistributed))
 	}
 	if unusable != nil {
 		return unusable
@@ -87,9 +90,24 @@ func (u *userRun) revokeOutdated(ctx context.Context) (keys.Credentials, error) 
 	if key := u.User.Spec.PublicKey; key != "" {
 		return keys.Credentials{Key: keys.Key{Public: key}, Token: revocation.IssuedJWT(u.User.Status)}, nil
 	}
-	creds, err := u.keys.ReadCredentials(ctx, u.User)
+	if u.User.Status.SecretName == "" && !slices.Contains(u.User.Finalizers, v1beta1.FinalizerRevoke) {
+		return keys.Credentials{}, nil // a new user. If its Secret exists, creating it fails and the retry reads it
+	}
+	return u.readCredentials(ctx)
+}
+
+// readCredentials also takes back a Secret that an earlier incarnation left.
+func (u *userRun) readCredentials(ctx context.Context) (keys.Credentials, error) {
+	creds, err := u.keys.ReadCredentials(ctx, u.OwnerID, u.User)
 	if resource.IgnoreProblem(err) == nil {
 		u.RevokeUnless(creds.Key.Public)
+	}
+	if err != nil {
+		return creds, err
+	}
+	reclaimed, err := creds.Reclaim(ctx, u.applier, u.User)
+	if reclaimed {
+		u.Emit("Reclaimed", "Took back Secret %s.", keys.CredentialsOf(u.User).Name)
 	}
 	return creds, err
 }
@@ -101,13 +119,21 @@ func (u *userRun) setAccount(ctx context.Context, object client.Object) (err err
 		u.Account = u.Account.In(&operator)
 	}
 	u.Claims = claims.DecodeAccount(u.Account.JWT, u.Account.Status.PublicKey)
+	if err == nil {
+		u.Issued, err = u.records.Issued(ctx, u.Account)
+	}
 	return err
 }
 
 // selectKey returns creds with the key to sign for, unless another user has it.
-func (u *userRun) selectKey(ctx context.Context, creds keys.Credentials) (_ keys.Credentials, err error) {
-	if u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
-		if creds.Key, err = keys.Generate(nkeys.PrefixByteUser); err != nil {
+func (u *userRun) selectKey(
+	ctx context.Context, creds keys.Credentials, signers keys.Signers,
+) (_ keys.Credentials, err error) {
+	if err := u.CheckRestored(creds); err != nil {
+		return creds, err
+	}
+	if u.RevokeChanged(creds.Token); u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
+		if creds.Key, err = u.NextKey(signers); err != nil {
 			return creds, err
 		}
 	}
@@ -120,18 +146,20 @@ func (u *userRun) selectKey(ctx context.Context, creds keys.Credentials) (_ keys
 
 // issue signs the user. The finalizer is added before any credentials exist.
 func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
-	creds, err := u.selectKey(ctx, creds)
+	signers, err := u.keys.Listed(ctx, u.Account.Object, u.Claims.SigningKeys.Keys())
+	if err == nil {
+		creds, err = u.selectKey(ctx, creds, signers)
+	}
 	if err != nil {
 		return err
 	}
 	key, status := creds.Key.Public, &u.User.Status
-	wanted, invalid := claims.User(u.User.Name, key, u.Claims.Subject, u.User.Spec)
-	signers, err := u.keys.Listed(ctx, u.Account.Object, u.Claims.SigningKeys.Keys())
-	if err := cmp.Or(invalid, err); err != nil {
+	wanted, err := claims.User(u.User.Name, key, u.Claims.Subject, u.User.Spec)
+	if err != nil {
 		return err
 	}
 	token, signer, err := u.Sign(wanted, creds, signers)
-	if retryIf(u.Session, signer.Retiring); err != nil {
+	if report.RetryIf(u.Session, signer.Retiring); err != nil {
 		return err
 	}
 	changed, isNew := token != creds.Token, status.PublicKey == "" && len(status.ReplacedKeys) == 0
@@ -158,22 +186,22 @@ func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer stri
 	// A tenant could copy the credentials, delete the Secret and make the status write fail. The dry run keeps a Secret
 	// that cannot be written from costing a key and a revocation at each retry.
 	if changed && name != "" && u.User.Namespace != u.accountID.Namespace {
-		if err := keys.WriteCredentials(ctx, client.NewDryRunClient(u.Client), u.User, creds); err != nil {
+		if err := keys.WriteCredentials(ctx, client.NewDryRunClient(u.Client), u.OwnerID, u.User, creds); err != nil {
 			return err
 		}
 		u.Record(creds.Key.Public, creds.Token, issuer)
-		setUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
+		report.SetUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
 		if err := u.SaveStatus(ctx); err != nil {
 			return err
 		}
 	}
 	if changed && name != "" {
-		if err := keys.WriteCredentials(ctx, u.Client, u.User, creds); err != nil {
+		if err := keys.WriteCredentials(ctx, u.Client, u.OwnerID, u.User, creds); err != nil {
 			return err
 		}
 	}
 	if u.Record(creds.Key.Public, creds.Token, issuer); status.SecretName != name {
-		if err := u.keys.DeleteCredentials(ctx, u.User, status.SecretName); err != nil {
+		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, status.SecretName); err != nil {
 			return err
 		}
 	}
@@ -194,5 +222,5 @@ func (u *userRun) checkKey(ctx context.Context, key string) error {
 			err = cmp.Or(err, refs.CheckHolder(key, holder, u.User, u.User.Status.PublicKey == key))
 		}
 	}
-	return err
+	return cmp.Or(err, u.CheckRecorded(key))
 }

@@ -13,9 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -24,7 +26,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 	err := u.loadAccount(ctx)
 	// These reasons are written together with the journal.
 	journalled := slices.Contains([]string{v1beta1.ReasonRevoking, v1beta1.ReasonDistributing, v1beta1.ReasonKicking},
-		findCondition(u.User.Status.Conditions, v1beta1.ConditionReady).Reason)
+		report.FindCondition(u.User.Status.Conditions, v1beta1.ConditionReady).Reason)
 	if !journalled || len(u.User.Status.ReplacedKeys) == 0 {
 		err = errors.Join(err, u.revokeAll(ctx))
 	}
@@ -32,7 +34,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 		err = u.awaitRevocation(ctx)
 	}
 	if err == nil && u.Account.Object == nil && len(u.User.Status.ReplacedKeys) > 0 {
-		err = u.keys.Archive(ctx, u.accountID, u.AddToArchive)
+		err = u.records.Archive(ctx, u.accountID, u.AddToArchive)
 	}
 	if err != nil {
 		return err
@@ -41,7 +43,11 @@ func (u *userRun) finalize(ctx context.Context) error {
 }
 
 func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
-	switch u.phase(ctx) {
+	phase := u.phase(ctx)
+	if (phase == revocation.Distributing || phase == revocation.Kicking) && u.isLockedOutBy(ctx) {
+		phase = revocation.Abandoned // the account pushes the revocation when the user is created again
+	}
+	switch phase {
 	case revocation.Revoking:
 		err = resource.Waiting(v1beta1.ReasonRevoking,
 			"Waiting for %s to revoke the user. Check its Ready condition.", u.accountID)
@@ -60,6 +66,17 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	return err
 }
 
+// isLockedOutBy reports whether the system connection uses this user's Secret and no longer works.
+func (u *userRun) isLockedOutBy(ctx context.Context) bool {
+	var connection natsv1beta1.NatsConnection
+	if u.User.Namespace != u.systemConnection.Namespace || u.Cache.Get(ctx, u.systemConnection, &connection) != nil {
+		return false
+	}
+	_, err := u.roster.Servers(ctx)
+	name := connection.Spec.Credentials.SecretKeyRef.Name
+	return err != nil && name != "" && name == keys.CredentialsOf(u.User).Name
+}
+
 // reportJournal records that servers may still accept the journalled keys.
 func (u *userRun) reportJournal(ctx context.Context) (err error) {
 	for _, key := range u.User.Status.ReplacedKeys {
@@ -72,7 +89,7 @@ func (u *userRun) reportJournal(ctx context.Context) (err error) {
 // withdraw revokes a user that lost its grant, and deletes its Secret after journalling the key.
 func (u *userRun) withdraw(ctx context.Context, denial error) error {
 	status := u.User.Status
-	wasDenied := findCondition(status.Conditions, v1beta1.ConditionReady).Reason == v1beta1.ReasonReferenceNotPermitted
+	wasDenied := report.FindCondition(status.Conditions, v1beta1.ConditionReady).Reason == v1beta1.ReasonReferenceNotPermitted
 	if status.PublicKey == "" && status.SecretName == "" &&
 		(wasDenied || !slices.Contains(u.User.Finalizers, v1beta1.FinalizerRevoke)) {
 		return nil
@@ -93,7 +110,7 @@ func (u *userRun) withdraw(ctx context.Context, denial error) error {
 
 // revokeAll journals the recorded key even if it returns an error.
 func (u *userRun) revokeAll(ctx context.Context) error {
-	creds, unread := u.keys.ReadCredentials(ctx, u.User)
+	creds, unread := u.keys.ReadCredentials(ctx, u.OwnerID, u.User)
 	if unread != nil {
 		creds = keys.Credentials{}
 	}
@@ -105,7 +122,7 @@ func (u *userRun) revokeAll(ctx context.Context) error {
 // deleteSecrets deletes the Secrets named in the spec and in the status.
 func (u *userRun) deleteSecrets(ctx context.Context) error {
 	for name := range sets.New(keys.CredentialsOf(u.User).Name, u.User.Status.SecretName) {
-		if err := u.keys.DeleteCredentials(ctx, u.User, name); err != nil {
+		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, name); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,8 @@ package keys
 
 import (
 	"bytes"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
@@ -19,6 +21,8 @@ type Key struct {
 	// Pair is nil for an offline identity.
 	Pair     nkeys.KeyPair
 	Retiring bool
+	// inherited is true if an earlier object generated the key.
+	inherited bool
 }
 
 // Generate returns a new key of the given type.
@@ -26,6 +30,25 @@ func Generate(prefix nkeys.PrefixByte) (Key, error) {
 	pair, err := nkeys.CreatePair(prefix)
 	if err != nil {
 		return Key{}, fmt.Errorf("generating a key: %w", err)
+	}
+	public, err := pair.PublicKey()
+	return Key{Public: public, Pair: pair}, err
+}
+
+// DeriveUser returns the user key that an account's signing key and a label determine. Only a holder of the signing
+// seed, who can issue any user anyway, can compute it.
+func DeriveUser(signer Key, label string) (Key, error) {
+	secret, err := signer.Pair.Seed()
+	if err != nil {
+		return Key{}, fmt.Errorf("deriving a user key: %w", err)
+	}
+	raw, err := hkdf.Key(sha256.New, secret, nil, "holdfast user key "+label, sha256.Size)
+	if err != nil {
+		return Key{}, fmt.Errorf("deriving a user key: %w", err)
+	}
+	pair, err := nkeys.FromRawSeed(nkeys.PrefixByteUser, raw)
+	if err != nil {
+		return Key{}, fmt.Errorf("deriving a user key: %w", err)
 	}
 	public, err := pair.PublicKey()
 	return Key{Public: public, Pair: pair}, err

@@ -3,7 +3,6 @@ package keys
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
@@ -19,8 +19,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
 // Credentials are a user's key and current JWT. Both can be empty.
@@ -40,40 +40,67 @@ func CredentialsOf(user *v1beta1.NatsUser) v1beta1.SeedSecretKeySelector {
 	return v1beta1.SeedSecretKeySelector{Name: cmp.Or(ref.Name, user.Name+"-creds"), Key: cmp.Or(ref.Key, "user.creds")}
 }
 
-// get returns nil if the Secret does not exist or cannot have that name.
-func (s *Store) get(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
+// Get returns nil if the Secret does not exist or cannot have that name.
+func (s *Store) Get(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, nil
 	}
 	var secret corev1.Secret
-	if err := s.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); err != nil {
-		return nil, client.IgnoreNotFound(err)
+	if err := s.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); apierrors.IsNotFound(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("reading Secret %s: %w", name, err)
 	}
 	return &secret, nil
 }
 
-// ReadCredentials reads a user's Secret. Malformed content counts as absent. If the user does not control the Secret,
-// it returns the content together with a problem.
-func (s *Store) ReadCredentials(ctx context.Context, user *v1beta1.NatsUser) (Credentials, error) {
-	if user.Status.SecretName == "" && !slices.Contains(user.Finalizers, v1beta1.FinalizerRevoke) {
-		return Credentials{}, nil // a new user
-	}
+// ReadCredentials reads a user's Secret. Malformed content counts as absent. If the Secret does not belong to the user
+// or to an earlier incarnation, it returns the content together with a problem.
+func (s *Store) ReadCredentials(ctx context.Context, id kitowner.ID, user *v1beta1.NatsUser) (Credentials, error) {
 	ref := CredentialsOf(user)
-	secret, err := s.get(ctx, user.Namespace, ref.Name)
+	secret, err := s.Get(ctx, user.Namespace, ref.Name)
 	if secret == nil {
 		return Credentials{}, err
-	} else if !metav1.IsControlledBy(secret, user) {
+	} else if !belongsTo(id, user, secret) {
 		err = resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s does not belong to this NatsUser. Delete it, or set another name in spec.credentials.", ref.Name)
+			"Secret %s does not belong to this NatsUser. Set another name in spec.credentials, or adopt it if it was restored "+
+				"for this user: kubectl annotate -n %s --overwrite secret/%[1]s %[3]s=NatsUser/%s",
+			ref.Name, user.Namespace, kitowner.AnnotationAdopt, user.Name)
 	}
 	key, _ := Parse(secret.Data[ref.Key], nkeys.PrefixByteUser)
 	token, _ := jwt.ParseDecoratedJWT(secret.Data[ref.Key])
 	return Credentials{Key: key, Token: token, secret: secret}, err
 }
 
+func belongsTo(id kitowner.ID, user *v1beta1.NatsUser, secret *corev1.Secret) bool {
+	return id.Of(v1beta1.KindNatsUser, user).Relation(user, secret) != kitowner.Unrelated
+}
+
+// Reclaim makes the user the controller of the Secret that the credentials were read from, and marks it. It reports
+// whether the Secret was an orphan.
+func (c Credentials) Reclaim(ctx context.Context, applier *apply.Applier, user *v1beta1.NatsUser) (bool, error) {
+	if c.secret == nil {
+		return false, nil
+	}
+	wasOrphan := !metav1.IsControlledBy(c.secret, user)
+	controlled, err := applier.Reclaim(ctx, user, c.secret)
+	return wasOrphan && controlled && err == nil, err
+}
+
+// Account returns the account that the JWT claims to be for, or "".
+func (c Credentials) Account() string {
+	decoded, err := jwt.DecodeUserClaims(c.Token)
+	if err != nil || !nkeys.IsValidPublicAccountKey(decoded.IssuerAccount) {
+		return ""
+	}
+	return decoded.IssuerAccount
+}
+
 // WriteCredentials creates or updates a user's Secret through api. Either fails if the Secret changed after it was
 // read, so a key that a concurrent writer issued is never lost.
-func WriteCredentials(ctx context.Context, api client.Client, user *v1beta1.NatsUser, creds Credentials) error {
+func WriteCredentials(
+	ctx context.Context, api client.Client, id kitowner.ID, user *v1beta1.NatsUser, creds Credentials,
+) error {
 	ref := CredentialsOf(user)
 	seed, _ := creds.Key.Pair.Seed() // a key that was parsed or generated has one
 	content, err := jwt.FormatUserConfig(creds.Token, seed)
@@ -86,6 +113,7 @@ func WriteCredentials(ctx context.Context, api client.Client, user *v1beta1.Nats
 		owner := metav1.NewControllerRef(user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
 		return api.Create(ctx, &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{
 			Namespace: user.Namespace, Name: ref.Name, OwnerReferences: []metav1.OwnerReference{*owner},
+			Annotations: map[string]string{kitowner.Annotation: id.Of(v1beta1.KindNatsUser, user).String()},
 		}})
 	case ptr.Deref(creds.secret.Immutable, false):
 		return resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date. Delete it.", ref.Name)
@@ -103,10 +131,10 @@ func WriteCredentials(ctx context.Context, api client.Client, user *v1beta1.Nats
 	}
 }
 
-// DeleteCredentials deletes the named Secret, if it exists and the user controls it.
-func (s *Store) DeleteCredentials(ctx context.Context, user *v1beta1.NatsUser, name string) error {
-	secret, err := s.get(ctx, user.Namespace, name)
-	if secret == nil || !metav1.IsControlledBy(secret, user) {
+// DeleteCredentials deletes the named Secret, if it exists and belongs to the user.
+func (s *Store) DeleteCredentials(ctx context.Context, id kitowner.ID, user *v1beta1.NatsUser, name string) error {
+	secret, err := s.Get(ctx, user.Namespace, name)
+	if secret == nil || !belongsTo(id, user, secret) {
 		return err
 	}
 	fence := client.Preconditions{UID: &secret.UID, ResourceVersion: &secret.ResourceVersion}
@@ -115,58 +143,4 @@ func (s *Store) DeleteCredentials(ctx context.Context, user *v1beta1.NatsUser, n
 	}
 	log.FromContext(ctx).Info("Deleted the credentials Secret", "secret", name)
 	return nil
-}
-
-// archiveKey is the data key under which a generated seed Secret keeps the revocations of a deleted account. An account
-// that is recreated with the same keys would otherwise accept its deleted users again.
-const archiveKey = "revocations"
-
-// archiveOf returns the Secret with an account's generated identity, else that with its generated signing key, or nil.
-func (s *Store) archiveOf(ctx context.Context, account refs.ID) (*corev1.Secret, error) {
-	object := refs.EmptyAccount(account.Kind)
-	object.SetName(account.Name)
-	owner := OwnerOf(object)
-	for _, name := range []string{owner.Generated().Identity, owner.Generated().Signing[0]} {
-		secret, err := s.get(ctx, account.Namespace, name)
-		if err != nil || secret != nil && secret.Annotations[v1beta1.AnnotationGeneratedFor] == owner.marker() {
-			return secret, err
-		}
-	}
-	return nil, nil
-}
-
-// ReadArchive returns the archived revocations of an account. Malformed content counts as absent.
-func (s *Store) ReadArchive(ctx context.Context, account refs.ID) ([]v1beta1.Revocation, error) {
-	secret, err := s.archiveOf(ctx, account)
-	if secret == nil {
-		return nil, err
-	}
-	return decodeArchive(secret.Data[archiveKey]), nil
-}
-
-// Archive updates the archived revocations of an account, which does not have to exist, if it has a mutable generated
-// Secret.
-func (s *Store) Archive(
-	ctx context.Context, account refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
-) error {
-	secret, err := s.archiveOf(ctx, account)
-	if secret == nil || len(secret.Data) == 0 || ptr.Deref(secret.Immutable, false) {
-		return err
-	}
-	revocations := update(decodeArchive(secret.Data[archiveKey]))
-	content, err := json.Marshal(revocations)
-	if err != nil || len(revocations) == 0 {
-		return err
-	}
-	return apply.Edit(ctx, s.writer, secret, func(next *corev1.Secret) { next.Data[archiveKey] = content })
-}
-
-func decodeArchive(content []byte) (found []v1beta1.Revocation) {
-	if json.Unmarshal(content, &found) != nil {
-		return nil
-	}
-	return slices.DeleteFunc(found, func(entry v1beta1.Revocation) bool {
-		return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) ||
-			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
-	})
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nkeys"
@@ -15,6 +17,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
@@ -49,6 +53,11 @@ type Owner struct {
 	// KeepSigning is true if a generated signing key exists and must not be replaced, because that would invalidate
 	// credentials.
 	KeepSigning bool
+	// ID is the installation.
+	ID kitowner.ID
+	// BeforeGenerate, if set, can prevent the creation of a seed Secret. identity is empty unless the seed is that of
+	// a signing key.
+	BeforeGenerate func(ctx context.Context, secret, identity string) error
 }
 
 // OwnerOf describes the keys of a NatsOperator, NatsSystemAccount or NatsAccount.
@@ -61,7 +70,10 @@ func OwnerOf(object client.Object) Owner {
 	}
 	switch o := object.(type) {
 	case *v1beta1.NatsOperator:
-		return Owner{Object: o, Role: Operator, Keys: ptr.Deref(o.Spec.Keys, v1beta1.Keys{}), Recorded: o.Status.PublicKey}
+		return Owner{
+			Object: o, Role: Operator, Keys: ptr.Deref(o.Spec.Keys, v1beta1.Keys{}),
+			Recorded: o.Status.PublicKey, KeepSigning: len(o.Status.SeedSecrets.Signing) > 0,
+		}
 	case *v1beta1.NatsSystemAccount:
 		return account(SystemAccount, o.Spec.AccountSpec, o.Status.AccountStatus)
 	case *v1beta1.NatsAccount:
@@ -73,10 +85,10 @@ func OwnerOf(object client.Object) Owner {
 // IsAdopted reports whether the user supplied the identity.
 func (o Owner) IsAdopted() bool { return o.Offline != "" || o.Keys.Identity.SecretKeyRef.Name != "" }
 
-// Generated returns the names of the Secrets for the keys that the spec omits.
+// Generated returns the names of the Secrets for the records, and for the keys that the spec omits.
 func (o Owner) Generated() v1beta1.SeedSecrets {
-	var names v1beta1.SeedSecrets
 	prefix := o.GetName() + "-" + string(o.Role)
+	names := v1beta1.SeedSecrets{Records: prefix + "-records"}
 	if !o.IsAdopted() {
 		names.Identity = prefix + "-identity"
 	}
@@ -86,7 +98,10 @@ func (o Owner) Generated() v1beta1.SeedSecrets {
 	return names
 }
 
-func (o Owner) marker() string { return string(o.Role) + "/" + o.GetName() }
+// Marker returns the value of AnnotationGeneratedFor.
+func (o Owner) Marker() string { return string(o.Role) + "/" + o.GetName() }
+
+func (o Owner) identity() kitowner.Identity { return o.ID.Of(refs.Of(o.Object).Kind, o) }
 
 func (o Owner) cacheKey() string { return fmt.Sprintf("%s/%d", o.GetUID(), o.GetGeneration()) }
 
@@ -103,6 +118,11 @@ type Set struct {
 	Signers  Signers
 }
 
+// IsInherited reports whether an earlier object generated one of the keys.
+func (s Set) IsInherited() bool {
+	return s.Identity.inherited || slices.ContainsFunc(s.Signers, func(key Key) bool { return key.inherited })
+}
+
 // A Store reads and writes the Secrets of the auth kinds. It is safe for concurrent use.
 type Store struct {
 	reader  client.Reader
@@ -117,6 +137,13 @@ func NewStore(reader client.Reader, writer client.Client) *Store {
 
 // Ensure reads the owner's keys and generates those that the spec omits. It never replaces a recorded identity.
 func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
+	var signers Signers
+	var err error
+	if len(owner.Keys.Signing) > 0 { // nothing is generated for an invalid spec
+		if signers, err = s.signing(ctx, owner, ""); err != nil {
+			return Set{}, err
+		}
+	}
 	identity, err := s.identity(ctx, owner)
 	if err != nil {
 		return Set{}, err
@@ -126,9 +153,10 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 			"The identity cannot change from %s to %s. Restore the previous key, or create a new object.",
 			owner.Recorded, identity.Public)
 	}
-	signers, err := s.signing(ctx, owner, true)
-	if err != nil {
-		return Set{}, err
+	if signers == nil {
+		if signers, err = s.signing(ctx, owner, identity.Public); err != nil {
+			return Set{}, err
+		}
 	}
 	s.signers.Add(owner.cacheKey(), signers, cacheTTL)
 	return Set{Identity: identity, Signers: signers}, nil
@@ -141,7 +169,7 @@ func (s *Store) Signers(ctx context.Context, owner Owner) (Signers, error) {
 	if signers, ok := cached.(Signers); ok {
 		return signers, nil
 	}
-	signers, err := s.signing(ctx, owner, false)
+	signers, err := s.signing(ctx, owner, "")
 	if err == nil {
 		s.signers.Add(owner.cacheKey(), signers, cacheTTL)
 	}
@@ -166,33 +194,28 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 		return Key{Public: owner.Offline}, nil
 	}
 	if owner.IsAdopted() {
-		return s.read(ctx, owner, owner.Keys.Identity.SecretKeyRef, "")
+		return s.supplied(ctx, owner, owner.Keys.Identity.SecretKeyRef)
 	}
 	name := owner.Generated().Identity
-	key, err := s.generated(ctx, owner, name, owner.Recorded == "")
-	if resource.ReasonOf(err) == v1beta1.ReasonKeysPending {
+	key, found, err := s.generated(ctx, owner, name, true)
+	switch {
+	case found || err != nil:
+		return key, err
+	case owner.Recorded != "":
 		return Key{}, resource.Stalled(v1beta1.ReasonSeedLost,
 			"Secret %s, which contained the seed of %s, is missing. Restore it from a backup.", name, owner.Recorded)
 	}
-	return key, err
+	return s.generate(ctx, owner, name, "")
 }
 
-// signing returns the usable signing keys, and the first problem with the others.
-func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers Signers, problem error) {
+// signing returns the usable signing keys, and the first problem with the others. It writes a Secret only if it is
+// given the owner's identity.
+func (s *Store) signing(ctx context.Context, owner Owner, identity string) (signers Signers, problem error) {
 	if len(owner.Keys.Signing) == 0 {
-		name := owner.Generated().Signing[0]
-		key, err := s.generated(ctx, owner, name, create && !owner.KeepSigning)
-		if resource.ReasonOf(err) == v1beta1.ReasonKeysPending {
-			return nil, resource.Stalled(v1beta1.ReasonSeedLost,
-				"Secret %s, which contained the signing seed, is missing. Restore it from a backup, "+
-					"or set spec.keys.signing to a new key, which replaces the credentials of every user.", name)
-		} else if err != nil {
-			return nil, err
-		}
-		return Signers{key}, nil
+		return s.defaultSigning(ctx, owner, identity)
 	}
 	for _, spec := range owner.Keys.Signing {
-		key, err := s.read(ctx, owner, spec.SecretKeyRef, "")
+		key, err := s.supplied(ctx, owner, spec.SecretKeyRef)
 		if resource.IgnoreProblem(err) != nil {
 			return nil, err
 		}
@@ -206,26 +229,80 @@ func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers 
 	return signers, problem
 }
 
-// generated reads a generated seed. If create is true, it creates a missing Secret.
-func (s *Store) generated(ctx context.Context, owner Owner, name string, create bool) (Key, error) {
-	key, err := s.read(ctx, owner, v1beta1.SeedSecretKeySelector{Name: name, Key: seedKey}, owner.marker())
-	if !create || resource.ReasonOf(err) != v1beta1.ReasonKeysPending {
-		return key, err
+func (s *Store) defaultSigning(ctx context.Context, owner Owner, identity string) (Signers, error) {
+	name := owner.Generated().Signing[0]
+	key, found, err := s.generated(ctx, owner, name, identity != "")
+	switch {
+	case found || err != nil:
+	case identity == "" || owner.KeepSigning:
+		err = resource.Stalled(v1beta1.ReasonSeedLost,
+			"Secret %s, which contained the signing seed, is missing. Restore it from a backup, "+
+				"or set spec.keys.signing to a new key, which replaces every JWT that the lost key signed.", name)
+	default:
+		key, err = s.generate(ctx, owner, name, identity)
 	}
-	if key, err = Generate(owner.prefix()); err != nil {
-		return Key{}, err
+	if err != nil {
+		return nil, err
 	}
-	seed, err := key.Pair.Seed()
+	return Signers{key}, nil
+}
+
+// generated reads a generated seed. If claim is true, it also checks and records the installation.
+func (s *Store) generated(ctx context.Context, owner Owner, name string, claim bool) (_ Key, found bool, _ error) {
+	secret, err := s.Get(ctx, owner.GetNamespace(), name)
+	if secret == nil {
+		return Key{}, false, err
+	} else if secret.Annotations[v1beta1.AnnotationGeneratedFor] != owner.Marker() {
+		return Key{}, true, resource.Stalled(v1beta1.ReasonSecretConflict,
+			"Secret %s was not generated for %s. Reference it in spec.keys, or use another name for this object.",
+			name, owner.Marker())
+	}
+	key, err := parseSeed(owner, secret, seedKey)
+	key.inherited = secret.Annotations[v1beta1.AnnotationGeneratedBy] != string(owner.GetUID())
+	if err == nil && claim {
+		err = s.claim(ctx, owner, secret)
+	}
+	return key, true, err
+}
+
+// claim marks a seed Secret, unless another installation has. An object that already has the key follows a change of
+// the owner ID.
+func (s *Store) claim(ctx context.Context, owner Owner, secret *corev1.Secret) error {
+	identity := owner.identity()
+	marked, isMarked := kitowner.Parse(secret.Annotations[kitowner.Annotation])
+	_, requested := secret.Annotations[kitowner.AnnotationAdopt]
+	switch {
+	case isMarked && marked.ID == identity.ID && !requested:
+		return nil
+	case isMarked && marked.ID != identity.ID && owner.Recorded == "" &&
+		identity.Relation(owner, secret) == kitowner.Unrelated:
+		names := append([]string{owner.Generated().Identity}, owner.Generated().Signing...)
+		return resource.Stalled(v1beta1.ReasonSecretConflict,
+			"Secret %s belongs to an installation with another owner ID. To use its keys here, run: "+
+				"kubectl annotate secret -n %s --overwrite %s %s=%s/%s", secret.Name, secret.Namespace,
+			strings.TrimSpace(strings.Join(names, " ")), kitowner.AnnotationAdopt, identity.Kind, identity.Name)
+	}
+	return apply.Edit(ctx, s.writer, secret, func(next *corev1.Secret) { identity.Mark(next) })
+}
+
+func (s *Store) generate(ctx context.Context, owner Owner, name, identity string) (Key, error) {
+	if owner.BeforeGenerate != nil {
+		if err := owner.BeforeGenerate(ctx, name, identity); err != nil {
+			return Key{}, err
+		}
+	}
+	key, err := Generate(owner.prefix())
 	if err != nil {
 		return Key{}, err
 	}
+	seed, _ := key.Pair.Seed() // a generated key has one
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: owner.GetNamespace(), Name: name,
-			Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: owner.marker()},
-		},
+		ObjectMeta: metav1.ObjectMeta{Namespace: owner.GetNamespace(), Name: name, Annotations: map[string]string{
+			v1beta1.AnnotationGeneratedFor: owner.Marker(), v1beta1.AnnotationGeneratedBy: string(owner.GetUID()),
+		}},
 		Data: map[string][]byte{seedKey: seed},
 	}
+	owner.identity().Mark(secret)
 	if err := s.writer.Create(ctx, secret); err != nil {
 		return Key{}, fmt.Errorf("creating Secret %s: %w", name, err)
 	}
@@ -233,24 +310,21 @@ func (s *Store) generated(ctx context.Context, owner Owner, name string, create 
 	return key, nil
 }
 
-// read returns the key in a Secret. If marker is not empty, the Secret must be annotated with it.
-func (s *Store) read(ctx context.Context, owner Owner, ref v1beta1.SeedSecretKeySelector, marker string) (Key, error) {
-	secret, err := s.get(ctx, owner.GetNamespace(), ref.Name)
-	switch {
-	case secret == nil && err == nil:
-		return Key{}, resource.Waiting(v1beta1.ReasonKeysPending,
-			"Secret %s does not exist. Create it, or correct spec.keys.", ref.Name)
-	case err != nil:
-		return Key{}, fmt.Errorf("reading Secret %s: %w", ref.Name, err)
-	case marker != "" && secret.Annotations[v1beta1.AnnotationGeneratedFor] != marker:
-		return Key{}, resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s was not generated for %s. Reference it in spec.keys, or use another name for this object.",
-			ref.Name, marker)
+// supplied returns the key in a Secret that the spec names.
+func (s *Store) supplied(ctx context.Context, owner Owner, ref v1beta1.SeedSecretKeySelector) (Key, error) {
+	secret, err := s.Get(ctx, owner.GetNamespace(), ref.Name)
+	if secret == nil {
+		return Key{}, cmp.Or[error](err, resource.Waiting(v1beta1.ReasonKeysPending,
+			"Secret %s does not exist. Create it, or correct spec.keys.", ref.Name))
 	}
-	key, ok := Parse(secret.Data[ref.Key], owner.prefix())
+	return parseSeed(owner, secret, ref.Key)
+}
+
+func parseSeed(owner Owner, secret *corev1.Secret, field string) (Key, error) {
+	key, ok := Parse(secret.Data[field], owner.prefix())
 	if !ok {
 		return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys,
-			"Key %s of Secret %s does not contain an %s seed.", ref.Key, ref.Name, owner.prefix())
+			"Key %s of Secret %s does not contain an %s seed.", field, secret.Name, owner.prefix())
 	}
 	return key, nil
 }

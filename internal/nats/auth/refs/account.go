@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // An Account is a view of a NatsAccount or a NatsSystemAccount. A system account has no limits, exports, imports or
@@ -80,6 +81,13 @@ func (a Account) Is(conditionType string) bool {
 // LacksSystemConnection reports whether the account's JWTs are not sent to any server.
 func (a Account) LacksSystemConnection() bool {
 	return a.Condition(v1beta1.ConditionDistributed).Reason == v1beta1.ReasonNoSystemConnection
+}
+
+// IsDisplaced reports whether a copy of the account, or another installation, has it on the servers.
+func (a Account) IsDisplaced() bool {
+	holder := a.Status.Holder
+	return holder.DisplacedBy != "" && holder.UID == string(a.Object.GetUID()) &&
+		holder.DisplacedBy != a.Object.GetAnnotations()[owner.AnnotationReclaim]
 }
 
 // IsInEffect reports whether the status describes JWT, and the controller has no server left to send it to.

@@ -167,6 +167,17 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 	return streams, err
 }
 
+// JetStreamAccounts returns the accounts that a server has loaded with JetStream. It can repeat them.
+func (s *Servers) JetStreamAccounts(ctx context.Context) (accounts []string, err error) {
+	replies, err := s.gather(ctx, sysapi.Ping("JSZ"), []byte(`{"accounts":true}`))
+	for _, reply := range replies {
+		for _, details := range reply.Data.Accounts {
+			accounts = append(accounts, details.ID)
+		}
+	}
+	return accounts, err
+}
+
 // lacksAccount reports whether a JSZ reply has no data for the account, although the server started with JetStream.
 func lacksAccount(r reply) bool {
 	return len(r.Data.Accounts) == 0 && (r.Server.JetStream || !r.Data.Disabled)

@@ -60,7 +60,8 @@ type member struct {
 	// cacheOnly is true for a cache resolver, which accepts updates but does not reply to lookups.
 	cacheOnly bool
 	// verdicts maps a signing key to a verdict. Trusted keys cannot change without a restart.
-	verdicts *sync.Map
+	verdicts  *sync.Map
+	jetStream sysapi.JetStreamStats
 }
 
 // NewRoster returns a Roster, which the caller must start.
@@ -141,7 +142,7 @@ func (s *Servers) record(stats reply, now time.Time) {
 	if from.id != stats.Server.ID {
 		from = member{id: stats.Server.ID, verdicts: &sync.Map{}}
 	}
-	from.responding, from.lastSeen = true, now
+	from.responding, from.lastSeen, from.jetStream = true, now, stats.Stats.JetStream
 	s.members[sender(stats)] = from
 	for _, route := range stats.Stats.Routes {
 		if route.Name == "" {

@@ -26,6 +26,16 @@ func (s *Servers) Len() int { return len(s.members) }
 // MaxPayload returns the size of the largest JWT that can be pushed, in bytes.
 func (s *Servers) MaxPayload() int { return int(s.conn.MaxPayload()) }
 
+// Standalone returns the JetStream storage of the connected server, and reports whether it has no JetStream cluster.
+func (s *Servers) Standalone() (sysapi.JetStreamStats, bool) {
+	for _, server := range s.members {
+		if stats := server.jetStream; server.id == s.conn.ConnectedServerId() {
+			return stats, stats.Config != nil && stats.Meta == nil
+		}
+	}
+	return sysapi.JetStreamStats{}, false
+}
+
 // Silent returns the servers that did not respond to the poll.
 func (s *Servers) Silent() []string {
 	return s.names(func(_ string, server member) bool { return !server.responding })
@@ -66,6 +76,7 @@ type payload struct {
 	Disabled    bool
 	Connections []struct{ CID uint64 }
 	Accounts    []struct {
+		ID      string
 		Streams []claims.Stream `json:"stream_detail"`
 	} `json:"account_details"`
 	Meta struct {

@@ -1,10 +1,10 @@
 // Package revocation decides which user keys an account revokes and when a revocation is complete. It does no I/O.
 //
-// A revocation moves through three durable places, and each is written before the previous one is cleared:
+// A revocation moves through three places, and each is written before the previous one is cleared:
 //
 //  1. The NatsUser journals the key in status.replacedKeys. Its finalizer preserves the journal.
 //  2. The account merges the key into status.revocations and its JWT, in a write fenced by resourceVersion.
-//  3. The account pushes that JWT to the servers.
+//  3. The account pushes that JWT to the servers, and copies the revocations to its records Secret.
 //
 // The account also derives revocations from the spec, status and grant of each user, so a tenant that makes the first
 // write fail gains nothing. For the same reason, it pushes a JWT that only removes access even if the second one fails.
@@ -26,7 +26,8 @@ import (
 type Account struct {
 	// Gone is true if the API server confirmed that the account does not exist.
 	Gone bool
-	// Unsigned is true if the account has no JWT because no NatsOperator accepts it. An empty status does not count.
+	// Unsigned is true if the account is displaced, or has no JWT because no NatsOperator accepts it. An empty status
+	// does not count.
 	Unsigned bool
 	// Recorded are the revocations in the status, and Signed are those in the current JWT.
 	Recorded, Signed jwt.RevocationList
@@ -90,6 +91,6 @@ func covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
 func IsRejection(reason string) bool {
 	return slices.Contains([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonReferenceNotFound, v1beta1.ReasonNotReferenced,
-		v1beta1.ReasonPublicKeyInUse,
+		v1beta1.ReasonPublicKeyInUse, v1beta1.ReasonDisplaced,
 	}, reason)
 }

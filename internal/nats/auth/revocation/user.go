@@ -46,7 +46,7 @@ const CauseNarrowed = "the spec allows less than the issued JWT"
 // Narrowed reports whether token may allow key something that the spec does not, even if its subjects are invalid.
 func Narrowed(spec v1beta1.NatsUserSpec, key, token string) bool {
 	wanted, _ := claims.User("", key, "", spec)
-	return wanted != nil && claims.Narrows(token, wanted)
+	return wanted != nil && claims.Narrows(token, claims.Tolerated(wanted, spec.Preset))
 }
 
 // Due returns the revocations that an account needs for one user: its journal, and its recorded key if the user is

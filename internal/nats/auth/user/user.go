@@ -2,6 +2,7 @@
 package user
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
@@ -33,6 +35,8 @@ type State struct {
 	// Account is the zero value until it is known. Claims are those in its JWT, or nil if it is not signed.
 	Account refs.Account
 	Claims  *jwt.AccountClaims
+	// Issued is the account's record, or the zero value until it is known.
+	Issued record.Record
 }
 
 // Record stores a key and its JWT in the status. Empty values clear them.
@@ -89,6 +93,7 @@ func (s *State) RevokeUnless(key string) {
 // after a crash or the loss of the status, but only with evidence that the user was entitled to it.
 func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 	owned, header, at := sets.New(s.User.Status.PublicKey), claims.Header(creds.Token), s.lastIssue(creds.Token)
+	owned.Insert(s.Issued.KeysOf(record.UserOwner(s.User))...)
 	if granted || s.isSigner(header.Issuer) && header.Subject == creds.Key.Public {
 		owned.Insert(creds.Key.Public)
 	}
@@ -104,11 +109,13 @@ func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 // name. It journals a key whose JWT allows more than the spec, which the status does not show after a crash.
 func (s *State) KeepsKey(creds keys.Credentials) bool {
 	key, status := creds.Key.Public, s.User.Status
-	_, revoked := s.Claims.Revocations[key]
-	journalled := slices.ContainsFunc(status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key })
+	_, recorded := s.Issued.Keys[key]
 	switch {
 	case key == "":
-	case revoked || journalled:
+	case status.PublicKey != key && !recorded && creds.Token != "" &&
+		s.Claims.Revocations.IsRevoked(key, time.Unix(claims.Header(creds.Token).IssuedAt, 0)):
+		// A restored key may have been revoked by name, before a revocation of all users replaced that entry.
+	case s.retiredKeys().Has(key):
 		if !s.isRevoked(key, claims.Header(status.IssuedJWT).IssuedAt) { // the last JWT is newer than the revocation
 			s.journal(key, s.lastIssue(""))
 		}
@@ -118,6 +125,97 @@ func (s *State) KeepsKey(creds keys.Credentials) bool {
 		s.discard(key, s.lastIssue(creds.Token), revocation.CauseNarrowed)
 	}
 	return false
+}
+
+// retiredKeys returns the keys that are revoked by name, or about to be.
+func (s *State) retiredKeys() sets.Set[string] {
+	retired := sets.KeySet(s.Claims.Revocations)
+	for _, entry := range slices.Concat(s.Account.Status.Revocations, s.Issued.Revocations) {
+		retired.Insert(entry.PublicKey)
+	}
+	for _, entry := range s.User.Status.ReplacedKeys {
+		retired.Insert(entry.PublicKey)
+	}
+	return retired
+}
+
+// maxDerivations exceeds the number of keys that can be revoked or journalled at a time.
+const maxDerivations = 4 * revocation.Limit
+
+// NextKey returns the key for a user that has none: the first in a sequence, which depends only on the account's
+// signing seed and the user's name, that is not revoked. A user that lost its Secret and status therefore gets its key
+// back, even from a backup of the seeds that is older than the user.
+//
+// A revocation outlives the signing key that its key was derived from, unless a revocation of all users replaces it.
+// The time of that revocation starts a new sequence.
+func (s *State) NextKey(signers keys.Signers) (keys.Key, error) {
+	signer, retired := signers.Choose("", nil), s.retiredKeys()
+	for i := range maxDerivations {
+		key, err := keys.DeriveUser(signer,
+			fmt.Sprintf("%s/%s/%s/%d/%d", s.Claims.Subject, s.User.Namespace, s.User.Name, s.Claims.Revocations[jwt.All], i))
+		if err != nil || !retired.Has(key.Public) && !s.IsTaken(key.Public) {
+			return key, err
+		}
+	}
+	return keys.Generate(nkeys.PrefixByteUser)
+}
+
+// RevokeChanged journals a key that an earlier incarnation had with other permissions. token is the JWT in the Secret.
+// If there is one, it shows more precisely whether the key can stay.
+func (s *State) RevokeChanged(token string) {
+	if s.User.Status.PublicKey != "" || token != "" || len(s.User.Status.ReplacedKeys) > 0 {
+		return
+	}
+	for _, key := range s.Issued.KeysOf(record.UserOwner(s.User)) {
+		entry := s.Issued.Keys[key]
+		if entry.Access != record.Access(s.User.Spec) && s.Claims.Revocations[key] < entry.At {
+			s.discard(key, s.Now, "the user was created again with other permissions")
+		}
+	}
+}
+
+// CheckAccount returns a problem unless the account can have new users.
+func (s *State) CheckAccount() error {
+	switch {
+	case s.Account.IsDisplaced():
+		return resource.Waiting(v1beta1.ReasonDisplaced,
+			"%s is displaced, so its users are not signed. Check its Ready condition.", s.Account.ID())
+	case s.Claims == nil:
+		return refs.NotSigned(s.Account.ID())
+	}
+	return nil
+}
+
+// IsReturning reports whether an earlier incarnation had a generated key, and may have left its Secret.
+func (s *State) IsReturning() bool {
+	return s.User.Spec.PublicKey == "" && s.User.Status.SecretName == "" &&
+		len(s.Issued.KeysOf(record.UserOwner(s.User))) > 0
+}
+
+// CheckRecorded returns a problem if the account issued key to another user, which may still be restored.
+func (s *State) CheckRecorded(key string) error {
+	entry, recorded := s.Issued.Keys[key]
+	if !recorded || entry.Owner == record.UserOwner(s.User) || s.User.Status.PublicKey == key {
+		return nil
+	}
+	return resource.Waiting(v1beta1.ReasonPublicKeyInUse,
+		"The key %s was issued to another NatsUser. Use another key, or wait until the account has revoked it.", key)
+}
+
+// CheckRestored returns a problem if a restored Secret is for another account key. Replacing it would hide that the
+// account's seeds were not restored.
+func (s *State) CheckRestored(creds keys.Credentials) error {
+	if status := s.User.Status; status.PublicKey != "" || status.SecretName != "" {
+		return nil
+	}
+	previous := creds.Account()
+	if previous == "" || previous == s.Claims.Subject ||
+		previous == s.Account.Object.GetAnnotations()[v1beta1.AnnotationReplaceKey] {
+		return nil
+	}
+	return resource.Stalled(v1beta1.ReasonSeedLost,
+		"Secret %s has credentials for account %s, but %s has another key. Restore the account's seeds and create it "+
+			"again, or delete the Secret to get new credentials.", keys.CredentialsOf(s.User).Name, previous, s.Account.ID())
 }
 
 // isRevoked reports whether a JWT for key that was issued at the given Unix time is, or is about to be, revoked.
@@ -168,7 +266,8 @@ func (s *State) Phase(pushes, connected bool) revocation.Phase {
 		return revocation.Decide(revocation.Account{Gone: true, OnServers: stays}, pending)
 	}
 	return revocation.Decide(revocation.Account{
-		Unsigned:     s.Claims == nil && revocation.IsRejection(a.Condition(v1beta1.ConditionReady).Reason),
+		Unsigned: a.IsDisplaced() ||
+			s.Claims == nil && revocation.IsRejection(a.Condition(v1beta1.ConditionReady).Reason),
 		OperatorGone: a.Condition(v1beta1.ConditionReferencesResolved).Reason == v1beta1.ReasonReferenceNotFound,
 		Recorded:     revocation.List(a.Status.Revocations),
 		Signed:       ptr.Deref(s.Claims, jwt.AccountClaims{}).Revocations,

@@ -164,3 +164,35 @@ func TestPhase(t *testing.T) {
 		}
 	}
 }
+
+func TestRevokedKeyIsNeverIssuedAgain(t *testing.T) {
+	s, seen := newState(keys.Credentials{}), map[string]bool{}
+	for _, revoke := range []func(key string){
+		func(key string) { s.journal(key, s.Now) },
+		func(key string) { s.Claims.Revoke(key) },
+		func(string) { s.User.Status.ReplacedKeys, s.Claims.Revocations = nil, jwt.RevocationList{jwt.All: 5} },
+		func(string) { s.User.Namespace = "other" },
+		func(string) {},
+	} {
+		key, err := s.NextKey(keys.Signers{signer})
+		again, _ := s.NextKey(keys.Signers{signer})
+		if err != nil || seen[key.Public] || again.Public != key.Public {
+			t.Fatalf("key %d: repeated %t, stable %t, %v", len(seen), seen[key.Public], again.Public == key.Public, err)
+		}
+		seen[key.Public] = true
+		revoke(key.Public)
+	}
+	restored := issue(signer)
+	if s.Claims.Revoke(jwt.All); s.KeepsKey(restored) {
+		t.Error("an unrecorded key with a revoked JWT was kept")
+	}
+}
+
+func TestUpgradeOfAPresetRevokesNothing(t *testing.T) {
+	key, spec := newKey(nkeys.PrefixByteUser), v1beta1.NatsUserSpec{Preset: v1beta1.PresetClusterController}
+	old, _ := claims.User("u", key.Public, signer.Public, spec)
+	old.Pub.Allow.Add("$SYS.REQ.SERVER.PING.STATSZ")
+	if token, _ := old.Encode(signer.Pair); revocation.Narrowed(spec, key.Public, token) {
+		t.Error("a subject that the preset used to have counts as reduced access")
+	}
+}

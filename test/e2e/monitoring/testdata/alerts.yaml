@@ -144,6 +144,9 @@ tests:
         values: 1+0x15
       - series: nats_operator_condition{name="k", kind="NatsUser", type="Ready", status="False", reason="Revoking"}
         values: 1+0x15
+      - series: nats_operator_condition{name="restored", kind="NatsAccount", type="HistoryLost",
+          status="True", reason="RecordsMissing"}
+        values: 1+0x15
     promql_expr_test:
       - expr: *firing
         eval_time: 0m
@@ -168,6 +171,7 @@ tests:
           - {labels: '{alertname="NatsJetStreamResourceNotReady", name="i"}', value: 1}
           - {labels: '{alertname="NatsAccountNotDistributed", name="j"}', value: 1}
           - {labels: '{alertname="NatsAuthResourceNotReady", name="k"}', value: 1}
+          - {labels: '{alertname="NatsAuthHistoryLost", name="restored"}', value: 1}
 
   - name: An evacuation may take hours
     interval: 1m

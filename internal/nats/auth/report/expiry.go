@@ -1,4 +1,4 @@
-package controller
+package report
 
 import (
 	"sync"
@@ -13,14 +13,17 @@ var expiryMetric = prometheus.NewDesc("nats_operator_account_jwt_expiry_seconds"
 	"Seconds until the account's current JWT expires. Absent if it never expires.",
 	[]string{"kind", "namespace", "name"}, nil)
 
-// An expiryCollector computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
-type expiryCollector struct {
+// Expiry computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
+type Expiry struct {
 	mu    sync.Mutex
 	times map[refs.ID]int64
 }
 
-// set records an expiry in Unix seconds. Zero removes the series.
-func (c *expiryCollector) set(id refs.ID, expires int64) {
+// NewExpiry returns a collector without series.
+func NewExpiry() *Expiry { return &Expiry{times: map[refs.ID]int64{}} }
+
+// Set records an expiry in Unix seconds. Zero removes the series.
+func (c *Expiry) Set(id refs.ID, expires int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if expires == 0 {
@@ -31,12 +34,12 @@ func (c *expiryCollector) set(id refs.ID, expires int64) {
 }
 
 // Describe implements prometheus.Collector.
-func (c *expiryCollector) Describe(descriptions chan<- *prometheus.Desc) {
+func (c *Expiry) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- expiryMetric
 }
 
 // Collect implements prometheus.Collector.
-func (c *expiryCollector) Collect(found chan<- prometheus.Metric) {
+func (c *Expiry) Collect(found chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, expires := range c.times {

@@ -1,4 +1,5 @@
-package controller
+// Package report contains the conditions, event rules and metrics that the auth kinds share.
+package report
 
 import (
 	"cmp"
@@ -19,35 +20,37 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
-func untilNextSecond(s *resource.Session) time.Duration {
+// UntilNextSecond returns the delay after which a JWT gets a later time of issue.
+func UntilNextSecond(s *resource.Session) time.Duration {
 	return time.Second - time.Duration(s.Clock.Now().Nanosecond())
 }
 
-// explain postpones a reconcile that needs a second JWT within one second.
-func explain(s *resource.Session) func(error) error {
+// Explain postpones a reconcile that needs a second JWT within one second.
+func Explain(s *resource.Session) func(error) error {
 	return func(err error) error {
 		if errors.Is(err, claims.ErrSameSecond) {
-			return resource.Skip(untilNextSecond(s), err.Error())
+			return resource.Skip(UntilNextSecond(s), err.Error())
 		}
 		return err
 	}
 }
 
-// retryIf selects the retry period instead of the resync period.
-func retryIf(s *resource.Session, waiting bool) {
+// RetryIf selects the retry period instead of the resync period.
+func RetryIf(s *resource.Session, waiting bool) {
 	if waiting {
 		s.RequeueAfter(s.RetryPeriod)
 	}
 }
 
-func setUnknown(s *resource.Session, conditionType, reason, message string) {
+// SetUnknown sets a condition to Unknown.
+func SetUnknown(s *resource.Session, conditionType, reason, message string) {
 	s.SetConditions(metav1.Condition{
 		Type: conditionType, Status: metav1.ConditionUnknown, Reason: reason, Message: message,
 	})
 }
 
-// copyCondition repeats a condition of another object, or removes it if that object lacks it.
-func copyCondition(s *resource.Session, conditionType string, from metav1.Condition) {
+// CopyCondition repeats a condition of another object, or removes it if that object lacks it.
+func CopyCondition(s *resource.Session, conditionType string, from metav1.Condition) {
 	if from.ObservedGeneration = 0; from.Type == "" {
 		s.RemoveConditions(conditionType)
 	} else {
@@ -55,8 +58,8 @@ func copyCondition(s *resource.Session, conditionType string, from metav1.Condit
 	}
 }
 
-// setReferences sets ReferencesResolved from the result of resolving a reference, which it returns.
-func setReferences(s *resource.Session, err error) error {
+// SetReferences sets ReferencesResolved from the result of resolving a reference, which it returns.
+func SetReferences(s *resource.Session, err error) error {
 	reason, message := v1beta1.ReasonResolved, ""
 	if refs.IsDenied(err) {
 		reason, message = v1beta1.ReasonNoGrant, err.Error()
@@ -67,8 +70,8 @@ func setReferences(s *resource.Session, err error) error {
 	return err
 }
 
-// setRetiring sets RetiringKeysInUse from the names of the objects that still depend on a retiring key.
-func setRetiring(s *resource.Session, dependents []string) {
+// SetRetiring sets RetiringKeysInUse from the names of the objects that still depend on a retiring key.
+func SetRetiring(s *resource.Session, dependents []string) {
 	reason, message := v1beta1.ReasonNoneInUse, ""
 	if slices.Sort(dependents); len(dependents) > 0 {
 		reason, message = v1beta1.ReasonInUse, fmt.Sprintf(
@@ -76,11 +79,11 @@ func setRetiring(s *resource.Session, dependents []string) {
 			len(dependents), msgfmt.Names(dependents))
 	}
 	s.SetCondition(v1beta1.ConditionRetiringKeysInUse, len(dependents) > 0, reason, message)
-	retryIf(s, len(dependents) > 0)
+	RetryIf(s, len(dependents) > 0)
 }
 
-// findCondition returns the condition of the given type, or the zero value.
-func findCondition(conditions []metav1.Condition, conditionType string) metav1.Condition {
+// FindCondition returns the condition of the given type, or the zero value.
+func FindCondition(conditions []metav1.Condition, conditionType string) metav1.Condition {
 	return ptr.Deref(meta.FindStatusCondition(conditions, conditionType), metav1.Condition{})
 }
 
@@ -90,15 +93,15 @@ var progressReasons = []string{
 	v1beta1.ReasonNoSystemConnection,
 }
 
-// eventRules selects the conditions that are or were abnormal, so that creating a valid object emits no event.
-func eventRules(previous, next []metav1.Condition) (rules events.Rules) {
+// EventRules selects the conditions that are or were abnormal, so that creating a valid object emits no event.
+func EventRules(previous, next []metav1.Condition) (rules events.Rules) {
 	for _, abnormal := range []metav1.Condition{
 		{Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse},
 		{Type: v1beta1.ConditionDistributed, Status: metav1.ConditionFalse},
 		{Type: v1beta1.ConditionRetiringKeysInUse, Status: metav1.ConditionTrue},
 	} {
-		after := findCondition(next, abnormal.Type)
-		if after.Status == abnormal.Status || findCondition(previous, abnormal.Type).Status == abnormal.Status {
+		after := FindCondition(next, abnormal.Type)
+		if after.Status == abnormal.Status || FindCondition(previous, abnormal.Type).Status == abnormal.Status {
 			rules.Types = append(rules.Types, abnormal.Type)
 		}
 		failing := after.Status == metav1.ConditionFalse && after.Status == abnormal.Status

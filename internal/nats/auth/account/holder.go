@@ -1,0 +1,104 @@
+package account
+
+import (
+	"strings"
+
+	"github.com/nats-io/jwt/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+)
+
+func (s *State) uid() string { return string(s.Object.GetUID()) }
+
+func (s *State) marker() claims.Marker {
+	return claims.Marker{ID: s.OwnerID.String(), Namespace: s.Object.GetNamespace(), Holder: s.uid()}
+}
+
+// foreignJWT returns the servers' newest JWT that the controller signed for another object, or nil.
+func (s *State) foreignJWT() (newest *jwt.AccountClaims) {
+	for _, other := range s.OnServers {
+		foreign := claims.IsManaged(other) && claims.MarkerOf(other).Holder != s.uid()
+		if foreign && (newest == nil || other.IssuedAt > newest.IssuedAt) {
+			newest = other
+		}
+	}
+	return newest
+}
+
+// WasSignedBefore reports whether a server has a JWT from an earlier incarnation of the account.
+func (s *State) WasSignedBefore() bool { return s.foreignJWT() != nil }
+
+// CheckTenant returns a problem if the account names a public key, without having its seed, that another namespace
+// used. recorded is that namespace according to the NatsOperator, if it knows. Its own namespace can take any key.
+func (s *State) CheckTenant(key, recorded string) error {
+	own := s.Object.GetNamespace()
+	if s.Spec.PublicKey == "" || own == s.Operator().Namespace {
+		return nil
+	}
+	for _, namespace := range []string{recorded, claims.MarkerOf(s.foreignJWT()).Namespace} {
+		if namespace != "" && namespace != own {
+			return resource.Waiting(v1beta1.ReasonPublicKeyInUse,
+				"The key %s belongs to an account of namespace %s. Use another key, or supply its identity seed.",
+				key, namespace)
+		}
+	}
+	return nil
+}
+
+// CheckHolder returns a problem if a copy of the account or another installation has it on the servers. observed is
+// false if the servers were not queried, in which case the previous result stands.
+func (s *State) CheckHolder(observed bool) error {
+	holder := &s.Status.Holder
+	if holder.UID != s.uid() {
+		*holder = v1beta1.Holder{} // restored with the status
+	}
+	reclaim, identity := s.Object.GetAnnotations()[owner.AnnotationReclaim], s.OwnerID.Of(s.ID().Kind, s.Object)
+	if observed {
+		s.decideHolder(reclaim)
+	}
+	switch by := holder.DisplacedBy; {
+	case !s.IsDisplaced():
+		return nil
+	case holder.Since == nil:
+		return resource.Stalled(v1beta1.ReasonDisplaced,
+			"An installation with another owner ID manages this account on the servers, so this one changes and deletes "+
+				"nothing. To take it over, run: kubectl annotate %s %s -n %s --overwrite %s=%s",
+			strings.ToLower(identity.Kind), identity.Name, identity.Namespace, owner.AnnotationReclaim, by)
+	default:
+		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", identity.DisplacedMessage("its account", by))
+	}
+}
+
+func (s *State) decideHolder(reclaim string) {
+	holder, foreign := &s.Status.Holder, s.foreignJWT()
+	marked := claims.MarkerOf(foreign)
+	// A server that was away can have a JWT from before this object took the account.
+	if holder.DisplacedBy = ""; marked.Holder == "" || holder.Since != nil && foreign.IssuedAt <= holder.Since.Unix() {
+		return
+	}
+	marked.Holder = msgfmt.Truncate(marked.Holder, 64)
+	verdict := owner.Claim{
+		Identity: s.OwnerID.String(), Holder: s.uid(), MarkedIdentity: marked.ID, MarkedHolder: marked.Holder,
+		HasHeld: holder.Since != nil, Reclaim: reclaim,
+	}.Verdict()
+	if verdict == owner.Reclaimable || reclaim == marked.Holder {
+		*holder = v1beta1.Holder{}
+		return
+	}
+	holder.UID, holder.DisplacedBy = s.uid(), marked.Holder
+}
+
+// Hold records that a server has accepted the current JWT, and reports whether that took the account from an earlier
+// incarnation or a copy.
+func (s *State) Hold() (reclaimed bool) {
+	if s.Status.Holder.Since != nil {
+		return false
+	}
+	s.Status.Holder = v1beta1.Holder{UID: s.uid(), Since: new(metav1.Unix(s.Current.IssuedAt, 0))}
+	return claims.MarkerOf(s.foreignJWT()).Holder != ""
+}

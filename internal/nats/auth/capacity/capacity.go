@@ -1,0 +1,209 @@
+// Package capacity keeps the JetStream storage limits of accounts within what a standalone server can reserve.
+//
+// Such a server stores any account JWT. When it starts, it enables JetStream for an account only if the limits of all
+// accounts fit, and it never becomes ready if that fails for an account with streams. Clusters make no such check.
+package capacity
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/api/resource"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+)
+
+const (
+	cacheSize = 8192
+	cacheTTL  = time.Hour
+)
+
+// storage is an amount of memory and of disk space, in bytes.
+type storage [2]int64
+
+var fields = [...]string{"memoryStorage", "diskStorage"}
+
+// plus ignores negative amounts, which mean unlimited, and does not overflow.
+func (s storage) plus(other storage) storage {
+	for i := range s {
+		s[i] += min(max(other[i], 0), math.MaxInt64-s[i])
+	}
+	return s
+}
+
+func (s storage) exceeds(other storage) bool { return s[0] > other[0] || s[1] > other[1] }
+
+// limitsOf returns the sum of an account's limits over its tiers. The account may be nil.
+func limitsOf(account *jwt.AccountClaims) (sum storage) {
+	if account == nil {
+		return sum
+	}
+	for _, tier := range account.Limits.JetStreamTieredLimits {
+		sum = sum.plus(storage{tier.MemoryStorage, tier.DiskStorage})
+	}
+	return sum.plus(storage{account.Limits.MemoryStorage, account.Limits.DiskStorage})
+}
+
+// decide compares an account's limits with the server's total, of which others is reserved. It returns a problem if
+// they do not fit, and reports whether the previous limits must stay.
+func decide(previous, wanted, others, total storage) (refused bool, problem error) {
+	size := func(bytes int64) string { return resource.NewQuantity(bytes, resource.BinarySI).String() }
+	for i, field := range fields {
+		free := max(total[i]-others[i], 0)
+		if wanted[i] <= free || refused {
+			continue
+		}
+		state := "The limit is in effect, so the server may not start again."
+		if refused = wanted[i] > previous[i]; refused {
+			state = "The previous JetStream limits apply."
+		}
+		problem = kitresource.Waiting(v1beta1.ReasonLimitsExceedServer,
+			"The account's %s is %s, but the standalone server has %s, of which other accounts leave %s. %s "+
+				"Lower or remove limits, or give the server more storage.",
+			field, size(wanted[i]), size(total[i]), size(free), state)
+	}
+	return refused, problem
+}
+
+// A Checker is safe for concurrent use.
+type Checker struct {
+	cache  client.Reader
+	roster *resolver.Roster
+	// raising serializes the accounts that take more storage.
+	raising sync.Mutex
+	// limits saves decoding the JWT of every account for each of them.
+	limits *utilcache.LRUExpireCache
+}
+
+// NewChecker returns a Checker.
+func NewChecker(cache client.Reader, roster *resolver.Roster) *Checker {
+	return &Checker{cache: cache, roster: roster, limits: utilcache.NewLRUExpireCache(cacheSize)}
+}
+
+// Reserve returns a problem if the limits in wanted do not fit, and keeps the previous limits in wanted if the new
+// ones are higher. connected is true if the JWT can be pushed now. Call release after storing the JWT.
+func (c *Checker) Reserve(
+	ctx context.Context, s *account.State, wanted *jwt.AccountClaims, connected bool,
+) (release func(), problem error) {
+	previous, limits := inEffect(s), limitsOf(wanted)
+	raises := limits.exceeds(limitsOf(previous))
+	if release = func() {}; limits == (storage{}) || !connected && (s.IsRecovering() || !raises) {
+		return release, nil
+	}
+	if raises {
+		c.raising.Lock()
+		release = c.raising.Unlock
+	}
+	refused, problem := c.check(ctx, s, limitsOf(previous), limits, connected)
+	if problem != nil && kitresource.ReasonOf(problem) == "" {
+		if refused = raises; !refused {
+			return release, nil
+		}
+		problem = kitresource.Waiting(v1beta1.ReasonObservationFailed, "The higher JetStream limits apply when the "+
+			"servers confirm that they have the storage (%v). Check the Distributed condition.", problem)
+	}
+	if refused {
+		claims.CopyJetStreamLimits(wanted, previous)
+	}
+	return release, problem
+}
+
+// inEffect returns the claims that the servers have, which allow nothing if they do not have the account.
+func inEffect(s *account.State) *jwt.AccountClaims {
+	switch {
+	case !s.IsRecovering():
+		return s.Current
+	case len(s.OnServers) > 0:
+		return s.OnServers[len(s.OnServers)-1]
+	}
+	return &jwt.AccountClaims{}
+}
+
+func (c *Checker) check(
+	ctx context.Context, s *account.State, previous, wanted storage, connected bool,
+) (refused bool, _ error) {
+	servers, err := c.roster.Servers(ctx)
+	if err != nil || !connected {
+		return false, errNotConnected
+	}
+	server, standalone := servers.Standalone()
+	if !standalone {
+		return false, nil
+	}
+	others, managed, err := c.managedLimits(ctx, s)
+	if err == nil && wanted.exceeds(previous) {
+		others, err = addUnmanaged(ctx, servers, others, managed)
+	}
+	if err != nil {
+		return false, err
+	}
+	// The limits must also fit next to the streams of the accounts that the server loads earlier.
+	total := storage{server.Config.Memory, server.Config.Disk}
+	streams := storage{}.plus(storage{int64(server.Stats.Memory), int64(server.Stats.Disk)}) //nolint:gosec // plus checks
+	if streams.plus(wanted).exceeds(total) {
+		own, _ := servers.Streams(ctx, s.Status.PublicKey, false) // a server that lacks the account has none
+		streams = without(streams, own)
+		others = storage{max(others[0], streams[0]), max(others[1], streams[1])}
+	}
+	return decide(previous, wanted, others, total)
+}
+
+var errNotConnected = errors.New("they cannot be queried")
+
+func without(reserved storage, streams []claims.Stream) storage {
+	for _, stream := range streams {
+		if size := max(stream.Config.MaxBytes, 0); stream.Config.Storage == "memory" {
+			reserved[0] -= size
+		} else {
+			reserved[1] -= size
+		}
+	}
+	return reserved
+}
+
+// managedLimits returns the limits of the other NatsAccounts that may be on the servers, and the keys that it covers.
+func (c *Checker) managedLimits(ctx context.Context, s *account.State) (sum storage, _ sets.Set[string], _ error) {
+	siblings, err := refs.ListAccounts(ctx, c.cache, refs.To(s.Operator()))
+	managed := sets.New(s.Status.PublicKey)
+	for _, sibling := range siblings {
+		status := sibling.Status
+		if sibling.JWT == "" || sibling.Is(v1beta1.ConditionRevocationsUnrecovered) || managed.Has(status.PublicKey) {
+			continue
+		}
+		cached, _ := c.limits.Get(status.JWTHash)
+		limits, found := cached.(storage)
+		if !found {
+			limits = limitsOf(claims.DecodeAccount(sibling.JWT, status.PublicKey))
+			c.limits.Add(status.JWTHash, limits, cacheTTL)
+		}
+		sum, managed = sum.plus(limits), managed.Insert(status.PublicKey)
+	}
+	return sum, managed, err
+}
+
+// addUnmanaged adds the limits of the server's other accounts, such as disabled ones.
+func addUnmanaged(
+	ctx context.Context, servers *resolver.Servers, sum storage, managed sets.Set[string],
+) (storage, error) {
+	loaded, err := servers.JetStreamAccounts(ctx)
+	for key := range sets.New(loaded...).Difference(managed) {
+		stored, err := servers.Lookup(ctx, key)
+		if err != nil {
+			return sum, err
+		}
+		sum = sum.plus(limitsOf(claims.DecodeAccount(stored.JWTs[0], key))) // a successful lookup has a reply
+	}
+	return sum, err
+}

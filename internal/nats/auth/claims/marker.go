@@ -1,0 +1,43 @@
+package claims
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nats-io/jwt/v2"
+)
+
+const (
+	// managedTag distinguishes the controller's account JWTs from those that it adopts.
+	managedTag = "managed-by:holdfast"
+	// markerTag is followed by ID/NAMESPACE/HOLDER.
+	markerTag = "holdfast-owner:"
+)
+
+// IsManaged reports whether the controller signed an account JWT.
+func IsManaged(account *jwt.AccountClaims) bool { return account.Tags.Contains(managedTag) }
+
+// A Marker names the installation, namespace and object UID that an account JWT was signed for.
+type Marker struct{ ID, Namespace, Holder string }
+
+// MarkerOf returns the marker of an account, which may be nil, or the zero value.
+func MarkerOf(account *jwt.AccountClaims) Marker {
+	if account == nil {
+		return Marker{}
+	}
+	for _, tag := range account.Tags {
+		text, found := strings.CutPrefix(tag, markerTag)
+		if parts := strings.Split(text, "/"); found && len(parts) == 3 {
+			return Marker{ID: parts[0], Namespace: parts[1], Holder: parts[2]}
+		}
+	}
+	return Marker{}
+}
+
+// Set replaces the marker of an account. It does not modify tags that the claims share with others.
+func (m Marker) Set(account *jwt.AccountClaims) {
+	isMarker := func(tag string) bool { return strings.HasPrefix(tag, markerTag) }
+	if account.Tags = slices.DeleteFunc(slices.Clone(account.Tags), isMarker); m != (Marker{}) {
+		account.Tags = append(account.Tags, markerTag+m.ID+"/"+m.Namespace+"/"+m.Holder)
+	}
+}

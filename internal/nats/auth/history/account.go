@@ -1,0 +1,186 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// maxWitnesses is the number of users whose Secrets are searched for an account's earlier identity.
+const maxWitnesses = 16
+
+// Issued returns the record of an account, without a request unless this process has not seen it.
+func (k *Keeper) Issued(ctx context.Context, view refs.Account) (record.Record, error) {
+	found, err := k.store.Cached(ctx, view.Object)
+	if key := view.Status.PublicKey; key != "" && found.PublicKey != key {
+		return record.Record{}, err
+	}
+	return found, err
+}
+
+// Archive updates the revocations in the record of an account that no longer exists, if it left one.
+func (k *Keeper) Archive(
+	ctx context.Context, id refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
+) error {
+	object := refs.EmptyAccount(id.Kind)
+	object.SetNamespace(id.Namespace)
+	object.SetName(id.Name)
+	stored, err := k.store.Load(ctx, object)
+	if err != nil || !stored.HasSecret {
+		return err
+	}
+	next := stored.Record
+	next.Revocations = update(slices.Clone(next.Revocations))
+	return resource.IgnoreProblem(k.store.Save(ctx, stored, next))
+}
+
+// HasUser reports whether the record has a key of the user.
+func (b *Book) HasUser(user *v1beta1.NatsUser) bool {
+	return len(b.next.KeysOf(record.UserOwner(user))) > 0
+}
+
+// ReviewUsers adds the recorded revocations to the state, and requests those of the keys that lost their users.
+func (b *Book) ReviewUsers(s *account.State, users []v1beta1.NatsUser, denied map[string]bool) {
+	var due []revocation.Request
+	s.Archived = b.next.Revocations
+	b.review, due = record.ReviewUsers(b.next.Keys, record.Users{
+		Items: users, Denied: denied, Requests: s.Requests,
+		Revoked: revocation.List(slices.Concat(s.Status.Revocations, s.Archived)),
+	}, b.grace())
+	s.Requests = append(s.Requests, due...)
+}
+
+// AccountKeys reads or generates the keys of an account.
+func (b *Book) AccountKeys(
+	ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, users []v1beta1.NatsUser,
+) (keys.Set, error) {
+	set, reset, err := b.ensureKeys(ctx, keys.OwnerOf(b.object), func(ctx context.Context, id string) ([]string, error) {
+		known, err := b.knownToOperator(ctx, s.Account, operator, id)
+		if id != "" && b.keeper.hasSigningKeys(ctx, id) {
+			known = append(known, id)
+		}
+		issued, unread := b.knownToUsers(ctx, users)
+		return append(known, issued...), cmp.Or(err, unread)
+	})
+	if reset {
+		s.Archived, s.Requests = nil, nil // the users repeat their requests in the next reconcile
+	}
+	return set, err
+}
+
+// knownToOperator returns the account's keys that are still on the servers. A disabled account has no signing key.
+func (b *Book) knownToOperator(
+	ctx context.Context, view refs.Account, operator *v1beta1.NatsOperator, identity string,
+) (known []string, err error) {
+	if view.IsSystem {
+		if system := operator.Status.SystemAccount; system.JWT != "" && system.Name == view.ID().Name {
+			known = append(known, system.PublicKey)
+		}
+		return known, nil
+	}
+	parent, err := b.keeper.store.Cached(ctx, operator)
+	return slices.DeleteFunc(parent.KeysOf(record.AccountOwner(b.object)), func(key string) bool {
+		removal := parent.Keys[key].Removal
+		return removal != nil && (identity != "" || removal.State != v1beta1.DeletedAccountDisabled)
+	}), err
+}
+
+// knownToUsers returns the accounts that the users' Secrets are for. Other namespaces could forge them.
+func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) (known []string, _ error) {
+	read := 0
+	for i := 0; i < len(users) && read < maxWitnesses; i++ {
+		if user := &users[i]; user.Namespace == b.object.GetNamespace() {
+			read++
+			creds, err := b.keeper.keys.ReadCredentials(ctx, b.session.OwnerID, user)
+			if resource.IgnoreProblem(err) != nil {
+				return nil, err
+			} else if key := creds.Account(); err == nil && key != "" {
+				known = append(known, key)
+			}
+		}
+	}
+	slices.Sort(known)
+	return known, nil
+}
+
+// lookup returns the newest JWT that a server has for an account, or nil, and reports whether every server replied.
+func (k *Keeper) lookup(ctx context.Context, key string) (newest *jwt.AccountClaims, complete bool) {
+	servers, err := k.roster.Servers(ctx)
+	if err != nil {
+		return nil, false
+	}
+	stored, _ := servers.Lookup(ctx, key) // an error makes it incomplete
+	for _, token := range stored.JWTs {
+		if found := claims.DecodeAccount(token, key); found != nil && (newest == nil || found.IssuedAt > newest.IssuedAt) {
+			newest = found
+		}
+	}
+	return newest, stored.Complete
+}
+
+// hasSigningKeys reports whether a server has a JWT with signing keys that the controller signed for the account.
+func (k *Keeper) hasSigningKeys(ctx context.Context, key string) bool {
+	signed, _ := k.lookup(ctx, key)
+	return signed != nil && claims.IsManaged(signed) && len(signed.SigningKeys) > 0
+}
+
+// Admit returns a problem if a NatsAccount may not have the key, because another tenant had it or its namespace has
+// too many accounts.
+func (b *Book) Admit(ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, key string) error {
+	if s.Status.Distribution != nil {
+		return nil
+	}
+	parent, err := b.keeper.store.Cached(ctx, operator)
+	entry, recorded := parent.Keys[key]
+	if gap := &b.next.Gap; recorded && b.isNew && gap.Holder != "" {
+		gap.Reason = cmp.Or(gap.Reason, v1beta1.ReasonRecordsMissing)
+	}
+	if err := cmp.Or(err, s.CheckTenant(key, entry.Namespace())); err != nil || !b.isNew {
+		return err
+	}
+	siblings, err := refs.ListAccounts(ctx, b.session.Client, refs.To(s.Operator()))
+	return cmp.Or(err, s.CheckQuota(key, siblings, operator.Status.DeletedAccounts))
+}
+
+// SaveAccount writes the account's record. operator is the identity of its NATS operator, if it has one.
+func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator string) error {
+	next, status := &b.next, s.Status
+	if b.isReturning && b.stored.IsCopy && next.Gap.Reason != v1beta1.ReasonRecordsMissing {
+		next.Gap = record.Gap{Reason: v1beta1.ReasonRecordsRestored, Holder: b.uid(), SigningKeys: next.SigningKeys}
+	}
+	next.Gap = reviewGap(next.Gap, s.WasSignedBefore(), !s.IsRecovering())
+	next.Keys, next.Operator = b.review.Keys, cmp.Or(operator, next.Operator)
+	next.Revocations, _ = revocation.Compact(s.Revocations(status.SigningKeys), revocation.Limit, b.session.Clock.Now())
+	if err := b.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil || status.PublicKey == "" {
+		return err
+	}
+	if orphaned := b.review.Orphaned; len(orphaned) > 0 {
+		b.session.Events.Warning(b.object, nil, "OrphanRevoked", "Revoke", fmt.Sprintf(
+			"Revoking %d keys whose NatsUsers no longer exist: %s.", len(orphaned), msgfmt.Names(orphaned)))
+	}
+	return nil
+}
+
+// reviewGap applies what the servers showed. An earlier JWT has all revocations, but does not list the issued keys.
+func reviewGap(gap record.Gap, signedBefore, compared bool) record.Gap {
+	switch undecided := gap.Holder != "" && gap.Reason == ""; {
+	case undecided && signedBefore:
+		gap.Reason = v1beta1.ReasonRecordsMissing
+	case undecided && compared, gap.Reason == v1beta1.ReasonRecordsRestored && signedBefore:
+		return record.Gap{}
+	}
+	return gap
+}

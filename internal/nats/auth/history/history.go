@@ -1,0 +1,185 @@
+// Package history connects the reconcilers of accounts and NatsOperators with their records. It restores what a status
+// lost, withdraws the keys whose objects did not return, and keeps lost seeds from being replaced silently.
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+)
+
+// A Keeper opens records. It is safe for concurrent use.
+type Keeper struct {
+	keys   *keys.Store
+	store  *record.Store
+	roster *resolver.Roster
+	grace  time.Duration
+}
+
+// NewKeeper returns a Keeper. grace is how long a recorded key stays valid without its object.
+func NewKeeper(secrets *keys.Store, writer client.Client, roster *resolver.Roster, grace time.Duration) *Keeper {
+	return &Keeper{keys: secrets, store: record.NewStore(secrets, writer), roster: roster, grace: grace}
+}
+
+// A Book is the record of one account or NatsOperator during one reconcile.
+type Book struct {
+	keeper  *Keeper
+	session *resource.Session
+	object  client.Object
+
+	stored record.Stored
+	// unread is the error of reading the record. Revocations must go ahead without it.
+	unread error
+	next   record.Record
+	review record.Review
+	// isNew is true if the status had no key. isReturning is true if the record is older than the status.
+	isNew, isReturning bool
+}
+
+// Open reads the record of an account or NatsOperator.
+func (k *Keeper) Open(ctx context.Context, s *resource.Session, object client.Object) *Book {
+	b, key := &Book{keeper: k, session: s, object: object}, keys.OwnerOf(object).Recorded
+	b.stored, b.unread = k.store.Load(ctx, object)
+	b.isNew = key == ""
+	if !b.stored.Exists() || cmp.Or(key, b.stored.PublicKey) == b.stored.PublicKey {
+		b.next, b.isReturning = b.stored.Record, b.stored.Exists() && (b.isNew || b.stored.Holder != b.uid())
+	}
+	return b
+}
+
+func (b *Book) uid() string { return string(b.object.GetUID()) }
+
+func (b *Book) grace() record.Grace {
+	return record.Grace{Now: b.session.Clock.Now(), Created: b.object.GetCreationTimestamp().Time, Period: b.keeper.grace}
+}
+
+func (b *Book) annotate(key, value string) string {
+	id := refs.Of(b.object)
+	return fmt.Sprintf("kubectl annotate %s %s -n %s --overwrite %s=%s",
+		strings.ToLower(id.Kind), id.Name, id.Namespace, key, value)
+}
+
+func (b *Book) mayReplace(key string) bool {
+	return b.object.GetAnnotations()[v1beta1.AnnotationReplaceKey] == key
+}
+
+// A witness returns the identities under which other objects or the servers know an owner. identity is empty if the
+// owner has none yet. Otherwise, the witness returns it only if the owner had a signing key.
+type witness func(ctx context.Context, identity string) ([]string, error)
+
+// ensureKeys reads or generates the owner's keys. For an owner without a status, it generates no seed that replaces a
+// lost one, and it reports whether it discarded the record of another identity.
+func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (_ keys.Set, reset bool, _ error) {
+	if owner.ID = b.session.OwnerID; !b.isNew {
+		set, err := b.keeper.keys.Ensure(ctx, owner)
+		return set, false, err
+	} else if b.unread != nil {
+		return keys.Set{}, false, b.unread
+	}
+	owner.BeforeGenerate = func(ctx context.Context, secret, identity string) error {
+		known, err := others(ctx, identity)
+		return cmp.Or(b.checkLost(secret, identity, known), err)
+	}
+	set, err := b.keeper.keys.Ensure(ctx, owner)
+	if err != nil {
+		return set, false, err
+	}
+	if old := b.next.PublicKey; old != "" && old != set.Identity.Public {
+		if len(b.next.Keys)+len(b.next.Revocations) > 0 && !b.mayReplace(old) {
+			return keys.Set{}, false, resource.Stalled(v1beta1.ReasonInvalidKeys,
+				"An earlier object of this name had the identity %s. Restore that key, or discard its records: %s",
+				old, b.annotate(v1beta1.AnnotationReplaceKey, old))
+		}
+		b.next, b.review, reset = record.Record{}, record.Review{}, true
+	}
+	if b.next.PublicKey == "" && (set.IsInherited() || owner.IsAdopted()) {
+		if b.next.Gap = (record.Gap{Holder: b.uid(), SigningKeys: set.Signers.Public()}); set.IsInherited() {
+			b.next.Gap.Reason = v1beta1.ReasonRecordsMissing
+		}
+	}
+	return set, reset, nil
+}
+
+// checkLost returns a problem if the seed that is about to be generated existed before.
+func (b *Book) checkLost(secret, identity string, known []string) error {
+	if b.stored.Exists() && (identity == "" || len(b.stored.SigningKeys) > 0) {
+		known = append([]string{b.stored.PublicKey}, known...)
+	}
+	switch {
+	case identity != "" && slices.Contains(known, identity):
+		return resource.Stalled(v1beta1.ReasonSeedLost,
+			"Secret %s is missing, but %s already had a signing key. Restore it from a backup, "+
+				"or set spec.keys.signing to a new key, which replaces every JWT that the lost key signed.", secret, identity)
+	case identity == "" && len(known) > 0 && !slices.ContainsFunc(known, b.mayReplace):
+		return resource.Stalled(v1beta1.ReasonSeedLost,
+			"Secret %s is missing, but an earlier object of this name had the identity %s. Restore it from a backup. "+
+				"To start again without its credentials and streams, run: %s",
+			secret, known[0], b.annotate(v1beta1.AnnotationReplaceKey, known[0]))
+	}
+	return nil
+}
+
+// save writes the record and reports its conditions. subject is "users" or "accounts".
+func (b *Book) save(ctx context.Context, key string, signingKeys []string, subject string) error {
+	if key == "" || b.unread != nil {
+		return b.unread
+	}
+	next := &b.next
+	if next.PublicKey, next.Holder = key, b.uid(); len(signingKeys) > 0 {
+		next.SigningKeys = signingKeys
+	}
+	rotated := len(signingKeys) > 0 && !sets.New(signingKeys...).HasAny(next.Gap.SigningKeys...)
+	if rotated || b.object.GetAnnotations()[v1beta1.AnnotationAcknowledgeHistoryLost] == next.Gap.Holder {
+		next.Gap = record.Gap{}
+	}
+	b.reportGap(subject)
+	b.reportOrphans(subject)
+	return b.keeper.store.Save(ctx, b.stored, *next)
+}
+
+func (b *Book) reportGap(subject string) {
+	name, reason, message := keys.OwnerOf(b.object).Generated().Records, b.next.Gap.Reason, ""
+	way := "Rotate the signing key, or accept that: " +
+		b.annotate(v1beta1.AnnotationAcknowledgeHistoryLost, msgfmt.Truncate(b.next.Gap.Holder, 64))
+	switch {
+	case reason == v1beta1.ReasonRecordsMissing:
+		message = fmt.Sprintf("The keys were used before, but Secret %s was not restored, so %s that no longer exist "+
+			"may be valid. %s", name, subject, way)
+	case reason == v1beta1.ReasonRecordsRestored:
+		message = fmt.Sprintf("Secret %s is from a backup, and no server has shown an earlier JWT, so users that were "+
+			"deleted after the backup may be valid. %s", name, way)
+	case b.review.Omitted > 0:
+		reason, message = v1beta1.ReasonRecordsFull, fmt.Sprintf("Secret %s lists only %d %s. The others stay valid if "+
+			"their objects are lost. Delete the %[3]s that you do not need.", name, record.MaxKeys, subject)
+	default:
+		b.session.RemoveConditions(v1beta1.ConditionHistoryLost)
+		return
+	}
+	b.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, message)
+}
+
+func (b *Book) reportOrphans(subject string) {
+	waiting, deadline := b.review.Waiting, b.review.Deadline
+	if len(waiting) == 0 {
+		b.session.RemoveConditions(v1beta1.ConditionOrphanedKeys)
+		return
+	}
+	b.session.RequeueAfter(deadline.Sub(b.session.Clock.Now()))
+	b.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, fmt.Sprintf(
+		"%d %s have no object: %s. They lose their access from %s on. To keep them, restore their objects.",
+		len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)))
+}

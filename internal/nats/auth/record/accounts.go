@@ -1,0 +1,111 @@
+package record
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+)
+
+// Accounts is the state of a NATS operator's accounts.
+type Accounts struct {
+	Items []refs.Account
+	// Removals is status.deletedAccounts.
+	Removals []v1beta1.DeletedAccount
+	// Lookup returns the servers' newest JWT of an account, or nil. complete is false unless every server replied.
+	Lookup func(key string) (newest *jwt.AccountClaims, complete bool)
+}
+
+func holderOf(uid string) string { return uid[:min(len(uid), 8)] }
+
+// isTaken reports whether a copy or another installation has signed an account during the NatsOperator's lifetime.
+func (a Accounts) isTaken(key string, entry Entry, grace Grace) bool {
+	stored, _ := a.Lookup(key)
+	holder := holderOf(claims.MarkerOf(stored).Holder)
+	return holder != "" && holder != entry.Holder && stored.IssuedAt > grace.Created.Unix()
+}
+
+// Restore returns the entries for a NatsOperator that was recreated or lost its status. It takes over the removals of
+// a restored status. They are all as old as a backup, and an account may have returned and stored data since.
+func Restore(previous map[string]Entry, removals []v1beta1.DeletedAccount) map[string]Entry {
+	next := map[string]Entry{}
+	for key, entry := range previous {
+		entry.Restored = entry.Removal != nil
+		next[key] = entry
+	}
+	for _, removal := range removals {
+		next[removal.PublicKey] = Entry{Owner: next[removal.PublicKey].Owner, Removal: &removal, Restored: true}
+	}
+	return next
+}
+
+// ReviewAccounts returns the next entries of a NATS operator's record, and the removals to add to its status.
+func ReviewAccounts(
+	previous map[string]Entry, accounts Accounts, grace Grace,
+) (review Review, due []v1beta1.DeletedAccount) {
+	review = newReview(previous)
+	unsigned := review.addAccounts(previous, accounts)
+	for _, key := range slices.Sorted(maps.Keys(previous)) {
+		entry := previous[key]
+		_, held := review.Keys[key]
+		claimed, exists := unsigned[entry.Owner]
+		switch {
+		case held || entry.Removal != nil && !entry.Restored: // the status has dropped the removal
+		case exists && cmp.Or(claimed, key) == key:
+			entry.MissingSince = 0
+			review.Keys[key] = entry
+		case entry.Removal != nil:
+			due = append(due, review.resume(entry, accounts, grace)...)
+		case !review.await(key, entry, grace) && !accounts.isTaken(key, entry, grace):
+			review.Orphaned = append(review.Orphaned, key)
+			review.Keys[key] = entry // until the status has the removal
+			due = append(due, v1beta1.DeletedAccount{
+				PublicKey: key, Namespace: entry.Namespace(), State: v1beta1.DeletedAccountDisabled,
+			})
+		}
+	}
+	return review, due
+}
+
+// addAccounts records the accounts that are signed or removed. It returns the keys, by Owner, of the admitted accounts
+// that are not signed.
+func (r *Review) addAccounts(previous map[string]Entry, accounts Accounts) (unsigned map[string]string) {
+	unsigned = map[string]string{}
+	for _, view := range accounts.Items {
+		key, owner := view.Status.PublicKey, AccountOwner(view.Object)
+		switch recorded := previous[key]; {
+		case view.Status.Distribution != nil && key != "", view.JWT != "" && recorded.Owner == owner:
+			r.put(key, Entry{Owner: owner, Holder: holderOf(string(view.Object.GetUID()))}, previous)
+		case view.Condition(v1beta1.ConditionReady).Reason != v1beta1.ReasonReferenceNotPermitted:
+			unsigned[owner] = key
+		}
+	}
+	for _, removal := range accounts.Removals {
+		key := removal.PublicKey
+		r.put(key, Entry{Owner: cmp.Or(r.Keys[key].Owner, previous[key].Owner), Removal: &removal}, previous)
+	}
+	return unsigned
+}
+
+// resume returns a restored removal when it is safe to send. An account that a server has is only disabled.
+func (r *Review) resume(entry Entry, accounts Accounts, grace Grace) []v1beta1.DeletedAccount {
+	removal := *entry.Removal
+	if removal.State != v1beta1.DeletedAccountDisabled {
+		switch stored, complete := accounts.Lookup(removal.PublicKey); {
+		case stored != nil:
+			removal.State, removal.Expires = v1beta1.DeletedAccountDisabled, nil
+		case removal.Expires != nil && grace.Now.After(removal.Expires.Time):
+			return nil
+		case !complete:
+			r.Keys[removal.PublicKey] = entry
+			return nil
+		}
+	}
+	r.Keys[removal.PublicKey] = entry // until the status has the removal
+	return []v1beta1.DeletedAccount{removal}
+}

@@ -1,0 +1,202 @@
+// Package record keeps what an account or a NatsOperator must not forget when it loses its status: revocations, the
+// keys that were issued to users, and the accounts that exist or were deleted.
+//
+// A record is a Secret in its owner's namespace, so the tenants that hold a grant cannot write it. Only the owner's
+// reconciler and, after the owner is gone, the finalizers of its users change it.
+package record
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+const (
+	// MaxKeys is the number of entries that fit into a Secret, next to a full list of revocations. Entries contain
+	// digests instead of names, so that a tenant cannot choose their size.
+	MaxKeys = 8192
+	// maxDecoded limits the decompressed size of a record, in bytes.
+	maxDecoded = 8 << 20
+	// maxIssuers limits the issuers of one revocation that is read from a Secret.
+	maxIssuers = 256
+)
+
+// A Record contains only public keys and JWTs. Copies share their maps and slices, so replace those instead of
+// editing them.
+type Record struct {
+	// PublicKey is the owner's identity, and SigningKeys are those in its last JWT.
+	PublicKey   string   `json:"publicKey,omitempty"`
+	SigningKeys []string `json:"signingKeys,omitempty"`
+	// Holder is the UID of the object that wrote the record.
+	Holder string `json:"holder,omitempty"`
+	// Operator is the identity of an account's NATS operator.
+	Operator string `json:"operator,omitempty"`
+	// Revocations are those of an account.
+	Revocations []v1beta1.Revocation `json:"revocations,omitempty"`
+	// Keys are an account's users, or a NATS operator's accounts, by public key.
+	Keys map[string]Entry `json:"keys,omitempty"`
+	// Gap is set while the record may be incomplete.
+	Gap Gap `json:"gap,omitzero"`
+}
+
+// An Entry describes one key. Times are in Unix seconds.
+type Entry struct {
+	// Owner stands for the object that has the key. See UserOwner and AccountOwner.
+	Owner string `json:"owner,omitempty"`
+	// MissingSince is when the owner was first found missing.
+	MissingSince int64 `json:"missingSince,omitempty"`
+	// Access stands for a user's permissions, and At is when it was recorded.
+	Access string `json:"access,omitempty"`
+	At     int64  `json:"at,omitempty"`
+	// External is true for a user with spec.publicKey.
+	External bool `json:"external,omitempty"`
+	// Holder is the start of a NatsAccount's UID.
+	Holder string `json:"holder,omitempty"`
+	// Removal repeats an account's entry in status.deletedAccounts. Restored is true until it is back in that list.
+	Removal  *v1beta1.DeletedAccount `json:"removal,omitempty"`
+	Restored bool                    `json:"restored,omitempty"`
+}
+
+// A Gap describes history that may be missing from a record.
+type Gap struct {
+	// Reason is a reason of HistoryLost, or empty while it is unknown whether supplied keys were used before.
+	Reason string `json:"reason,omitempty"`
+	// Holder is the UID of the object that found the gap.
+	Holder string `json:"holder,omitempty"`
+	// SigningKeys may have signed credentials that the record lacks.
+	SigningKeys []string `json:"signingKeys,omitempty"`
+}
+
+// UserOwner returns the Owner of a user's entry.
+func UserOwner(user client.Object) string {
+	return digest.Of(user.GetNamespace() + "/" + user.GetName())[:32]
+}
+
+// AccountOwner returns the Owner of an account's entry.
+func AccountOwner(account client.Object) string {
+	return account.GetNamespace() + "/" + digest.Of(account.GetName())[:16]
+}
+
+// Namespace returns the namespace of an account's entry, or "" if it is unknown.
+func (e Entry) Namespace() string {
+	namespace, _, _ := strings.Cut(e.Owner, "/")
+	if namespace == "" && e.Removal != nil {
+		return e.Removal.Namespace
+	}
+	return namespace
+}
+
+// KeysOf returns the sorted keys that are recorded for an owner.
+func (r Record) KeysOf(owner string) (found []string) {
+	for key, entry := range r.Keys {
+		if entry.Owner == owner {
+			found = append(found, key)
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+// A Grace gives a restore the time to create objects in any order.
+type Grace struct {
+	Now time.Time
+	// Created is when the record's owner was created. The period never starts earlier.
+	Created time.Time
+	Period  time.Duration
+}
+
+// A Review is the result of comparing a record with the objects that exist.
+type Review struct {
+	Keys map[string]Entry
+	// Waiting lists the keys whose owners are missing, and Deadline is when the first of them runs out of time.
+	Waiting  []string
+	Deadline time.Time
+	// Orphaned lists the keys whose owners did not return.
+	Orphaned []string
+	// Omitted is the number of keys that did not fit.
+	Omitted int
+	// room is the number of keys that can be added without displacing a recorded one.
+	room int
+}
+
+func newReview(previous map[string]Entry) Review {
+	return Review{Keys: map[string]Entry{}, room: MaxKeys - len(previous)}
+}
+
+func (r *Review) put(key string, entry Entry, previous map[string]Entry) {
+	_, recorded := previous[key]
+	if _, added := r.Keys[key]; !recorded && !added {
+		if r.room--; r.room < 0 {
+			r.Omitted++
+			return
+		}
+	}
+	r.Keys[key] = entry
+}
+
+// await keeps the entry of a missing owner, and reports whether the owner still has time.
+func (r *Review) await(key string, entry Entry, grace Grace) bool {
+	if entry.MissingSince < max(grace.Created.Unix(), 1) || entry.MissingSince > grace.Now.Unix() {
+		entry.MissingSince = grace.Now.Unix()
+	}
+	deadline := time.Unix(entry.MissingSince, 0).Add(grace.Period)
+	if !grace.Now.Before(deadline) {
+		return false
+	}
+	if r.Keys[key], r.Waiting = entry, append(r.Waiting, key); r.Deadline.IsZero() || deadline.Before(r.Deadline) {
+		r.Deadline = deadline
+	}
+	return true
+}
+
+func encode(r Record) []byte {
+	var buffer bytes.Buffer
+	writer := gzip.NewWriter(&buffer)
+	_ = json.NewEncoder(writer).Encode(r) // a buffer does not fail, and JSON can represent every field
+	_ = writer.Close()
+	return buffer.Bytes()
+}
+
+// decode reports whether content is a record. It drops invalid parts, so that they reach no JWT, status or log.
+func decode(content []byte) (r Record, ok bool) {
+	reader, err := gzip.NewReader(bytes.NewReader(content))
+	if err != nil || json.NewDecoder(io.LimitReader(reader, maxDecoded)).Decode(&r) != nil {
+		return Record{}, false
+	}
+	for _, key := range []string{r.PublicKey, r.Operator} {
+		if key != "" && !nkeys.IsValidPublicKey(key) {
+			return Record{}, false
+		}
+	}
+	valid := nkeys.IsValidPublicUserKey
+	if nkeys.IsValidPublicOperatorKey(r.PublicKey) {
+		valid = nkeys.IsValidPublicAccountKey
+	}
+	maps.DeleteFunc(r.Keys, func(key string, entry Entry) bool {
+		return !valid(key) || entry.Removal != nil && entry.Removal.PublicKey != key
+	})
+	r.Revocations = validRevocations(r.Revocations)
+	return r, len(r.Keys) <= MaxKeys
+}
+
+func validRevocations(list []v1beta1.Revocation) []v1beta1.Revocation {
+	list = slices.DeleteFunc(list, func(entry v1beta1.Revocation) bool {
+		return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) || entry.At.IsZero() ||
+			len(entry.Issuers) > maxIssuers ||
+			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
+	})
+	return list[:min(len(list), revocation.Limit)]
+}

@@ -1,0 +1,154 @@
+package record
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+var grace = Grace{Created: time.Unix(100, 0), Now: time.Unix(1000, 0), Period: time.Minute}
+
+func TestReviewUsers(t *testing.T) {
+	user := v1beta1.NatsUser{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "u"}}
+	with := func(key string) []v1beta1.NatsUser {
+		return []v1beta1.NatsUser{{ObjectMeta: user.ObjectMeta, Status: v1beta1.NatsUserStatus{PublicKey: key}}}
+	}
+	for name, tc := range map[string]struct {
+		users         Users
+		missingSince  int64
+		kept, revoked bool
+	}{
+		"in use":                     {Users{Items: with("K")}, 0, true, false},
+		"the status is lost":         {Users{Items: with("")}, 900, true, false},
+		"the same, and denied":       {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 0, false, true},
+		"another key":                {Users{Items: with("L")}, 0, false, true},
+		"a restored, revoked key":    {Users{Items: with("L"), Revoked: jwt.RevocationList{"L": 5}}, 0, true, false},
+		"missing":                    {Users{}, 990, true, false},
+		"missing for too long":       {Users{}, 900, false, true},
+		"missing before the restore": {Users{}, 50, true, false},
+		"already revoked":            {Users{Revoked: jwt.RevocationList{"K": 20}}, 0, false, false},
+		"signed again since then":    {Users{Revoked: jwt.RevocationList{"K": 5, jwt.All: 20}}, 900, false, true},
+	} {
+		previous := map[string]Entry{"K": {Owner: UserOwner(&user), At: 10, MissingSince: tc.missingSince}}
+		review, due := ReviewUsers(previous, tc.users, grace)
+		if _, kept := review.Keys["K"]; kept != tc.kept || len(due) > 0 != tc.revoked {
+			t.Errorf("%s: kept %t, revoked %v", name, kept, due)
+		}
+	}
+}
+
+func TestNewUsersDoNotDisplaceRecordedOnes(t *testing.T) {
+	users := make([]v1beta1.NatsUser, MaxKeys+1)
+	for i := range users {
+		users[i].Name, users[i].Status.PublicKey = fmt.Sprint(i), fmt.Sprint(i)
+	}
+	review, _ := ReviewUsers(map[string]Entry{"victim": {Owner: "missing"}}, Users{Items: users}, grace)
+	if _, kept := review.Keys["victim"]; !kept || len(review.Keys) != MaxKeys || review.Omitted != 2 {
+		t.Errorf("kept %t, %d keys, %d omitted", kept, len(review.Keys), review.Omitted)
+	}
+}
+
+func TestReviewAccounts(t *testing.T) {
+	object := &v1beta1.NatsAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	missing := Entry{Owner: AccountOwner(object), Holder: "mine", MissingSince: 900}
+	deleted := Entry{Removal: &v1beta1.DeletedAccount{PublicKey: "K"}}
+	restored := Restore(nil, []v1beta1.DeletedAccount{*deleted.Removal})["K"]
+	signed := func(holder string, at int64) *jwt.AccountClaims {
+		account := jwt.NewAccountClaims("K")
+		claims.Marker{ID: "default", Holder: holder}.Set(account)
+		account.IssuedAt = at
+		return account
+	}
+	for name, tc := range map[string]struct {
+		entry    Entry
+		items    []refs.Account
+		stored   *jwt.AccountClaims
+		complete bool
+		want     string
+	}{
+		"not signed yet":                {missing, []refs.Account{refs.View(object)}, nil, true, "kept"},
+		"missing":                       {missing, nil, signed("mine", 500), true, "kept [Disabled]"},
+		"recreated after the backup":    {missing, nil, signed("later", 50), true, "kept [Disabled]"},
+		"taken by a copy":               {missing, nil, signed("copy", 500), true, ""},
+		"removed from the status":       {deleted, nil, nil, true, ""},
+		"restored":                      {restored, nil, nil, true, "kept []"},
+		"restored, a server is silent":  {restored, nil, nil, false, "kept"},
+		"restored, but a server has it": {restored, nil, signed("later", 50), false, "kept [Disabled]"},
+	} {
+		review, due := ReviewAccounts(map[string]Entry{"K": tc.entry}, Accounts{
+			Items: tc.items, Lookup: func(string) (*jwt.AccountClaims, bool) { return tc.stored, tc.complete },
+		}, grace)
+		got := strings.Repeat("kept", len(review.Keys))
+		for _, removal := range due {
+			got += fmt.Sprintf(" [%s]", removal.State)
+		}
+		if got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func randomKey(prefix nkeys.PrefixByte) string {
+	raw := make([]byte, 32)
+	_, _ = rand.Read(raw)
+	key, _ := nkeys.Encode(prefix, raw)
+	return string(key)
+}
+
+func TestFullRecordsFitIntoASecret(t *testing.T) {
+	g := gomega.NewWithT(t)
+	account := Record{PublicKey: randomKey(nkeys.PrefixByteAccount), Keys: map[string]Entry{}}
+	operator := Record{PublicKey: randomKey(nkeys.PrefixByteOperator), Keys: map[string]Entry{}}
+	for i := range int64(MaxKeys) {
+		hash, key, at := digest.Of(i), randomKey(nkeys.PrefixByteAccount), metav1.Unix(1e9+i*7919, 0)
+		account.Keys[randomKey(nkeys.PrefixByteUser)] = Entry{Owner: hash[:32], Access: hash[32:44], At: at.Unix()}
+		namespace := digest.Of(i % 512)[:63]
+		operator.Keys[key] = Entry{
+			Owner: namespace + "/" + hash[:16], Removal: &v1beta1.DeletedAccount{PublicKey: key, Namespace: namespace, Expires: &at},
+		}
+		if i < revocation.Limit {
+			account.Revocations = append(account.Revocations, v1beta1.Revocation{
+				RevokedKey: v1beta1.RevokedKey{PublicKey: randomKey(nkeys.PrefixByteUser), At: at},
+				Issuers:    []string{account.PublicKey},
+			})
+		}
+	}
+	for _, full := range []Record{account, operator} {
+		content := encode(full)
+		g.Expect(len(content)).To(gomega.BeNumerically("<", corev1.MaxSecretSize-1024))
+		decoded, _ := decode(content)
+		g.Expect(digest.Of(decoded)).To(gomega.Equal(digest.Of(full)))
+	}
+}
+
+func TestDecodeDropsInvalidContent(t *testing.T) {
+	g, valid := gomega.NewWithT(t), randomKey(nkeys.PrefixByteUser)
+	decoded, _ := decode(encode(Record{
+		Keys:        map[string]Entry{valid: {}, "text": {}},
+		Revocations: []v1beta1.Revocation{{RevokedKey: v1beta1.RevokedKey{PublicKey: "text", At: metav1.Now()}}},
+	}))
+	g.Expect(slices.Collect(maps.Keys(decoded.Keys))).To(gomega.ConsistOf(valid))
+	g.Expect(decoded.Revocations).To(gomega.BeEmpty())
+	for _, content := range [][]byte{
+		[]byte("text"), encode(Record{PublicKey: "text"}), encode(Record{Holder: strings.Repeat("x", maxDecoded)}),
+	} {
+		_, ok := decode(content)
+		g.Expect(ok).To(gomega.BeFalse())
+	}
+}

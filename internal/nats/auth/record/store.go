@@ -1,0 +1,182 @@
+package record
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+)
+
+const (
+	// dataKey has the record, as compressed JSON, in the records Secret and in the seed Secret with its copy.
+	dataKey = "records.json.gz"
+	// legacyKey has the revocations that earlier versions stored in a seed Secret.
+	legacyKey = "revocations"
+
+	cacheSize = 1024
+	cacheTTL  = 2 * time.Minute
+)
+
+// Stored is a record as it was read.
+type Stored struct {
+	Record
+	// IsCopy is true if the record came from a seed Secret or a backup, so that it may be out of date.
+	IsCopy bool
+	// HasSecret is true if there is a records Secret or a generated seed Secret.
+	HasSecret bool
+
+	owner keys.Owner
+	// secret is the records Secret, or nil. digest is that of the record in it.
+	secret *corev1.Secret
+	digest string
+}
+
+// Exists reports whether the owner had a record. Without one, there can still be revocations.
+func (s Stored) Exists() bool { return s.PublicKey != "" }
+
+// A Store reads and writes records. It is safe for concurrent use.
+type Store struct {
+	secrets *keys.Store
+	writer  client.Client
+	cache   *utilcache.LRUExpireCache
+}
+
+// NewStore returns a Store.
+func NewStore(secrets *keys.Store, writer client.Client) *Store {
+	return &Store{secrets: secrets, writer: writer, cache: utilcache.NewLRUExpireCache(cacheSize)}
+}
+
+// Load reads the record of an account or NatsOperator, of which it needs only the kind, namespace and name.
+// Malformed content counts as absent.
+func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, err error) {
+	stored.owner = keys.OwnerOf(object)
+	stored.secret, err = s.secrets.Get(ctx, object.GetNamespace(), stored.owner.Generated().Records)
+	if err != nil {
+		return Stored{}, err
+	}
+	if secret := stored.secret; isGenerated(secret, stored.owner) {
+		if record, ok := decode(secret.Data[dataKey]); ok {
+			stored.Record, stored.digest, stored.IsCopy = record, digest.Of(record), !isOriginal(secret)
+			stored.HasSecret = true
+			s.cache.Add(object.GetUID(), record, cacheTTL)
+			return stored, nil
+		}
+	}
+	seed, err := s.seedSecret(ctx, stored.owner)
+	if stored.HasSecret = seed != nil; seed != nil {
+		if record, ok := decode(seed.Data[dataKey]); ok {
+			stored.Record, stored.IsCopy = record, true
+		} else if json.Unmarshal(seed.Data[legacyKey], &record.Revocations) == nil {
+			stored.Revocations = validRevocations(record.Revocations)
+		}
+	}
+	if err == nil {
+		s.cache.Add(object.GetUID(), stored.Record, cacheTTL)
+	}
+	return stored, err
+}
+
+// Cached returns the record of an object that exists, as this process last read or wrote it.
+func (s *Store) Cached(ctx context.Context, object client.Object) (Record, error) {
+	cached, _ := s.cache.Get(object.GetUID())
+	if record, ok := cached.(Record); ok {
+		return record, nil
+	}
+	stored, err := s.Load(ctx, object)
+	return stored.Record, err
+}
+
+func isGenerated(secret *corev1.Secret, owner keys.Owner) bool {
+	return secret != nil && secret.Annotations[v1beta1.AnnotationGeneratedFor] == owner.Marker()
+}
+
+func isOriginal(secret *corev1.Secret) bool {
+	return secret.Annotations[v1beta1.AnnotationSecretUID] == string(secret.UID)
+}
+
+// seedSecret returns the Secret with the generated identity, else that with the generated signing key, or nil.
+func (s *Store) seedSecret(ctx context.Context, owner keys.Owner) (*corev1.Secret, error) {
+	names := owner.Generated()
+	for _, name := range append([]string{names.Identity}, names.Signing...) {
+		if secret, err := s.secrets.Get(ctx, owner.GetNamespace(), name); err != nil || isGenerated(secret, owner) {
+			return secret, err
+		}
+	}
+	return nil, nil
+}
+
+// Save replaces a loaded record, unless it is unchanged. It returns a conflict if the Secret changed in the meantime.
+// It succeeds without a Secret in a namespace that is being deleted.
+func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
+	owner, secret := stored.owner, stored.secret
+	name, changed := owner.Generated().Records, digest.Of(next) != stored.digest
+	switch {
+	case !changed && isOriginal(secret):
+		return nil
+	case secret != nil && !isGenerated(secret, owner):
+		return resource.Stalled(v1beta1.ReasonSecretConflict,
+			"Secret %s is needed for the records of %s. Delete it, or use another name for this object.", name, owner.Marker())
+	}
+	content := encode(next)
+	if err := s.saveCopy(ctx, owner, content); err != nil { // first, so that a retry repeats it
+		return err
+	}
+	if secret != nil && ptr.Deref(secret.Immutable, false) {
+		return resource.Stalled(v1beta1.ReasonSecretConflict,
+			"Secret %s is immutable and out of date. Delete it, and the controller writes it again.", name)
+	}
+	if err := s.write(ctx, stored, content); err != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return fmt.Errorf("writing Secret %s: %w", name, err)
+	}
+	s.cache.Add(owner.GetUID(), next, cacheTTL)
+	return nil
+}
+
+func (s *Store) write(ctx context.Context, stored Stored, content []byte) error {
+	secret := cmp.Or(stored.secret, &corev1.Secret{Data: map[string][]byte{dataKey: content}, ObjectMeta: metav1.ObjectMeta{
+		Namespace: stored.owner.GetNamespace(), Name: stored.owner.Generated().Records,
+		Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: stored.owner.Marker()},
+	}})
+	if stored.secret == nil {
+		if err := s.writer.Create(ctx, secret); err != nil {
+			return err
+		}
+	}
+	return apply.Edit(ctx, s.writer, secret, func(next *corev1.Secret) {
+		next.Data = map[string][]byte{dataKey: content}
+		if stored.owner.GetUID() != "" { // only the owner reports that its record was restored
+			next.Annotations[v1beta1.AnnotationSecretUID] = string(secret.UID)
+		}
+	})
+}
+
+// saveCopy puts the record next to a generated seed, so that a backup of only the seeds has it. It skips a Secret that
+// cannot take it, and is not repeated if a GitOps tool reverts that Secret.
+func (s *Store) saveCopy(ctx context.Context, owner keys.Owner, content []byte) error {
+	seed, err := s.seedSecret(ctx, owner)
+	if seed == nil || len(seed.Data) == 0 || ptr.Deref(seed.Immutable, false) {
+		return err
+	}
+	err = apply.Edit(ctx, s.writer, seed, func(next *corev1.Secret) {
+		next.Data[dataKey] = content
+		delete(next.Data, legacyKey)
+	})
+	if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,87 @@
+package record
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// Users is the state of an account's users.
+type Users struct {
+	Items []v1beta1.NatsUser
+	// Denied has the namespaces that lost their grant.
+	Denied map[string]bool
+	// Requests are the revocations that the users call for, and Revoked are those that the account has.
+	Requests []revocation.Request
+	Revoked  jwt.RevocationList
+}
+
+// Access returns the Access of a user's entry.
+func Access(spec v1beta1.NatsUserSpec) string {
+	return digest.Of([]any{spec.Preset, spec.Permissions, spec.ConnectionTypes})[:12]
+}
+
+func (u Users) hasEnded(user *v1beta1.NatsUser) bool {
+	return u.Denied[user.Namespace] || !user.DeletionTimestamp.IsZero()
+}
+
+// keyOf returns the key that a user holds. A restored status can have a generated key that was revoked since.
+func (u Users) keyOf(user *v1beta1.NatsUser) string {
+	if _, revoked := u.Revoked[user.Status.PublicKey]; u.hasEnded(user) || revoked && user.Spec.PublicKey == "" {
+		return ""
+	}
+	return user.Status.PublicKey
+}
+
+// ReviewUsers returns the next entries of an account's record, and the revocations of the keys that it drops.
+func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Review, due []revocation.Request) {
+	review = newReview(previous)
+	byOwner, requested := review.addUsers(previous, users, grace.Now.Unix()), sets.New[string]()
+	for _, request := range users.Requests {
+		requested.Insert(request.PublicKey)
+	}
+	for _, key := range slices.Sorted(maps.Keys(previous)) {
+		entry := previous[key]
+		_, held := review.Keys[key]
+		switch user := byOwner[entry.Owner]; {
+		case held || requested.Has(key) || users.Revoked[key] >= max(entry.At, 1):
+		case user == nil && review.await(key, entry, grace):
+		case user != nil && !users.hasEnded(user) && users.keyOf(user) == "": // it may still take the key back
+			entry.MissingSince = 0
+			review.Keys[key] = entry
+		default:
+			if user == nil {
+				review.Orphaned = append(review.Orphaned, key)
+			}
+			revoked := v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(grace.Now.Unix(), 0)}
+			due = append(due, revocation.Request{RevokedKey: revoked, External: entry.External})
+		}
+	}
+	return review, due
+}
+
+// addUsers records the keys that are in use, and returns all users by Owner.
+func (r *Review) addUsers(previous map[string]Entry, users Users, now int64) map[string]*v1beta1.NatsUser {
+	byOwner := map[string]*v1beta1.NatsUser{}
+	for i := range users.Items {
+		user := &users.Items[i]
+		owner, key := UserOwner(user), users.keyOf(user)
+		if byOwner[owner] = user; key == "" {
+			continue
+		}
+		entry, access := previous[key], Access(user.Spec)
+		if entry.Owner != owner || entry.Access != access && user.Status.ObservedGeneration == user.Generation {
+			entry = Entry{Owner: owner, Access: access, At: now, External: user.Spec.PublicKey != ""}
+		}
+		entry.At, entry.MissingSince = max(entry.At, users.Revoked[key]+1), 0 // a supplied key can be signed again
+		r.put(key, entry, previous)
+	}
+	return byOwner
+}

@@ -1,0 +1,481 @@
+//go:build integration
+
+package natsauth
+
+import (
+	"errors"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/nats-io/nkeys"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// A backup has the objects of one namespace, without UIDs, status and owner references.
+type backup []*unstructured.Unstructured
+
+func (l *lab) backup() (saved backup) {
+	l.Helper()
+	for _, kind := range []string{
+		"Secret", grantKind, operatorKind, systemKind, "NatsOperatorTrust", "NatsConnection", accountKind, userKind,
+	} {
+		list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion(kind), "kind": kind + "List"}}
+		l.must(l.env.Client.List(l.Context(), list, client.InNamespace(l.namespace)))
+		for _, object := range list.Items {
+			kept := l.object(kind, object.GetName())
+			kept.SetAnnotations(object.GetAnnotations())
+			for _, field := range []string{"spec", "data", "immutable"} {
+				if value, found := object.Object[field]; found {
+					kept.Object[field] = value
+				}
+			}
+			saved = append(saved, kept)
+		}
+	}
+	return saved
+}
+
+// filter returns the objects whose KIND/NAME matches a pattern, or does not.
+func (b backup) filter(pattern string, wanted bool) backup {
+	return slices.DeleteFunc(slices.Clone(b), func(object *unstructured.Unstructured) bool {
+		return regexp.MustCompile(pattern).MatchString(object.GetKind()+"/"+object.GetName()) != wanted
+	})
+}
+
+func (b backup) only(pattern string) backup    { return b.filter(pattern, true) }
+func (b backup) without(pattern string) backup { return b.filter(pattern, false) }
+
+// lose deletes objects without running their finalizers.
+func (l *lab) lose(objects backup) {
+	l.Helper()
+	for _, object := range objects {
+		target := l.object(object.GetKind(), object.GetName())
+		l.must(l.env.Client.Patch(l.Context(), target, l.mergePatch("metadata: {finalizers: null}")))
+		l.must(l.env.Client.Delete(l.Context(), target))
+	}
+}
+
+func (l *lab) restore(objects backup) {
+	l.Helper()
+	for _, object := range objects {
+		restored := object.DeepCopy()
+		restored.SetNamespace(l.namespace)
+		l.must(l.env.Client.Create(l.Context(), restored))
+	}
+}
+
+// rebuild replaces the content of the namespace while the controller is stopped.
+func (l *lab) rebuild(objects backup) {
+	l.Helper()
+	l.stop()
+	l.lose(l.backup())
+	l.restore(objects)
+	l.start()
+}
+
+// replaceServer starts the only server with an empty resolver.
+func (l *lab) replaceServer() {
+	l.Helper()
+	l.awaitReady(operatorKind, "demo", v1beta1.ReasonSigned)
+	l.must(os.RemoveAll(resolverDir(l.servers[0])))
+	l.restart(l.servers[0])
+}
+
+func (l *lab) stored(name string, object client.Object) record.Record {
+	l.Helper()
+	found, err := record.NewStore(keys.NewStore(l.env.Client, nil), nil).Load(l.Context(), get(l, name, object))
+	l.must(err)
+	return found.Record
+}
+
+// awaitRecorded waits until an account's record has the keys of the given users.
+func (l *lab) awaitRecorded(account string, users ...string) {
+	l.Helper()
+	for _, user := range users {
+		l.awaitReady(userKind, user, v1beta1.ReasonSigned)
+		l.Eventually(l.stored).WithArguments(account, &v1beta1.NatsAccount{}).
+			Should(gomega.HaveField("Keys", gomega.HaveKey(l.user(user).PublicKey)))
+	}
+}
+
+func (l *lab) awaitAccountRecorded(key string, entry gomega.OmegaMatcher) {
+	l.Helper()
+	l.Eventually(l.stored).WithArguments("demo", &v1beta1.NatsOperator{}).
+		Should(gomega.HaveField("Keys", gomega.HaveKeyWithValue(key, entry)))
+}
+
+func (l *lab) annotate(kind, name, key, value string) {
+	l.Helper()
+	patch := l.mergePatch("metadata: {annotations: {" + key + ": '" + value + "'}}")
+	l.must(l.env.Client.Patch(l.Context(), l.object(kind, name), patch))
+}
+
+// follow sets the annotation at the end of a condition's message on an object.
+func (l *lab) follow(conditions []metav1.Condition, conditionType, kind, name string) {
+	l.Helper()
+	words := strings.Fields(meta.FindStatusCondition(conditions, conditionType).Message)
+	key, value, _ := strings.Cut(words[len(words)-1], "=")
+	l.annotate(kind, name, key, value)
+}
+
+func (l *lab) expectNoCondition(account, conditionType string) {
+	l.Helper()
+	l.Eventually(func() *metav1.Condition {
+		return meta.FindStatusCondition(l.account(account).Conditions, conditionType)
+	}).Should(gomega.BeNil())
+}
+
+func graceLab(t *testing.T, namespaces int, grace time.Duration) *lab {
+	t.Helper()
+	l := newLab(t, namespaces, 1)
+	l.options.OrphanGrace = grace
+	l.start()
+	l.bootstrap()
+	return l
+}
+
+func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
+	t.Parallel()
+	l := graceLab(t, 1, 5*time.Second)
+	external, changed := l.newKey(nkeys.PrefixByteUser), l.newKey(nkeys.PrefixByteUser)
+	l.create(userKind, "external", l.accountRef("orders"), "publicKey: "+external.Public)
+	l.create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public)
+	creds := map[string][]byte{"shop": l.credentials("shop")}
+	for _, user := range []string{"no-secret", "narrowed", "gone", "revoked"} {
+		creds[user] = l.addUser(user, "orders")
+	}
+	l.awaitRecorded("orders", "external", "changed", "no-secret", "narrowed", "gone", "revoked")
+	creds["external"] = l.credentialsFile(l.user("external").JWT, external)
+	creds["changed"] = l.credentialsFile(l.user("changed").JWT, changed)
+	conn, key, saved := l.connect(0, creds["shop"]), l.user("no-secret").PublicKey, l.backup()
+	l.removeAndWait(userKind, "revoked") // only the servers know this after the restore
+
+	l.rebuild(saved.without("no-secret-creds|narrowed|changed|gone"))
+	l.create(userKind, "narrowed", l.accountRef("orders"), narrowed)
+	l.create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public, narrowed)
+	l.awaitDistributed("orders")
+	for _, user := range []string{"narrowed", "changed", "revoked", "gone"} {
+		l.Eventually(l.checkRejected).WithArguments(creds[user]).Should(gomega.Succeed(), user)
+	}
+	l.awaitEvent("NatsUsers no longer exist")
+	l.Expect(l.credentials("shop")).To(gomega.Equal(creds["shop"]))
+	l.Expect(get(l, "shop-creds", &corev1.Secret{}).OwnerReferences).To(gomega.HaveLen(1))
+	l.must(conn.Flush())
+	l.Expect(l.user("no-secret").PublicKey).To(gomega.Equal(key))
+	l.Eventually(l.credentials).WithArguments("revoked").ShouldNot(gomega.Equal(creds["revoked"]))
+	for _, valid := range [][]byte{
+		creds["external"], creds["no-secret"], l.credentials("no-secret"), l.credentials("revoked"),
+		l.credentials("narrowed"), l.credentialsFile(l.user("changed").JWT, changed),
+	} {
+		l.connect(0, valid)
+	}
+	l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
+	l.expectNoCondition("orders", v1beta1.ConditionOrphanedKeys)
+
+	t.Log("A user that is deleted without its status and owner reference is revoked.")
+	l.stop()
+	l.editStatus(userKind, "shop", "null")
+	l.must(l.env.Client.Patch(t.Context(), l.object("Secret", "shop-creds"),
+		l.mergePatch("metadata: {ownerReferences: null}")))
+	l.remove(userKind, "shop")
+	l.start()
+	l.awaitGone(userKind, "shop")
+	l.must(l.checkRejected(creds["shop"]))
+	l.Expect(l.exists("Secret", "shop-creds")).To(gomega.BeFalse())
+}
+
+func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	first := l.backup().only("-identity$|-signing-1$")
+	l.addSeed("own-identity", nkeys.PrefixByteAccount)
+	l.addSeed("own-signing", nkeys.PrefixByteAccount)
+	l.addAccount("supplied", "keys: {identity: {secretKeyRef: {name: own-identity, key: seed}}, "+
+		"signing: [{name: a, secretKeyRef: {name: own-signing, key: seed}}]}")
+	l.addAccount("immutable")
+	l.must(l.env.Client.Patch(t.Context(), l.object("Secret", "immutable-account-identity"),
+		l.mergePatch("immutable: true")))
+	var revoked [][]byte
+	for _, account := range []string{"sys", "orders", "supplied", "immutable"} {
+		revoked = append(revoked, l.addUser("of-"+account, account))
+		l.removeAndWait(userKind, "of-"+account)
+	}
+	late, saved := l.addUser("late", "orders"), l.backup().without("-creds$")
+
+	l.must(l.servers[0].Kill())
+	l.rebuild(saved.without("(orders-account|sys-systemaccount)-records")) // their seed Secrets have copies
+	l.replaceServer()
+	for _, account := range []string{"orders", "supplied", "immutable"} {
+		l.awaitDistributed(account)
+		l.connect(0, l.addUser("of-"+account, account))
+	}
+	for _, credentials := range revoked {
+		l.must(l.checkRejected(credentials))
+	}
+	l.await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
+	l.follow(l.account("orders").Conditions, v1beta1.ConditionHistoryLost, accountKind, "orders")
+	l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
+
+	t.Log("Seeds that are older than a user still give it its key back, so that it can be revoked.")
+	for _, seed := range first {
+		unstructured.RemoveNestedField(seed.Object, "data", "records.json.gz")
+	}
+	l.rebuild(append(first, saved.without("^Secret/|supplied|immutable")...))
+	l.await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsMissing)
+	l.credentials("late")
+	l.connect(0, late)
+	l.removeAndWait(userKind, "late")
+	l.must(errors.Join(l.checkRejected(late), l.checkRejected(revoked[1])))
+}
+
+func TestPruneAndApplyLeavesNoOldCredentials(t *testing.T) {
+	t.Parallel()
+	for name, order := range map[string]func(backup){"in order": func(backup) {}, "in reverse": slices.Reverse[backup]} {
+		t.Run(name, func(t *testing.T) {
+			if name != "in order" {
+				tier.FullOnly(t)
+			}
+			t.Parallel()
+			l := runningLab(t, 1, 1)
+			old, system := l.credentials("orders-admin"), l.credentials("cluster-controller")
+			l.addStream(l.connect(0, old), jetstream.MemoryStorage)
+			manifest := l.backup().without("^Secret/")
+			order(manifest)
+			for _, object := range manifest {
+				l.remove(object.GetKind(), object.GetName())
+			}
+			for _, object := range manifest {
+				l.awaitGone(object.GetKind(), object.GetName())
+			}
+			l.restore(manifest)
+			l.awaitDistributed("orders")
+			l.awaitStream(l.connect(0, l.credentials("orders-admin")))
+			l.Eventually(l.checkRejected).WithArguments(old).Should(gomega.Succeed())
+			l.Eventually(l.checkRejected).WithArguments(system).Should(gomega.Succeed())
+			l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
+		})
+	}
+}
+
+func TestAccountWithAStreamOutlastsTheSystemUser(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	conn, old := l.connect(0, l.credentials("orders-admin")), l.credentials("auth-controller")
+	l.addStream(conn, jetstream.MemoryStorage)
+	saved := l.backup().only("^Nats.*/auth-controller")
+	l.removeAndWait(userKind, "auth-controller")
+	l.remove("NatsConnection", "auth-controller")
+	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	l.remove(accountKind, "orders")
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonObservationFailed)
+	l.restore(saved)
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonJetStreamDataRemains)
+	l.awaitStream(conn)
+	l.must(l.checkRejected(old))
+}
+
+func TestAccountsWithoutObjectsLoseAccess(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := graceLab(t, 3, 8*time.Second)
+	team, thief := l.tenant(1), l.tenant(2)
+	l.grant("team", team, accountKind, operatorKind)
+	l.grant("thief", thief, accountKind, operatorKind)
+	team.addAccount("data", withJetStream)
+	l.addAccount("deleted")
+	data, deleted, member := team.account("data").PublicKey, l.account("deleted").PublicKey, team.addUser("u", "data")
+	conn := l.connect(0, member)
+	l.addStream(conn, jetstream.MemoryStorage)
+	l.removeAndWait(accountKind, "deleted")
+	l.awaitAccountRecorded(deleted, gomega.HaveField("Removal", gomega.Not(gomega.BeNil())))
+	l.awaitAccountRecorded(data, gomega.HaveField("Removal", gomega.BeNil()))
+
+	t.Log("The tenant's namespace vanishes while the controller is down.")
+	saved, tenants := l.backup(), team.backup()
+	l.stop()
+	team.lose(tenants)
+	l.rebuild(saved)
+	thief.addSeed("signer", nkeys.PrefixByteAccount)
+	thief.create(accountKind, "thief", l.operatorRef(), "publicKey: "+data, signingKeys("signer"))
+	thief.awaitReady(accountKind, "thief", v1beta1.ReasonPublicKeyInUse)
+	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
+	l.Eventually(l.operator).Should(gomega.HaveField("DeletedAccounts", gomega.ConsistOf(
+		gomega.And(gomega.HaveField("PublicKey", deleted), gomega.HaveField("State", gomega.BeEmpty())),
+		gomega.And(gomega.HaveField("PublicKey", data), gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))))
+
+	t.Log("The account does not get a new identity while its streams exist, and returns with its seeds.")
+	team.restore(tenants.only("^NatsAccount/"))
+	team.awaitReady(accountKind, "data", v1beta1.ReasonSeedLost)
+	team.restore(tenants.without("^NatsAccount/"))
+	team.resync(accountKind, "data")
+	l.awaitStream(l.connect(0, member))
+}
+
+func TestLostSeedsAreNotReplaced(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.awaitRecorded("orders", "shop")
+	shop, key, saved := l.credentials("shop"), l.account("orders").PublicKey, l.backup()
+	expectLost := func(kind, name, secret string) {
+		l.Helper()
+		l.awaitReady(kind, name, v1beta1.ReasonSeedLost)
+		l.Expect(l.exists("Secret", secret)).To(gomega.BeFalse())
+	}
+	l.remove("Secret", "demo-operator-signing-1")
+	l.resync(operatorKind, "demo")
+	expectLost(operatorKind, "demo", "demo-operator-signing-1")
+
+	l.rebuild(saved.without("demo-operator-"))
+	expectLost(operatorKind, "demo", "demo-operator-identity")
+	l.rebuild(saved.without("-identity|-signing-1|-records"))
+	expectLost(systemKind, "sys", "sys-systemaccount-identity")
+	expectLost(operatorKind, "demo", "demo-operator-identity")
+	l.rebuild(saved.without("orders-account-signing-1"))
+	expectLost(accountKind, "orders", "orders-account-signing-1")
+
+	l.rebuild(saved.without("orders-account-"))
+	expectLost(accountKind, "orders", "orders-account-identity")
+	l.connect(0, shop)
+	l.follow(l.account("orders").Conditions, v1beta1.ConditionReady, accountKind, "orders")
+	l.awaitDistributed("orders")
+	l.Expect(l.account("orders").PublicKey).NotTo(gomega.Equal(key))
+	l.Expect(l.credentials("shop")).NotTo(gomega.Equal(shop))
+}
+
+func TestForgedSecretTakesNoKey(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 2, 1)
+	team := l.tenant(1)
+	l.grant("users", team, userKind, accountKind)
+	l.awaitRecorded("orders", "shop")
+	shop, key, victim := l.credentials("shop"), l.user("shop").PublicKey, l.backup().only("/shop")
+	l.stop()
+	l.lose(victim)
+	l.start()
+	l.await(accountKind, "orders", v1beta1.ConditionOrphanedKeys, v1beta1.ReasonAwaitingOwners)
+
+	team.restore(victim.only("^Secret/"))
+	team.create(userKind, "shop", l.accountRef("orders"))
+	team.awaitReady(userKind, "shop", v1beta1.ReasonSecretConflict)
+	team.annotate("Secret", "shop-creds", owner.Annotation, "default/NatsUser/"+team.namespace+"/shop")
+	team.resync(userKind, "shop")
+	team.create(userKind, "claimant", l.accountRef("orders"), "publicKey: "+key)
+	for _, user := range []string{"shop", "claimant"} {
+		team.awaitReady(userKind, user, v1beta1.ReasonPublicKeyInUse)
+		team.removeAndWait(userKind, user)
+	}
+	l.restore(victim)
+	l.Expect(l.credentials("shop")).To(gomega.Equal(shop))
+	l.Expect(l.account("orders").Revocations).To(gomega.BeEmpty())
+}
+
+// second returns another installation for the same servers, and starts its controller on the objects.
+func (l *lab) second(id owner.ID, objects backup) *lab {
+	l.Helper()
+	other := newLab(l.TB, 1, 0)
+	other.servers, other.options.OwnerID = l.servers, id
+	for _, object := range objects {
+		object, annotations := object.DeepCopy(), object.GetAnnotations()
+		// Both installations share an API server here, so they cannot share the name of the namespace.
+		if marker, marked := annotations[owner.Annotation]; marked {
+			annotations[owner.Annotation] = strings.Replace(marker, l.namespace, other.namespace, 1)
+			object.SetAnnotations(annotations)
+		}
+		other.restore(backup{object})
+	}
+	other.start()
+	return other
+}
+
+func TestCopyDisplacesTheOriginal(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	shop, key := l.credentials("shop"), l.account("orders").PublicKey
+	clone := l.second(owner.DefaultID, l.backup())
+	clone.awaitDistributed("orders")
+	l.resync(accountKind, "orders")
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonDisplaced)
+	l.removeAndWait(userKind, "orders-admin")
+	l.Expect(storedJWT(l.servers[0], key)).To(gomega.Equal(clone.account("orders").JWT))
+
+	l.follow(l.account("orders").Conditions, v1beta1.ConditionReady, accountKind, "orders")
+	l.awaitDistributed("orders")
+	clone.resync(accountKind, "orders")
+	clone.awaitReady(accountKind, "orders", v1beta1.ReasonDisplaced)
+	clone.removeAndWait(userKind, "shop")
+	clone.removeAndWait(accountKind, "orders")
+	l.Expect(clone.operator().DeletedAccounts).To(gomega.BeEmpty())
+	l.Expect(storedJWT(l.servers[0], key)).To(gomega.Equal(l.account("orders").JWT))
+	l.connect(0, shop)
+}
+
+func TestAnotherOwnerIDTakesNothing(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.credentials("shop")
+	before := l.account("orders")
+	other := l.second("staging", l.backup())
+	other.awaitReady(operatorKind, "demo", v1beta1.ReasonSecretConflict)
+	for name, prefix := range map[string]string{
+		"NatsOperator/demo": "demo-operator", "NatsSystemAccount/sys": "sys-systemaccount",
+		"NatsAccount/orders": "orders-account",
+	} {
+		other.annotate("Secret", prefix+"-identity", owner.AnnotationAdopt, name)
+		other.annotate("Secret", prefix+"-signing-1", owner.AnnotationAdopt, name)
+		kind, name, _ := strings.Cut(name, "/")
+		other.resync(kind, name)
+	}
+	other.awaitReady(accountKind, "orders", v1beta1.ReasonDisplaced)
+	other.removeAndWait(accountKind, "orders")
+	l.Expect(storedJWT(l.servers[0], before.PublicKey)).To(gomega.Equal(before.JWT))
+}
+
+func TestSecretsOfEarlierVersionsAreMarked(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	shop := l.credentials("shop")
+	l.stop()
+	l.lose(l.backup().only("-records$"))
+	strip := l.mergePatch("{metadata: {annotations: {" + owner.Annotation + ": null, " + v1beta1.AnnotationGeneratedBy +
+		": null}}, data: {records.json.gz: null}}")
+	for _, secret := range l.backup().only("^Secret/") {
+		l.must(l.env.Client.Patch(t.Context(), secret, strip))
+	}
+	unmarked := l.backup().only("/shop")
+	l.start()
+	l.awaitRecorded("orders", "shop")
+	for _, name := range []string{"shop-creds", "orders-account-identity", "demo-operator-signing-1"} {
+		l.Eventually(func() map[string]string { return get(l, name, &corev1.Secret{}).Annotations }).
+			Should(gomega.HaveKey(owner.Annotation))
+	}
+	l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
+
+	t.Log("A Secret from an older backup is adopted with the printed command.")
+	l.rebuild(append(l.backup().without("/shop"), unmarked...))
+	l.awaitReady(userKind, "shop", v1beta1.ReasonSecretConflict)
+	l.follow(l.user("shop").Conditions, v1beta1.ConditionReady, "Secret", "shop-creds")
+	l.resync(userKind, "shop")
+	l.Expect(l.credentials("shop")).To(gomega.Equal(shop))
+}
