@@ -67,8 +67,8 @@ func TestForeignObjects(t *testing.T) {
 	cluster := l.until("demo", "refused", reason(v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed))
 	for _, kind := range []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing} {
 		message := condition(cluster, kind).Message
-		_, names, _ := strings.Cut(message, "does not control: ")
-		names, _, _ = strings.Cut(names, ". Delete")
+		_, names, _ := strings.Cut(message, "do not belong to this NatsCluster: ")
+		names, _, _ = strings.Cut(names, ". If they")
 		for called := range objects {
 			if !slices.Contains(strings.Split(names, ", "), called) {
 				t.Errorf("%s does not name %s: %s", kind, called, message)

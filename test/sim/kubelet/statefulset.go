@@ -36,13 +36,8 @@ func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *snaps
 	step := k.ownClaims(ctx, set, pod, w)
 	switch {
 	case step != nil: // PVC ownership must be updated before the Pod is deleted
-	case foreign && adoptable(set, w) != nil:
-		adopted := adoptable(set, w).DeepCopy()
-		adopted.OwnerReferences = append(adopted.OwnerReferences,
-			*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")))
-		step = k.client.Update(ctx, adopted)
 	case foreign:
-		step = fmt.Errorf("the Pod %s-0 exists and has another controller", set.Name)
+		step = k.adopt(ctx, set, w)
 	case pod == nil && replicas == 1:
 		step = k.createPod(ctx, set, revision, w)
 	case pod != nil && pod.DeletionTimestamp == nil && (replicas == 0 || outdated(set, pod, revision)):
@@ -70,15 +65,18 @@ func podOf(set *appsv1.StatefulSet, w *snapshot) (pod *corev1.Pod, foreign bool)
 	return &w.pods.Items[i], false
 }
 
-// adoptable returns the StatefulSet's Pod if it has no controller and matches the selector, or nil.
-func adoptable(set *appsv1.StatefulSet, w *snapshot) *corev1.Pod {
-	for i := range w.pods.Items {
-		if pod := &w.pods.Items[i]; pod.Name == set.Name+"-0" && metav1.GetControllerOf(pod) == nil &&
+// adopt takes the StatefulSet's Pod if it has no controller and matches the selector.
+func (k *Kubelet) adopt(ctx context.Context, set *appsv1.StatefulSet, w *snapshot) error {
+	for _, pod := range w.pods.Items {
+		if pod.Name == set.Name+"-0" && metav1.GetControllerOf(&pod) == nil &&
 			labels.SelectorFromSet(set.Spec.Selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
-			return pod
+			adopted := pod.DeepCopy()
+			adopted.OwnerReferences = append(adopted.OwnerReferences,
+				*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")))
+			return k.client.Update(ctx, adopted)
 		}
 	}
-	return nil
+	return fmt.Errorf("the Pod %s-0 exists and has another controller", set.Name)
 }
 
 func outdated(set *appsv1.StatefulSet, pod *corev1.Pod, revision string) bool {

@@ -102,7 +102,8 @@ func TestReadNamed(t *testing.T) {
 			return c.Get(ctx, key, into, opts...)
 		},
 	})
-	servers, _ := ReadNamed(t.Context(), counted, "", demo, []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}).Get()
+	names := []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}
+	servers, _ := ReadNamed(t.Context(), counted, "", demo, names).Get()
 	var got []string
 	for _, s := range servers {
 		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil,

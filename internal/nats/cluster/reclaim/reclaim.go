@@ -1,6 +1,6 @@
 // Package reclaim lets a NatsCluster continue where an earlier one of the same name stopped (ADR 0038). It takes back
-// orphaned objects, marks and adopts PVCs, and keeps a copy of the safety records in the status with each server's data.
-// It changes only metadata, so it restarts nothing.
+// orphaned objects, marks and adopts PVCs, and keeps a copy of the safety records in the status with each server's
+// data. It changes only metadata, so it restarts nothing.
 //
 // # Safety
 //

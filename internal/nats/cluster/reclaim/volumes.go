@@ -57,10 +57,7 @@ func update(
 	history := nextHistory(snap, server, server.Edited(env.Applier))
 	annotations := map[string]string{}
 	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
-		// A PVC from before the marker existed may be one that a restore tool has yet to fill.
-		unknown := holder.GetAnnotations()[owner.Annotation] == "" && server.StatefulSet == nil &&
-			server.Retained(cluster.CreationTimestamp.Time)
-		history.Adopted = (history.Adopted || adopt || unknown) && history.Version == ""
+		history.Adopted = history.Version == "" && hasUnknownContent(cluster, server)
 		annotations = describe(snap.Known(), server, history.Version)
 		env.Applier.Identity(cluster).Mark(holder)
 	}
@@ -90,6 +87,14 @@ func update(
 	return nil
 }
 
+// hasUnknownContent reports whether the server's PVC is adopted, or was retained before the marker existed. A restore
+// tool may have yet to fill it.
+func hasUnknownContent(cluster *v1beta1.NatsCluster, server observe.Server) bool {
+	return server.History().Adopted || requested(cluster, server.PVC) ||
+		server.PVC.Annotations[owner.Annotation] == "" && server.StatefulSet == nil &&
+			server.Retained(cluster.CreationTimestamp.Time)
+}
+
 // describe returns the annotations that the server's PVC lacks. version is the one that it runs now.
 func describe(servers observe.Servers, server observe.Server, version string) map[string]string {
 	has, add := server.PVC.Annotations, map[string]string{}
@@ -105,11 +110,14 @@ func describe(servers observe.Servers, server observe.Server, version string) ma
 				add[key] = value
 			}
 		}
-	case server.PVC.Labels[v1beta1.LabelCluster] == "" && !observe.Described(server.PVC) &&
-		!slices.ContainsFunc(servers, func(other observe.Server) bool {
-			return other.Ordinal > 0 && (other.PVC != nil || other.OtherPVC != nil)
-		}): // the only PVC is that of a standalone server, whatever spec.replicas is now
-		add[v1beta1.AnnotationStandalone] = "true"
+	case server.PVC.Labels[v1beta1.LabelCluster] == "" && !observe.Described(server.PVC) && hasOnePVC(servers):
+		add[v1beta1.AnnotationStandalone] = "true" // whatever spec.replicas is now
 	}
 	return add
+}
+
+func hasOnePVC(servers observe.Servers) bool {
+	return !slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return s.Ordinal > 0 && (s.PVC != nil || s.OtherPVC != nil)
+	})
 }

@@ -300,8 +300,11 @@ func (v *view) deleteObjects() Plan {
 	return v.finish()
 }
 
-// LeftoverMessage describes the PVCs of removed servers that the controller must not delete.
+// LeftoverMessage describes the PVCs of removed servers that the controller must not delete, or returns "".
 func LeftoverMessage(namespace string, pvcs []string) string {
+	if len(pvcs) == 0 {
+		return ""
+	}
 	return fmt.Sprintf("The controller does not delete PVCs that lack their server's labels: %s. Their streams were "+
 		"moved or given up when the server was removed. Run: kubectl delete pvc %s -n %s",
 		msgfmt.Names(pvcs), strings.Join(pvcs, " "), namespace)

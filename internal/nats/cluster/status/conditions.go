@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,12 +33,9 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 		}
 	}
 	message := msgfmt.Because(fmt.Sprintf("%d of %d servers ready", count, wanted), msgfmt.Reasons(causes))
-	switch {
-	case r.Failure.Text != "":
-		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, r.Failure.Text)
-	case len(next.LeftoverPVCs) > 0:
-		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed,
-			removal.LeftoverMessage(r.Cluster.Namespace, next.LeftoverPVCs))
+	switch failure := cmp.Or(r.Failure.Text, removal.LeftoverMessage(r.Cluster.Namespace, next.LeftoverPVCs)); {
+	case failure != "":
+		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, failure)
 	case r.Blocker != nil && r.Blocker.Reason == v1beta1.ReasonGatewayWithoutTLS:
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, r.Blocker.Reason, r.Blocker.Message)
 	case !known:

@@ -106,7 +106,9 @@ func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.N
 }
 
 // ReadExtraFiles returns the copies of the secret settings that the servers mount.
-func ReadExtraFiles(ctx context.Context, live client.Reader, snap observe.Snapshot) (map[string][]byte, outcome.Outcome) {
+func ReadExtraFiles(
+	ctx context.Context, live client.Reader, snap observe.Snapshot,
+) (map[string][]byte, outcome.Outcome) {
 	if !slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
 		return s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) != "" ||
 			s.Pod != nil && render.ExtraConfigKey(s.Pod.Spec) != ""
