@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -225,10 +226,12 @@ func (w *Model) runsItsConfig(server string) bool {
 	return p != nil && exists && runs(p.process.config, config.Data[render.ConfigKey])
 }
 
-// marksDowngrade reports whether the write annotates a PVC, which has no owner, before a downgrade.
-func marksDowngrade(write apimodel.Write) bool {
-	pvc, _ := write.After.(*corev1.PersistentVolumeClaim)
-	return pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[v1beta1.AnnotationDowngradedFrom] != ""
+// annotatesPVC reports whether the write changes only the annotations of a PVC, which has no owner.
+func annotatesPVC(write apimodel.Write) bool {
+	before, _ := write.Before.(*corev1.PersistentVolumeClaim)
+	after, _ := write.After.(*corev1.PersistentVolumeClaim)
+	return after != nil && after.DeletionTimestamp == nil && len(after.OwnerReferences) == 0 &&
+		maps.Equal(before.Labels, after.Labels) && equality.Semantic.DeepEqual(before.Spec, after.Spec)
 }
 
 // wrote checks one write against the invariants.
@@ -249,7 +252,7 @@ func (c *Checker) wrote(write apimodel.Write) {
 		c.deletedPod(pod, call, known)
 		return
 	}
-	if write.Before != nil && !controlled(write.Before) && !marksDowngrade(write) {
+	if write.Before != nil && !controlled(write.Before) && !annotatesPVC(write) {
 		c.report("%s writes an object that the NatsCluster does not control: %s", call, write.Key)
 	}
 	switch write.Key.Kind.Kind {

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
@@ -18,6 +19,7 @@ func TestOnlyObjectsWithoutDataAreDiscarded(t *testing.T) {
 	inPhase := func(phase corev1.PersistentVolumeClaimPhase) func(*observe.Server) {
 		return func(s *observe.Server) {
 			s.PVC = &corev1.PersistentVolumeClaim{Status: corev1.PersistentVolumeClaimStatus{Phase: phase}}
+			s.PVC.Labels = map[string]string{v1beta1.LabelServer: s.Name}
 		}
 	}
 	bound, unbound := inPhase(corev1.ClaimBound), inPhase(corev1.ClaimPending)
@@ -36,6 +38,12 @@ func TestOnlyObjectsWithoutDataAreDiscarded(t *testing.T) {
 		"other mode, never ready":    {server(0, config(configStandalone)), true, statefulSet},
 		"other mode, has been ready": {server(0, config(configStandalone)), false, ""},
 		"leftover configuration":     {server(0, config(configNoStream), deleted), true, configMap},
+		"PVC without labels":         {server(0, deleted, unbound, func(s *observe.Server) { s.PVC.Labels = nil }), true, ""},
+		"PVC that a restore tool fills": {
+			server(0, deleted, unbound, func(s *observe.Server) {
+				s.PVC.Annotations = map[string]string{v1beta1.AnnotationHistory: `{"version":"2.15.3"}`}
+			}), true, "",
+		},
 		"PVC that names a volume": {
 			server(0, deleted, unbound, func(s *observe.Server) { s.PVC.Spec.VolumeName = "pv" }), true, "",
 		},
