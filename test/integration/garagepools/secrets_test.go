@@ -27,6 +27,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
 
@@ -118,7 +120,8 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 	f.until("a pool member", func() bool { return f.members()[0].Status.NodeID != "" })
 	reconcileAll("Bearer [token]", all...)
 	set("rpc", strings.Repeat(canary, 3)+strings.Repeat("0", 16))
-	warning := credentials.Preview(t.Context(), f.client, f.cluster, true).Warning // only a ready cluster reports it
+	clients := step.Env{Client: f.client, Live: f.client, Applier: &apply.Applier{Client: f.client}}
+	warning := credentials.Preview(t.Context(), clients, f.cluster).Warning // only a ready cluster reports it
 	f.Expect(warning).To(gomega.ContainSubstring("cannot be rotated"))
 	output.WriteString(warning)
 	f.round()

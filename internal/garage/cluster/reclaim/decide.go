@@ -139,7 +139,7 @@ func (in Input) planChild(plan *Plan, child client.Object) bool {
 		plan.take(in.identity(), in.Cluster, child)
 }
 
-var pvcName = regexp.MustCompile(`^(?:metadata|data|data-\d+)-(.+)-0$`)
+var pvcName = regexp.MustCompile(`^(?:metadata|data-\d+|data)-(.+)-0$`)
 
 // userOf returns the name of the node that would mount the PVC because of its name, or "".
 func (in Input) userOf(pvc *corev1.PersistentVolumeClaim) string {

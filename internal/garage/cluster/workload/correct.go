@@ -55,7 +55,9 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 	if live, exists := node.Workload.(statefulset.Workload); exists {
 		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(a.Spec, b.Spec) }
 		return !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, templates, same) ||
-			slices.ContainsFunc(node.PVCs, deletedUnbound), nil
+			slices.ContainsFunc(node.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
+				return deletedUnbound(pvc, node.Name(), templates)
+			}), nil
 	}
 	if node.Pod != nil {
 		return false, nil
@@ -79,7 +81,7 @@ func isOutdated(
 	switch {
 	case !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
 		return false
-	case deletedUnbound(pvc):
+	case deletedUnbound(pvc, node, templates):
 		return true
 	case !neverBound(pvc):
 		return at < 0 && unused
@@ -98,10 +100,15 @@ func neverBound(pvc corev1.PersistentVolumeClaim) bool {
 		pvc.Spec.DataSource == nil && pvc.Spec.DataSourceRef == nil
 }
 
-// deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound.
-func deletedUnbound(pvc corev1.PersistentVolumeClaim) bool {
-	return pvc.Status.Phase == corev1.ClaimPending && pvc.Spec.VolumeName == "" && pvc.DeletionTimestamp != nil &&
-		slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
+// deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound. A PVC that is
+// being restored counts only if its template has a data source too, so that its successor is not empty.
+func deletedUnbound(pvc corev1.PersistentVolumeClaim, node string, templates []corev1.PersistentVolumeClaim) bool {
+	if slices.ContainsFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
+		return render.PVCName(template.Name, node) == pvc.Name && template.Spec.DataSourceRef != nil
+	}) {
+		pvc.Spec.DataSource, pvc.Spec.DataSourceRef = nil, nil
+	}
+	return neverBound(pvc) && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
 }
 
 func sameRequest(a, b corev1.PersistentVolumeClaimSpec) bool {

@@ -113,8 +113,12 @@ func TestCorrectionStopsTheNodeBeforeItDiscardsAPVC(t *testing.T) {
 	for want, cases := range map[bool]map[string]func(*correction){
 		true: {
 			"PVC deleted": deleted(func(*correction) {}),
-			"renamed":     func(c *correction) { c.template.Name = "data-0" },
-			"selector":    func(c *correction) { c.template.Spec.Selector = &metav1.LabelSelector{} },
+			"data source corrected": deleted(func(c *correction) {
+				c.pvc.Spec.DataSourceRef = &corev1.TypedObjectReference{Name: "wrong"}
+				c.template.Spec.DataSourceRef = &corev1.TypedObjectReference{Name: "right"}
+			}),
+			"renamed":  func(c *correction) { c.template.Name = "data-0" },
+			"selector": func(c *correction) { c.template.Spec.Selector = &metav1.LabelSelector{} },
 			"size": func(c *correction) {
 				c.template.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 			},

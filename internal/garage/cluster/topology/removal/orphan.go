@@ -33,7 +33,8 @@ func Orphaning(ctx context.Context, live client.Reader, cluster *v1beta2.GarageC
 	if err := client.IgnoreNotFound(live.Get(ctx, key, &service)); err != nil {
 		return false, fmt.Errorf("reading Service %s: %w", key.Name, err)
 	}
-	return service.Labels[v1beta2.LabelCluster] == cluster.Name && metav1.GetControllerOf(&service) == nil, nil
+	name, labelled := service.Labels[v1beta2.LabelCluster]
+	return labelled && name == cluster.Name && metav1.GetControllerOf(&service) == nil, nil
 }
 
 // isOrphaningNode is like Orphaning, for a GarageNode and its workload. A pool member owns no workload to orphan.

@@ -17,7 +17,7 @@ const ownKey = v1beta2.AnnotationDiskSettings + "-own"
 
 // recreated returns a Node that a previous cluster has recorded under key, and that is about to rejoin unchanged.
 func recreated(key string) Holder {
-	text, _ := json.Marshal(Settings{"old", "lmdb", 3, "/m", []string{"/a", "/b"}, History{}})
+	text, _ := json.Marshal(Settings{"old", "lmdb", 3, "/m", []string{"/a", "/b"}, History{NodeID: "id"}})
 	return Holder{
 		Object: &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Annotations: map[string]string{key: string(text)}}},
 		Kind:   "Node", Key: ownKey, Next: Settings{"new", "lmdb", 3, "/m", []string{"/a", "/b"}, History{}},

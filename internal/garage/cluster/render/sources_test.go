@@ -1,0 +1,38 @@
+package render_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+func TestDataSourceFillsOnlyTheFirstNodes(t *testing.T) {
+	from := func(name string) render.Input {
+		return with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
+			spec.Storage.Metadata.DataSourceRef = &v1beta2.DataSourceRef{Kind: "VolumeSnapshot", Name: name}
+		})
+	}
+	in := from("metadata-{ordinal}")
+	p := plan(t, in)
+	node := auto(t, p, 2)
+	source := rendered(t, p, node).StatefulSet.Spec.VolumeClaimTemplates[0].Spec.DataSourceRef
+	if source == nil || source.Kind != "VolumeSnapshot" || source.Name != "metadata-2" {
+		t.Errorf("source = %v, want VolumeSnapshot metadata-2", source)
+	}
+	if sibling, err := p.Sibling(node); err != nil || sibling.Spec.Storage.Metadata.DataSourceRef != nil {
+		t.Errorf("the replacement in a cycle must start empty: %v", err)
+	}
+	in.Cluster.Status.LayoutVersion = new(int64(1))
+	if auto(t, plan(t, in), 2).Spec.Storage.Metadata.DataSourceRef != nil {
+		t.Error("a node that joins an existing layout must start empty")
+	}
+	p, err := render.NewPlan(from("metadata"))
+	if err == nil {
+		_, err = p.AutoNodes()
+	}
+	if err == nil || !strings.Contains(err.Error(), "{ordinal}") {
+		t.Errorf("one snapshot for all nodes: %v", err)
+	}
+}

@@ -1,0 +1,88 @@
+package disksettings
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+)
+
+func holding(cluster *v1beta2.GarageCluster, recorded Settings) Holder {
+	text, _ := json.Marshal(recorded)
+	pvc := &corev1.PersistentVolumeClaim{}
+	pvc.Annotations = map[string]string{ownKey: string(text)}
+	return Holder{Object: pvc, Key: ownKey, Next: Of(cluster, "m", nil)}
+}
+
+func TestInherit(t *testing.T) {
+	migrating := func(phase v1beta2.FactorMigrationPhase, second int64, factor int32) Settings {
+		at := new(metav1.NewTime(time.Unix(second, 0)))
+		return Settings{ClusterUID: "old", Engine: "lmdb", Factor: factor, History: History{
+			Cluster: "g", Members: []string{"a"},
+			Migration: v1beta2.FactorMigration{Phase: phase, PurgeID: "p", StartedAt: at, PhaseStartedAt: at},
+		}}
+	}
+	stopping, purging := migrating(v1beta2.FactorScalingDown, 1, 1), migrating(v1beta2.FactorPurging, 2, 3)
+	lost := Settings{ClusterUID: "old", Engine: "lmdb", Factor: 3, History: History{
+		Cluster: "g", Lost: []v1beta2.LostNode{{NodeID: "x"}},
+	}}
+	own, renamed := lost, purging
+	own.ClusterUID, renamed.Cluster = "new", "other"
+	for name, c := range map[string]struct {
+		records []Settings
+		want    string
+	}{
+		"lost node":                       {[]Settings{lost, lost}, "1 lost,  at factor 0, missing []"},
+		"migration":                       {[]Settings{purging, purging}, "0 lost, Purging at factor 3, missing [a]"},
+		"phase recorded on some disks":    {[]Settings{stopping, purging}, "0 lost, Purging at factor 3, missing [a]"},
+		"end recorded on some disks":      {[]Settings{purging, lost}, "1 lost,  at factor 0, missing []"},
+		"disk added to a running cluster": {[]Settings{purging, own}, "0 lost,  at factor 0, missing []"},
+		"disk of another cluster":         {[]Settings{renamed}, "0 lost,  at factor 0, missing []"},
+	} {
+		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "new"}}
+		holders := func() (all []Holder) {
+			for _, recorded := range c.records {
+				all = append(all, holding(cluster, recorded))
+			}
+			return all
+		}
+		cluster.Status = Inherit(cluster, holders())
+		got := fmt.Sprintf("%d lost, %s at factor %d, missing %v", len(cluster.Status.LostNodes),
+			cluster.Status.FactorMigration.Phase, cluster.Status.ReplicationFactor,
+			MissingMembers(observe.Snapshot{Cluster: cluster}, holders()))
+		if got += Check(holders()); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestFormerID(t *testing.T) {
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g"}}
+	for name, c := range map[string]struct {
+		change func(h Holder, other *v1beta1.GarageNode)
+		want   string
+	}{
+		"recreated node":      {func(Holder, *v1beta1.GarageNode) {}, "id"},
+		"node with an ID":     {func(h Holder, _ *v1beta1.GarageNode) { h.Node.Status.NodeID = "x" }, ""},
+		"PVC of another node": {func(h Holder, _ *v1beta1.GarageNode) { h.Node.Name = "b" }, ""},
+		"ID in use":           {func(_ Holder, other *v1beta1.GarageNode) { other.Status.NodeID = "id" }, ""},
+		"PVC of the lost node": {func(h Holder, _ *v1beta1.GarageNode) {
+			h.Object.GetAnnotations()[v1beta2.AnnotationLostNodeID] = "id"
+		}, ""},
+	} {
+		h := holding(cluster, Settings{Metadata: "m", History: History{Cluster: "g", Node: "a", NodeID: "id"}})
+		h.Node = &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+		other := &v1beta1.GarageNode{}
+		c.change(h, other)
+		if got := h.formerID(observe.Snapshot{Nodes: observe.Nodes{{GarageNode: other}}}); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
