@@ -18,10 +18,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -167,6 +169,12 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 	l.removeAndWait(userKind, "revoked") // only the servers know this after the restore
 
 	l.rebuild(saved.without("no-secret-creds|narrowed|changed|gone"))
+	returning := &v1beta1.NatsUser{}
+	l.must(runtime.DefaultUnstructuredConverter.FromUnstructured(
+		l.build(userKind, "narrowed", l.accountRef("orders"), narrowed).Object, returning))
+	steps, err := discard.Preview(t.Context(), l.env.Client, returning)
+	l.must(err)
+	l.Expect(steps.Loss()).To(gomega.HaveLen(1), "plan must predict the revocation")
 	l.create(userKind, "narrowed", l.accountRef("orders"), narrowed)
 	l.create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public, narrowed)
 	l.awaitDistributed("orders")

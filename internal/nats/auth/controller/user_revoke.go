@@ -89,7 +89,8 @@ func (u *userRun) reportJournal(ctx context.Context) (err error) {
 // withdraw revokes a user that lost its grant, and deletes its Secret after journalling the key.
 func (u *userRun) withdraw(ctx context.Context, denial error) error {
 	status := u.User.Status
-	wasDenied := report.FindCondition(status.Conditions, v1beta1.ConditionReady).Reason == v1beta1.ReasonReferenceNotPermitted
+	ready := report.FindCondition(status.Conditions, v1beta1.ConditionReady)
+	wasDenied := ready.Reason == v1beta1.ReasonReferenceNotPermitted
 	if status.PublicKey == "" && status.SecretName == "" &&
 		(wasDenied || !slices.Contains(u.User.Finalizers, v1beta1.FinalizerRevoke)) {
 		return nil

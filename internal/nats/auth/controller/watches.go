@@ -62,7 +62,8 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 				ReadyReason: v1beta1.ReasonSigned, ReadyMessage: "The NATS operator and its system account are signed.",
 			})),
 		controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
-			Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.StepdownImporters), watch.OnChange(watch.AccountSummary)).
+			Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.StepdownImporters),
+				watch.OnChange(watch.AccountSummary)).
 			Complete(loop(env, resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount})),
 		controlAccount(&v1beta1.NatsAccount{}, accounts).
 			Watches(&v1beta1.NatsAccount{}, r.Referrers(accounts), watch.OnChange(watch.AccountSummary)).

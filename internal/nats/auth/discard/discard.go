@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nats-io/jwt/v2"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -25,6 +28,7 @@ const (
 	CauseSigningKeys = "the signing key is no longer listed"
 	CauseTakeover    = "spec.takeover.droppedClaims is Accept"
 	CauseSecret      = "the Secret in spec.credentials does not contain the key"
+	CauseRecreated   = "the user was created again with other permissions"
 )
 
 // UserKey returns the loss of the credentials that were issued for a user key.
@@ -53,7 +57,7 @@ func Claims(paths []string) loss.Loss {
 func Preview(ctx context.Context, reader client.Reader, object client.Object) (steps preview.Steps, err error) {
 	live, _ := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(object).Elem()))
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
-		return nil, client.IgnoreNotFound(err)
+		return previewNew(ctx, reader, object, err)
 	}
 	var listed []string
 	account := func(spec v1beta1.AccountSpec, status v1beta1.AccountStatus) {
@@ -83,6 +87,34 @@ func Preview(ctx context.Context, reader client.Reader, object client.Object) (s
 	signers, err := keys.NewStore(reader, nil).Signers(ctx, keys.OwnerOf(object))
 	if err == nil {
 		steps.Discard(CauseSigningKeys, SigningKeys(listed, signers.Public()))
+	}
+	return steps, err
+}
+
+// previewNew predicts the revocation of a key that an earlier incarnation of a user left. unread is the error of
+// reading the object.
+func previewNew(
+	ctx context.Context, reader client.Reader, object client.Object, unread error,
+) (steps preview.Steps, _ error) {
+	user, isUser := object.(*v1beta1.NatsUser)
+	if !isUser || !apierrors.IsNotFound(unread) {
+		return nil, client.IgnoreNotFound(unread)
+	}
+	secrets, account := keys.NewStore(reader, nil), refs.NamedAccount(refs.AccountTarget(user, user.Spec.AccountRef))
+	stored, err := record.NewStore(secrets, nil).Load(ctx, account)
+	if apierrors.IsForbidden(err) { // a tenant cannot read the account's namespace
+		return nil, nil
+	}
+	for _, key := range stored.KeysOf(record.UserOwner(user)) {
+		creds, _ := secrets.ReadCredentials(ctx, "", user) // it returns the content for any owner ID
+		switch {
+		case cmp.Or(user.Spec.PublicKey, key) != key:
+			steps.Discard("spec.publicKey changed", UserKey(key))
+		case creds.Token != "" && revocation.Narrowed(user.Spec, creds.Key.Public, creds.Token):
+			steps.Discard(revocation.CauseNarrowed, UserKey(key))
+		case creds.Token == "" && stored.Keys[key].Access != record.Access(user.Spec):
+			steps.Discard(CauseRecreated, UserKey(key))
+		}
 	}
 	return steps, err
 }

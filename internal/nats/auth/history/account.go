@@ -35,10 +35,7 @@ func (k *Keeper) Issued(ctx context.Context, view refs.Account) (record.Record, 
 func (k *Keeper) Archive(
 	ctx context.Context, id refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
 ) error {
-	object := refs.EmptyAccount(id.Kind)
-	object.SetNamespace(id.Namespace)
-	object.SetName(id.Name)
-	stored, err := k.store.Load(ctx, object)
+	stored, err := k.store.Load(ctx, refs.NamedAccount(id))
 	if err != nil || !stored.HasSecret {
 		return err
 	}

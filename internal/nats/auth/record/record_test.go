@@ -120,7 +120,8 @@ func TestFullRecordsFitIntoASecret(t *testing.T) {
 		account.Keys[randomKey(nkeys.PrefixByteUser)] = Entry{Owner: hash[:32], Access: hash[32:44], At: at.Unix()}
 		namespace := digest.Of(i % 512)[:63]
 		operator.Keys[key] = Entry{
-			Owner: namespace + "/" + hash[:16], Removal: &v1beta1.DeletedAccount{PublicKey: key, Namespace: namespace, Expires: &at},
+			Owner:   namespace + "/" + hash[:16],
+			Removal: &v1beta1.DeletedAccount{PublicKey: key, Namespace: namespace, Expires: &at},
 		}
 		if i < revocation.Limit {
 			account.Revocations = append(account.Revocations, v1beta1.Revocation{

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -139,7 +138,8 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 		return resource.Stalled(v1beta1.ReasonSecretConflict,
 			"Secret %s is immutable and out of date. Delete it, and the controller writes it again.", name)
 	}
-	if err := s.write(ctx, stored, content); err != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+	err := s.write(ctx, stored, content)
+	if err != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return fmt.Errorf("writing Secret %s: %w", name, err)
 	}
 	s.cache.Add(owner.GetUID(), next, cacheTTL)
@@ -147,11 +147,12 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 }
 
 func (s *Store) write(ctx context.Context, stored Stored, content []byte) error {
-	secret := cmp.Or(stored.secret, &corev1.Secret{Data: map[string][]byte{dataKey: content}, ObjectMeta: metav1.ObjectMeta{
-		Namespace: stored.owner.GetNamespace(), Name: stored.owner.Generated().Records,
-		Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: stored.owner.Marker()},
-	}})
-	if stored.secret == nil {
+	secret := stored.secret
+	if secret == nil {
+		secret = &corev1.Secret{Data: map[string][]byte{dataKey: content}, ObjectMeta: metav1.ObjectMeta{
+			Namespace: stored.owner.GetNamespace(), Name: stored.owner.Generated().Records,
+			Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: stored.owner.Marker()},
+		}}
 		if err := s.writer.Create(ctx, secret); err != nil {
 			return err
 		}

@@ -44,6 +44,14 @@ func EmptyAccount(kind string) client.Object {
 	return &v1beta1.NatsAccount{}
 }
 
+// NamedAccount returns an account that has only its kind, namespace and name.
+func NamedAccount(id ID) client.Object {
+	object := EmptyAccount(id.Kind)
+	object.SetNamespace(id.Namespace)
+	object.SetName(id.Name)
+	return object
+}
+
 // ListAccounts returns the matching NatsAccounts. They share memory with the cache.
 func ListAccounts(ctx context.Context, cache client.Reader, match client.MatchingFields) (views []Account, err error) {
 	var list v1beta1.NatsAccountList

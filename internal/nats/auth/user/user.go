@@ -169,7 +169,7 @@ func (s *State) RevokeChanged(token string) {
 	for _, key := range s.Issued.KeysOf(record.UserOwner(s.User)) {
 		entry := s.Issued.Keys[key]
 		if entry.Access != record.Access(s.User.Spec) && s.Claims.Revocations[key] < entry.At {
-			s.discard(key, s.Now, "the user was created again with other permissions")
+			s.discard(key, s.Now, discard.CauseRecreated)
 		}
 	}
 }
