@@ -394,6 +394,20 @@ func TestForgedSecretTakesNoKey(t *testing.T) {
 	l.restore(victim)
 	l.Expect(l.credentials("shop")).To(gomega.Equal(shop))
 	l.Expect(l.account("orders").Revocations).To(gomega.BeEmpty())
+
+	t.Log("A user that is restored before its grant, with its finalizer, keeps its credentials.")
+	team.create(userKind, "guest", l.accountRef("orders"))
+	guest, grant, tenant := team.credentials("guest"), l.backup().only(grantKind), team.backup().only("/guest")
+	tenant.only("^NatsUser")[0].SetFinalizers([]string{v1beta1.FinalizerRevoke})
+	l.stop()
+	team.lose(tenant)
+	l.lose(grant)
+	team.restore(tenant)
+	l.start()
+	team.awaitReady(userKind, "guest", v1beta1.ReasonReferenceNotPermitted)
+	l.restore(grant)
+	l.Expect(team.credentials("guest")).To(gomega.Equal(guest))
+	l.connect(0, guest)
 }
 
 // second returns another installation for the same servers, and starts its controller on the objects.

@@ -88,12 +88,8 @@ func (u *userRun) reportJournal(ctx context.Context) (err error) {
 
 // withdraw revokes a user that lost its grant, and deletes its Secret after journalling the key.
 func (u *userRun) withdraw(ctx context.Context, denial error) error {
-	status := u.User.Status
-	ready := report.FindCondition(status.Conditions, v1beta1.ConditionReady)
-	wasDenied := ready.Reason == v1beta1.ReasonReferenceNotPermitted
-	if status.PublicKey == "" && status.SecretName == "" &&
-		(wasDenied || !slices.Contains(u.User.Finalizers, v1beta1.FinalizerRevoke)) {
-		return nil
+	if status := u.User.Status; status.PublicKey == "" && status.SecretName == "" {
+		return nil // a restore may still create the grant. Otherwise, the account revokes a recorded key as an orphan
 	}
 	if err := refs.ConfirmDenial(ctx, u.Live, u.User, u.accountID); err != nil {
 		return err

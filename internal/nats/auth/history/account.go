@@ -166,7 +166,7 @@ func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator strin
 	}
 	if orphaned := b.review.Orphaned; len(orphaned) > 0 {
 		b.session.Events.Warning(b.object, nil, "OrphanRevoked", "Revoke", fmt.Sprintf(
-			"Revoking %d keys whose NatsUsers no longer exist: %s.", len(orphaned), msgfmt.Names(orphaned)))
+			"Revoking %d keys whose NatsUsers no longer exist or have no grant: %s.", len(orphaned), msgfmt.Names(orphaned)))
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ func TestReviewUsers(t *testing.T) {
 	}{
 		"in use":                     {Users{Items: with("K")}, 0, true, false},
 		"the status is lost":         {Users{Items: with("")}, 900, true, false},
-		"the same, and denied":       {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 0, false, true},
+		"the grant is not restored":  {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 990, true, false},
+		"it never is":                {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 900, false, true},
 		"another key":                {Users{Items: with("L")}, 0, false, true},
 		"a restored, revoked key":    {Users{Items: with("L"), Revoked: jwt.RevocationList{"L": 5}}, 0, true, false},
 		"missing":                    {Users{}, 990, true, false},

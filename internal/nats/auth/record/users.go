@@ -67,13 +67,17 @@ func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Re
 	return review, due
 }
 
-// addUsers records the keys that are in use, and returns all users by Owner.
+// addUsers records the keys that are in use, and returns the users by Owner.
 func (r *Review) addUsers(previous map[string]Entry, users Users, now int64) map[string]*v1beta1.NatsUser {
 	byOwner := map[string]*v1beta1.NatsUser{}
 	for i := range users.Items {
 		user := &users.Items[i]
 		owner, key := UserOwner(user), users.keyOf(user)
-		if byOwner[owner] = user; key == "" {
+		// A restored user whose grant has not returned counts as missing.
+		if !users.Denied[user.Namespace] || user.Status.PublicKey != "" || !user.DeletionTimestamp.IsZero() {
+			byOwner[owner] = user
+		}
+		if key == "" {
 			continue
 		}
 		entry, access := previous[key], Access(user.Spec)
