@@ -5,13 +5,17 @@ package natsauth
 import (
 	"testing"
 
+	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/nats-io/nkeys"
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -86,6 +90,23 @@ func TestAccountIsNotEmptyWithoutASystemConnection(t *testing.T) {
 	l.must(l.env.Client.Create(t.Context(), connection))
 	team.addAccount("data", withJetStream)
 	l.awaitStream(l.connect(0, owner))
+}
+
+// A server ignores the JWT that a deleted account had.
+func TestAccountReturnsAfterAnUnrecordedDeletion(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	shop, key := l.credentials("shop"), l.account("orders").PublicKey
+	conn, admin := l.connect(0, shop), l.connect(0, l.addUser("admin", "sys"))
+	l.stop()
+	signer, _ := keys.Parse(get(l, "demo-operator-signing-1", &corev1.Secret{}).Data["seed"], nkeys.PrefixByteOperator)
+	deletion := jwt.NewGenericClaims(signer.Public)
+	deletion.Data["accounts"] = []string{key}
+	l.must(admin.Publish("$SYS.REQ.CLAIMS.DELETE", []byte(l.encode(deletion, signer))))
+	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
+	l.start()
+	l.connect(0, shop)
 }
 
 func TestUserDeletedAfterItsAccountStaysRevoked(t *testing.T) {

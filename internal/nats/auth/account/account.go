@@ -40,6 +40,8 @@ type State struct {
 	OwnerID owner.ID
 	// MaxSize is the size of the largest JWT that can be stored and pushed, in bytes.
 	MaxSize int
+	// observed is true if the servers replied.
+	observed bool
 }
 
 // SetJWT makes token the account's JWT. An empty token removes everything that describes one, except the revocations.
@@ -59,7 +61,7 @@ func (s *State) SetJWT(token string) {
 
 // Observe stores the servers' JWTs that differ from the current one, and whether a server has the current one.
 func (s *State) Observe(others []*jwt.AccountClaims, hasCurrent bool) {
-	if s.Others, s.OnServers = others, others; hasCurrent && s.Current != nil {
+	if s.Others, s.OnServers, s.observed = others, others, true; hasCurrent && s.Current != nil {
 		s.OnServers = append(slices.Clone(others), s.Current)
 	}
 }
@@ -174,7 +176,7 @@ func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool,
 			reusable, newest = "", other.IssuedAt
 		}
 	}
-	if claims.NeedsRenewal(current.ClaimsData, ttl, now) {
+	if claims.NeedsRenewal(current.ClaimsData, ttl, now) || s.wasDeleted() {
 		reusable = ""
 	}
 	if wanted.Expires = 0; ttl > 0 {
@@ -192,6 +194,13 @@ func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool,
 	return "", resource.Waiting(v1beta1.ReasonPending,
 		"The newest JWT of this account was issued in the future, at %s. Signing resumes then. Check the clocks.",
 		time.Unix(newest, 0).UTC().Format(time.RFC3339))
+}
+
+// wasDeleted reports whether the servers had the current JWT and no longer have any, for example after a deletion that
+// could not be recorded. A running server ignores the JWT that a deleted account had, so the account needs a new one.
+func (s *State) wasDeleted() bool {
+	confirmed := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{}).Current
+	return s.observed && len(s.OnServers) == 0 && ptr.Deref(confirmed, 0) > 0
 }
 
 // lifetime returns the lifetime of the JWT that replaces current. Zero means that it never expires.

@@ -375,9 +375,9 @@ func TestCheckHolder(t *testing.T) {
 		s.Status.Holder, stored.IssuedAt, stored.Tags = tc.status, tc.issued, jwt.TagList{"managed-by:holdfast"}
 		claims.Marker{ID: tc.id, Holder: "other"}.Set(stored)
 		s.Observe([]*jwt.AccountClaims{stored}, false)
-		for _, observed := range []bool{true, false} {
-			if err := s.CheckHolder(observed); err != nil != tc.displaced {
-				t.Errorf("%s, observed %t: got %v", name, observed, err)
+		for _, s.observed = range []bool{true, false} {
+			if err := s.CheckHolder(); err != nil != tc.displaced {
+				t.Errorf("%s, observed %t: got %v", name, s.observed, err)
 			}
 		}
 	}

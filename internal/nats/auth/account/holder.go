@@ -50,15 +50,15 @@ func (s *State) CheckTenant(key, recorded string) error {
 	return nil
 }
 
-// CheckHolder returns a problem if a copy of the account or another installation has it on the servers. observed is
-// false if the servers were not queried, in which case the previous result stands.
-func (s *State) CheckHolder(observed bool) error {
+// CheckHolder returns a problem if a copy of the account or another installation has it on the servers. If the
+// servers did not reply, the previous result stands.
+func (s *State) CheckHolder() error {
 	holder := &s.Status.Holder
 	if holder.UID != s.uid() {
 		*holder = v1beta1.Holder{} // restored with the status
 	}
 	reclaim, identity := s.Object.GetAnnotations()[owner.AnnotationReclaim], s.OwnerID.Of(s.ID().Kind, s.Object)
-	if observed {
+	if s.observed {
 		s.decideHolder(reclaim)
 	}
 	switch by := holder.DisplacedBy; {

@@ -111,7 +111,7 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 // checkHolder returns a problem unless this object may change the account on the servers.
 func (a *accountRun) checkHolder(ctx context.Context) error {
 	unobserved := a.observe(ctx, a.Status.PublicKey)
-	return cmp.Or(a.hold(a.CheckHolder(unobserved == nil && a.link.Err == nil)), unobserved)
+	return cmp.Or(a.hold(a.CheckHolder()), unobserved)
 }
 
 // observe queries the servers for the account's key, once per reconcile.
@@ -122,8 +122,9 @@ func (a *accountRun) observe(ctx context.Context, key string) error {
 	signers, err := a.keys.Listed(ctx, &a.operator, a.operator.Status.SigningKeys)
 	if err == nil {
 		a.link = distribute.Open(ctx, a.roster, signers, a.Status.Distribution != nil)
-		others := a.link.Lookup(ctx, key, a.JWT)
-		a.Observe(others, a.link.Stored.Count(a.JWT) > 0)
+		if others := a.link.Lookup(ctx, key, a.JWT); a.link.Err == nil {
+			a.Observe(others, a.link.Stored.Count(a.JWT) > 0)
+		}
 		a.MaxSize = a.maxSize(ctx)
 	}
 	return err
