@@ -209,6 +209,7 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 }
 
 func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	first := l.backup().only("-identity$|-signing-1$")
