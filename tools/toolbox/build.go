@@ -60,6 +60,9 @@ func buildFlags(tool Tool) []string {
 	if len(tool.Tags) > 0 {
 		flags = append(flags, "-tags", strings.Join(tool.Tags, ","))
 	}
+	for _, pattern := range tool.Unoptimized {
+		flags = append(flags, "-gcflags="+pattern+"=-N -l -dwarf=false")
+	}
 	return flags
 }
 

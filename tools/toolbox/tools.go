@@ -2,6 +2,7 @@ package toolbox
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -22,6 +23,8 @@ type Tool struct {
 	CGO bool
 	// Tags are Go build tags.
 	Tags []string
+	// Unoptimized are patterns of large Go packages that are compiled without optimization, which is faster.
+	Unoptimized []string
 	// Vars are string variables set by the Go linker.
 	Vars map[string]string
 	// Crate is set instead of Programs for a Rust program.
@@ -69,12 +72,22 @@ const (
 // GarageServer returns the tool name of one unmodified Garage version.
 func GarageServer(version string) string { return "garage/" + version }
 
+// The tools of the recovery tests. Velero includes its plugin for AWS and other S3 services.
+const (
+	Flux   = "flux/" + FluxVersion
+	Velero = "velero/" + VeleroVersion
+
+	FluxVersion         = "1.9.0"
+	VeleroVersion       = "1.18.3"
+	VeleroPluginVersion = "1.14.3"
+)
+
 // Newest returns the last entry of a version list.
 func Newest(versions []string) string { return versions[len(versions)-1] }
 
 // Tools returns every pinned tool.
 func Tools() []Tool {
-	tools := append(clusterTools(), developerTools()...)
+	tools := slices.Concat(clusterTools(), developerTools(), recoveryTools())
 	for _, version := range PrebuiltKubernetes {
 		prebuilt := conda("kubernetes-server="+version, "kubernetes-client="+version)
 		tools = append(tools, Tool{Name: KubernetesAt(version), Conda: prebuilt})
@@ -148,6 +161,24 @@ func developerTools() []Tool {
 		{Name: "mkdocs", Conda: conda("mkdocs-material=9.7.6", "mkdocs=1.6.1")},
 		// Debian's build lacks Kubernetes service discovery.
 		{Name: "prometheus", Conda: conda("prometheus=2.34.0")},
+	}
+}
+
+// recoveryTools returns the tools that only the full e2e tier builds. Their modules select the same Kubernetes libraries
+// as Holdfast, so that those are compiled once.
+func recoveryTools() []Tool {
+	const flux, velero = "github.com/fluxcd/", "github.com/vmware-tanzu/velero"
+	return []Tool{
+		{Name: Flux, Programs: map[string]string{
+			"source-controller": flux + "source-controller", "kustomize-controller": flux + "kustomize-controller",
+		}},
+		{Name: Velero, Programs: map[string]string{
+			"velero":                velero + "/cmd/velero",
+			"velero-plugin-for-aws": velero + "-plugin-for-aws/velero-plugin-for-aws",
+			"cp-plugin":             velero + "-plugin-for-aws/hack/cp-plugin",
+		}, Unoptimized: []string{
+			"github.com/vmware-tanzu/...", "github.com/kopia/...", "github.com/aws/aws-sdk-go-v2/service/ec2/...",
+		}},
 	}
 }
 

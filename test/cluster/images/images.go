@@ -40,6 +40,8 @@ type source struct {
 	module, pkg string
 	// program is the binary's name in the image root. It is the entrypoint unless command is set.
 	program string
+	// launcher is another program of the tool and its arguments. If it is set, it is the entrypoint.
+	launcher []string
 	// command is set if the upstream image has a CMD and no ENTRYPOINT.
 	command []string
 	user    string
@@ -105,6 +107,23 @@ func sources() []source {
 	return list
 }
 
+// onRequest lists the images that are built only by name, because they need a conda client or take long to compile.
+func onRequest() []source {
+	const plugin = "velero-plugin-for-aws"
+	list := []source{
+		garageSource(toolbox.PrebuiltGarage),
+		{ref: Velero, tool: toolbox.Velero, program: "velero"},
+		{
+			ref: VeleroPlugin, tool: toolbox.Velero, program: plugin,
+			launcher: []string{"cp-plugin", "/" + plugin, "/target/" + plugin},
+		},
+	}
+	for _, controller := range FluxControllers {
+		list = append(list, source{ref: Flux(controller), tool: toolbox.Flux, program: controller, user: "65534:65534"})
+	}
+	return list
+}
+
 func garageSource(version string) source {
 	return source{
 		ref: GarageServer(version), tool: toolbox.GarageServer(version), program: "garage",
@@ -137,8 +156,7 @@ func Build(ctx context.Context, box *toolbox.Box, dir string, refs ...string) ([
 // BuildFor is like Build for the given GOARCH. Only this repository's own programs can be cross-compiled.
 func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...string) ([]string, error) {
 	wanted := sources()
-	// The prebuilt Garage needs a conda client, so it is built only on request.
-	all := append(sources(), garageSource(toolbox.PrebuiltGarage))
+	all := append(sources(), onRequest()...)
 	if len(refs) > 0 {
 		wanted = nil
 	}
@@ -234,9 +252,12 @@ func (s source) image(program string) image {
 		}
 		config.ExposedPorts[port] = struct{}{}
 	}
-	return image{
-		Ref: s.ref, Files: map[string]string{entry: program}, Config: config, Arch: cmp.Or(s.arch, runtime.GOARCH),
+	files := map[string]string{entry: program}
+	if s.launcher != nil {
+		config.Entrypoint = s.launcher
+		files["/"+s.launcher[0]] = filepath.Join(filepath.Dir(program), s.launcher[0])
 	}
+	return image{Ref: s.ref, Files: files, Config: config, Arch: cmp.Or(s.arch, runtime.GOARCH)}
 }
 
 func names(list []source) []string {

@@ -14,7 +14,19 @@ const (
 	Testbox = "holdfast.dev/testbox:dev"
 	// Exporter is the default metrics sidecar of a NatsCluster. The local image contains a stand-in.
 	Exporter = "docker.io/natsio/prometheus-nats-exporter:0.20.2"
+	// Velero is the image of the Velero server.
+	Velero = "docker.io/velero/velero:v" + toolbox.VeleroVersion
+	// VeleroPlugin is the init container that gives Velero access to S3.
+	VeleroPlugin = "docker.io/velero/velero-plugin-for-aws:v" + toolbox.VeleroPluginVersion
 )
+
+// FluxControllers lists the Flux controllers that have an image.
+var FluxControllers = []string{"source-controller", "kustomize-controller"}
+
+// Flux returns the image reference of a Flux controller.
+func Flux(controller string) string {
+	return "docker.io/fluxcd/" + controller + ":v" + toolbox.FluxVersion
+}
 
 // NATSServer returns the image reference of a nats-server version.
 func NATSServer(version string) string { return "docker.io/library/nats:" + version }
