@@ -35,6 +35,17 @@ func (c Client) End(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, "/mark/end", nil)
 }
 
+// Pause keeps the writers from starting new writes until Resume. Use it before a planned outage that may last longer
+// than a writer retries. It does not wait for writes in flight.
+func (c Client) Pause(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, "/pause", nil)
+}
+
+// Resume ends a pause.
+func (c Client) Resume(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, "/resume", nil)
+}
+
 const minimumWritesTimeout = time.Minute
 
 // EndWithEnough ends the open change once it has Report.Minimum acknowledged writes, or after one minute. A very short

@@ -6,8 +6,8 @@ import (
 	"net/http"
 )
 
-// Handler serves the API used by ledger.Client: GET /ready and /report, and POST /mark?name=, /mark/end and /finish. It
-// returns 409 for a request that is invalid in the current state, and 503 when not ready.
+// Handler serves the API used by ledger.Client: GET /ready and /report, and POST /mark?name=, /mark/end, /pause,
+// /resume and /finish. It returns 409 for a request that is invalid in the current state, and 503 when not ready.
 func (b *Runner) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
@@ -21,6 +21,8 @@ func (b *Runner) Handler() http.Handler {
 	mux.HandleFunc("POST /mark/end", func(w http.ResponseWriter, _ *http.Request) {
 		conflict(w, b.EndMark())
 	})
+	mux.HandleFunc("POST /pause", func(http.ResponseWriter, *http.Request) { b.paused.Store(true) })
+	mux.HandleFunc("POST /resume", func(http.ResponseWriter, *http.Request) { b.paused.Store(false) })
 	mux.HandleFunc("GET /report", func(w http.ResponseWriter, _ *http.Request) {
 		b.answer(w, b.Report())
 	})

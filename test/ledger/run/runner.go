@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/test/ledger"
@@ -80,6 +81,7 @@ type Runner struct {
 	trackers []*Tracker
 
 	stop    chan struct{} // closed to stop the writers
+	paused  atomic.Bool   // writers start no new write
 	writers sync.WaitGroup
 	abort   context.CancelFunc // cancels writers that do not stop in time
 
@@ -192,6 +194,9 @@ func (b *Runner) Ticks(ctx context.Context, stop <-chan struct{}, write func() b
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		}
+		if b.paused.Load() {
+			continue
 		}
 		if Closed(stop) || !write() { // select may choose the tick although stop is closed
 			return

@@ -152,7 +152,20 @@ type access struct {
 	authorities *x509.CertPool
 }
 
+// access reads the credentials again for every request, so that the workload follows a Secret that gets a new key.
 func (c Config) access() (access, error) {
+	a, err := c.readAccess()
+	a.credentials = aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) {
+		current, err := c.readAccess()
+		if err != nil {
+			return aws.Credentials{}, err
+		}
+		return current.credentials.Retrieve(ctx)
+	})
+	return a, err
+}
+
+func (c Config) readAccess() (access, error) {
 	id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 	var a access
 	if c.Access != "" {
