@@ -140,6 +140,15 @@ func (e *Env) Kubectl(ctx context.Context, args ...string) (string, error) {
 	return e.run(ctx, e.Cluster.Kubectl(), args...)
 }
 
+// Velero runs the velero command against the cluster.
+func (e *Env) Velero(ctx context.Context, args ...string) (string, error) {
+	program, err := e.Box.Program(ctx, toolbox.Velero, "velero")
+	if err != nil {
+		return "", err
+	}
+	return e.run(ctx, program, args...)
+}
+
 func (e *Env) run(ctx context.Context, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+e.Cluster.Kubeconfig())

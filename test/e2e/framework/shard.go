@@ -41,6 +41,8 @@ func Main(m *testing.M) {
 type Shard struct {
 	// Name is the cluster's name. It must be unique across packages.
 	Name string
+	// Nodes is the number of Kubernetes nodes, by default cluster.DefaultNodes.
+	Nodes int
 
 	turn    sync.Mutex   // held for the duration of each test that called Start
 	pending atomic.Int32 // tests that have not finished
@@ -94,7 +96,7 @@ func (s *Shard) acquire(system System) (*Env, error) {
 	s.running++
 	if s.env == nil {
 		// Progress does not go to the test's log, because the cluster outlives the test that starts it.
-		env, err := Up(runCtx, cluster.Config{Name: s.Name, Progress: os.Stdout}, system)
+		env, err := Up(runCtx, cluster.Config{Name: s.Name, Nodes: s.Nodes, Progress: os.Stdout}, system)
 		if err != nil {
 			return nil, err
 		}

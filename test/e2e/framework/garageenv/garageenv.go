@@ -124,6 +124,23 @@ func (e Env) Blocks(ctx context.Context, namespace, node string) (int, error) {
 	return 0, fmt.Errorf("%s reported no block statistics", node)
 }
 
+// ValidKeys returns the sorted IDs of the access keys that a node accepts.
+func (e Env) ValidKeys(ctx context.Context, namespace, node string) ([]string, error) {
+	var keys []struct {
+		ID      string `json:"id"`
+		Expired bool   `json:"expired"`
+	}
+	err := e.callAdmin(ctx, namespace, node, "ListKeys", "null", &keys)
+	var valid []string
+	for _, key := range keys {
+		if !key.Expired {
+			valid = append(valid, key.ID)
+		}
+	}
+	slices.Sort(valid)
+	return valid, err
+}
+
 // Test is a running e2e test of a GarageCluster.
 type Test struct{ *framework.Test }
 
