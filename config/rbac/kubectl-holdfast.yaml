@@ -19,7 +19,7 @@ rules:
   - {apiGroups: [""], resources: [pods/log, secrets], verbs: [get]}
   - {apiGroups: [""], resources: [pods/portforward, pods/exec], verbs: [get, create]}
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch]}
-  - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list]}
+  - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}

@@ -17,31 +17,32 @@ import (
 
 func (a *app) planCommand() *cobra.Command {
 	var files resource.FilenameOptions
+	var degraded bool
 	planner := plan.Planner{Warn: a.warn}
 	command := &cobra.Command{
-		Use: "plan (-f FILE | -k DIRECTORY)", GroupID: "inspect", Args: cobra.ExactArgs(0),
-		Short: "Predict what applying a manifest would do",
+		Use: "plan (-f FILE | -k DIRECTORY | OSD)", GroupID: "inspect",
+		Short: "Predict what applying a manifest or replacing an OSD would do",
 		Long: `Predict what the operators would do if you applied the manifests: nothing, reload, restart, drain, or refuse.
 The API server validates each object in a dry run, and the operators' own code decides on the live state.
-Nothing is changed.
+For a Ceph OSD, predict its replacement, which needs the Rook toolbox. Nothing is changed.
 
 Exits with 4 if a change would discard data or credentials. Otherwise, exits with 2 if a change would be rejected or
 blocked, and with 3 if its effect is unknown.`,
 		Example: `  kubectl holdfast plan -f nats.yaml
-  kubectl holdfast plan -k overlays/production --server-side --field-manager kustomize-controller`,
-		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
-			manifests, err := a.readManifests(files)
-			if err != nil {
-				return err
-			}
+  kubectl holdfast plan -k overlays/production --server-side --field-manager kustomize-controller
+  kubectl holdfast plan osd.5 -n rook-ceph`,
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, osd []string) error {
 			planner.Session = s
 			var result plan.Result
-			for _, manifest := range manifests {
-				object, err := planner.Plan(ctx, manifest)
-				if err != nil {
-					return fmt.Errorf("%s %s: %w", object.Kind, object.Name, err)
-				}
-				result.Objects = append(result.Objects, object)
+			var err error
+			if len(osd) > 0 {
+				result.Objects = make([]plan.Object, 1)
+				result.Objects[0], err = planner.PlanOSD(ctx, osd[0], degraded)
+			} else {
+				result.Objects, err = a.planManifests(ctx, planner, files)
+			}
+			if err != nil {
+				return err
 			}
 			a.answer(result.Has(preview.Rejected, preview.Blocked), result.Has(preview.Unknown))
 			if result.Has(preview.Discard) {
@@ -57,8 +58,29 @@ blocked, and with 3 if its effect is unknown.`,
 	flags.BoolVar(&planner.ServerSide, "server-side", false, "Predict a server-side apply")
 	flags.StringVar(&planner.FieldManager, "field-manager", "kubectl", "Field manager for --server-side")
 	flags.BoolVar(&planner.ForceConflicts, "force-conflicts", false, "With --server-side, override other field managers")
-	command.MarkFlagsOneRequired("filename", "kustomize")
+	flags.BoolVar(&degraded, "degraded", false, "For an OSD, predict a degraded replacement")
+	command.Args = func(_ *cobra.Command, osd []string) error {
+		hasFiles := len(files.Filenames) > 0 || files.Kustomize != ""
+		if len(osd) > 1 || hasFiles == (len(osd) > 0) || hasFiles && degraded {
+			return errors.New("give either manifests or one OSD, and --degraded only with an OSD")
+		}
+		return nil
+	}
 	return a.withOutput(command)
+}
+
+func (a *app) planManifests(
+	ctx context.Context, planner plan.Planner, files resource.FilenameOptions,
+) (objects []plan.Object, _ error) {
+	manifests, err := a.readManifests(files)
+	for _, manifest := range manifests {
+		object, err := planner.Plan(ctx, manifest)
+		if err != nil {
+			return nil, fmt.Errorf("%s %s: %w", object.Kind, object.Name, err)
+		}
+		objects = append(objects, object)
+	}
+	return objects, err
 }
 
 func (a *app) readManifests(files resource.FilenameOptions) ([]*unstructured.Unstructured, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
@@ -41,7 +42,7 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 	r.Confirmation = name
 	r.Effect = "Ceph moves the data to the other OSDs, which can take days. Do not insert the new disk before that ends."
 	r.Danger = "The OSD is destroyed once Ceph reports that this is safe. You can cancel only until then."
-	r.Outcome = "Swap the disk now. The controller then creates " + name + " on the new disk."
+	r.Outcome = "Swap the disk now. " + name + " is then created on the new disk."
 	annotations := fields{rookapi.AnnotationReplace: rookapi.Confirmation(id)}
 	if o.Degraded || rookapi.Describe(d).AllowDegraded {
 		annotations[rookapi.AnnotationAllowDegraded] = name
@@ -49,12 +50,17 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 			return nil, err
 		}
 	}
+	requested := d.DeepCopy()
+	for key, value := range annotations {
+		metav1.SetMetaDataAnnotation(&requested.ObjectMeta, key, value.(string))
+	}
+	r.Preview = requested
 	return r.annotating(d, annotations), nil
 }
 
 // describeDegraded adds the loss. It names the pools only if the toolbox can read them, and if they have no room now.
 func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *appsv1.Deployment) error {
-	if rookapi.SupportOf([]string{d.Labels[rookapi.LabelVersion]}) == rookapi.Native {
+	if rookapi.IsNative(d) {
 		return fmt.Errorf("%w: this Rook replaces OSDs itself, and only after a drain; omit --degraded and remove any "+
 			"annotation %s", ErrRefused, rookapi.AnnotationAllowDegraded)
 	}
@@ -86,6 +92,9 @@ func osdOutcome(member *status.Member, cancelled bool) (bool, error) {
 		return !rookapi.HasRequest(d), nil
 	case member.Activity == replace.ReasonRejected:
 		return false, fmt.Errorf("%w: the controller rejected the request; withdraw it with --cancel", ErrRefused)
+	case member.Activity == replace.ReasonNoRoom && rookapi.IsNative(d):
+		return false, fmt.Errorf("%w: the data has nowhere to go, but Rook drains the OSD until you make room or "+
+			"withdraw the request with --cancel", ErrRefused)
 	case member.Activity == replace.ReasonNoRoom && !osd.AllowDegraded:
 		return false, fmt.Errorf("%w: the data has nowhere to go; the request waits until you make room, "+
 			"repeat it with --degraded, or withdraw it with --cancel", ErrRefused)

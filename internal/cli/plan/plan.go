@@ -160,7 +160,7 @@ func (r *Result) Print(p *view.Printer) {
 		return
 	}
 	// The summary comes last, where a long plan cannot hide it.
-	p.Heading("DATA LOSS: applying these manifests discards the following without further confirmation")
+	p.Heading("DATA LOSS: this change discards the following without further confirmation")
 	for _, object := range r.Objects {
 		for _, phrase := range object.Steps.Loss().Phrases() {
 			p.Field(view.Red, "Lost", phrase+" ("+object.Kind+" "+path.Join(object.Namespace, object.Name)+")")

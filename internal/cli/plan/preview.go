@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -63,6 +64,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		}
 	case *garagev1beta1.GarageBucket:
 		steps, err = p.previewBucket(ctx, object)
+	case *appsv1.Deployment:
+		steps, err = p.previewOSD(ctx, c, object)
 	case *garagev1beta1.GarageKey:
 		steps = p.previewKey(ctx, object)
 	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:

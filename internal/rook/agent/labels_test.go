@@ -44,5 +44,6 @@ func TestLabelCopiesAreFoundAndWiped(t *testing.T) {
 		g.Expect(h.wipe(t.Context(), []string{"/dev/sdz", uuid})).To(gomega.Succeed())
 		expectDisk("Blank", true)
 	}
-	g.Expect(h.wipe(t.Context(), []string{"/dev/sdz", uuid})).To(gomega.MatchError(gomega.ContainSubstring("not a disk with")))
+	g.Expect(h.wipe(t.Context(), []string{"/dev/sdz", uuid})).
+		To(gomega.MatchError(gomega.ContainSubstring("not a disk with")))
 }

@@ -31,6 +31,16 @@ type OSDMap struct {
 	Slots map[int]Slot
 }
 
+// Has reports whether an OSD has the UUID.
+func (m OSDMap) Has(uuid string) bool {
+	for _, slot := range m.Slots {
+		if slot.UUID == uuid {
+			return true
+		}
+	}
+	return false
+}
+
 // Name returns Ceph's name for an OSD, such as "osd.5".
 func Name(id int) string { return "osd." + strconv.Itoa(id) }
 

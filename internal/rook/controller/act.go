@@ -50,6 +50,8 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	case replace.Announce:
 		o.deactivate(ctx, record)
 		return nil
+	case replace.Trigger:
+		return o.createTrigger(ctx) // syncFences deletes it
 	case replace.Prepare:
 		return o.Client.Create(ctx, o.builder.Prepare(record.Attempt.Job, record.PrepareRequest()))
 	case replace.Recreate:

@@ -26,16 +26,7 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 	if err := o.readOwner(ctx); err != nil {
 		return 0, err
 	}
-	if reason, rejected := rookapi.Rejection(o.deployment); rejected && !rookapi.Describe(o.deployment).InProgress {
-		o.remember(replace.Rejected(reason))
-		return 0, nil
-	}
-	switch o.support {
-	case rookapi.Native:
-		o.report(replace.LeftToRook)
-		return 0, nil
-	case rookapi.Unknown:
-		o.report(replace.UnknownRook)
+	if o.isDeclined() {
 		return 0, nil
 	}
 	record, rejection, err := o.validate(ctx)
@@ -44,6 +35,14 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	case rejection == "":
 		return nextStep, o.accept(ctx, record)
+	case o.support == rookapi.Native:
+		// A write to the Deployment could make Rook drop the request.
+		status := replace.LeftToRook(rookapi.Describe(o.deployment), rejection)
+		o.report(status)
+		if status.Reason == replace.ReasonRejected {
+			return 0, nil
+		}
+		return nextStep, nil
 	case rookapi.Describe(o.deployment).InProgress:
 		o.report(replace.Statusf(replace.ReasonBlocked, "The journal record cannot be rebuilt. %s", rejection))
 		return o.PollPeriod, nil
@@ -51,7 +50,23 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 	return nextStep, o.reject(ctx, rejection) // the next step deletes the Jobs
 }
 
+// isDeclined reports whether the request is not to be validated, and reports why.
+func (o *operation) isDeclined() bool {
+	switch reason, rejected := rookapi.Rejection(o.deployment); {
+	case rejected && !rookapi.Describe(o.deployment).InProgress:
+		o.remember(replace.Rejected(reason))
+	case o.support == rookapi.Unknown:
+		o.report(replace.UnknownRook)
+	default:
+		return o.support == rookapi.Native && o.reported[o.id].Reason == replace.ReasonLeftToRook
+	}
+	return true
+}
+
 func (o *operation) accept(ctx context.Context, record replace.Record) error {
+	if o.support == rookapi.Native {
+		record = record.Assist()
+	}
 	_, err := o.journal.save(ctx, record)
 	if err == nil {
 		o.report(replace.SelectorWarning(record.Disk, o.cluster.Selector(record.Node, record.Hostname)))
@@ -101,8 +116,10 @@ func (o *operation) validate(ctx context.Context) (record replace.Record, reject
 	for _, hostname := range o.deployment.Spec.Template.Spec.NodeSelector {
 		record.Hostname = hostname
 	}
-	if err := o.startJobs(ctx, record); err != nil {
-		return record, "", err
+	if o.toolbox == nil {
+		if err := o.startJobs(ctx, record); err != nil {
+			return record, "", err
+		}
 	}
 	return o.inspect(ctx, record, request.OSD)
 }
@@ -124,7 +141,7 @@ func (o *operation) inspect(
 	hardware := replace.NewHardware(o.id, metadata, osdMap)
 	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
 	hardware.Inventory, err = o.scan(ctx, record)
-	if _, hung := errors.AsType[hungDiskError](err); hung && !osd.InProgress {
+	if _, hung := errors.AsType[hungDiskError](err); hung && !osd.InProgress || errors.Is(err, errPreview) {
 		hardware.Unscanned, record.Uninspected = true, true // a drain needs nothing from the node
 	} else if err != nil {
 		return record, "", err
@@ -135,7 +152,7 @@ func (o *operation) inspect(
 	}
 	record.FSID, record.Class = osdMap.FSID, usage.Class
 	record, rejection = replace.Inspect(record, osd, hardware)
-	if rejection == "" && !osd.InProgress {
+	if rejection == "" && !osd.InProgress && o.support != rookapi.Native {
 		rejection = o.cluster.Hazard(record.Layout)
 	}
 	return record, rejection, nil

@@ -129,6 +129,9 @@ func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte
 }
 
 func (o *operation) ceph() ceph.Client {
+	if o.toolbox != nil {
+		return o.toolbox
+	}
 	return func(ctx context.Context, args ...string) ([]byte, error) {
 		return o.execIn(ctx, o.builder.Ceph().Name, append([]string{agent.Ceph}, args...)...)
 	}
@@ -144,6 +147,9 @@ func (e hungDiskError) Error() string { return replace.HungDisk(e.record) }
 var timedOut = regexp.MustCompile(`context deadline exceeded|exit code 137`)
 
 func (o *operation) scan(ctx context.Context, record replace.Record) (inventory disks.Inventory, err error) {
+	if o.toolbox != nil {
+		return inventory, errPreview
+	}
 	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandScan)
 	switch {
 	case err == nil:

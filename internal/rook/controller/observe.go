@@ -28,6 +28,13 @@ type cluster struct {
 	object unstructured.Unstructured
 }
 
+func (c *cluster) hazard(record replace.Record) string {
+	if record.Assisted {
+		return c.NativeHazard(record.Layout)
+	}
+	return c.Hazard(record.Layout)
+}
+
 func (o *operation) readDeployment(ctx context.Context) (*appsv1.Deployment, error) {
 	d := &appsv1.Deployment{}
 	if err := o.Live.Get(ctx, o.key(rookapi.DeploymentName(o.id)), d); err != nil {
@@ -63,9 +70,10 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if o.cluster == nil {
 		return end, nil
 	}
-	if o.support == rookapi.Native && record.Attempt == nil && record.Prepared == nil {
-		end.Status = replace.LeftToRook
-		return end, nil
+	// After an upgrade of Rook, the controller finishes only a disk that it is already preparing.
+	in.Record.Assisted = o.support == rookapi.Native && record.Attempt == nil && record.Prepared == nil
+	if record.Assisted && !in.Record.Assisted {
+		return replace.Plan{Record: record, Action: replace.Forget}, nil // Rook was downgraded, so validate again
 	}
 	if err := o.startJobs(ctx, record); err != nil {
 		return replace.Plan{}, err
@@ -79,7 +87,7 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if err := o.completeInspection(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
-	in.Hazard = cmp.Or(in.Hazard, o.cluster.Hazard(in.Record.Layout))
+	in.Hazard = cmp.Or(in.Hazard, o.cluster.hazard(in.Record))
 	in.Selector, in.Agent = o.cluster.Selector(record.Node, record.Hostname), o.agentCommand()
 	if err := errors.Join(o.observeDrain(ctx, &in), o.observeDisks(ctx, &in, osdMap)); err != nil {
 		return replace.Plan{}, err
@@ -132,12 +140,16 @@ func (o *operation) observeOthers(in *replace.Input) {
 }
 
 func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap ceph.OSDMap) error {
-	if !in.NeedsScan() {
+	if !in.NeedsScan() && !in.NeedsNewDisk() {
 		return nil
 	}
 	inventory, err := o.scan(ctx, in.Record)
 	if err != nil {
 		return err
+	}
+	if in.NeedsNewDisk() {
+		in.Record.NewDisk = diskOf(inventory, in.Slot)
+		return nil
 	}
 	record := in.Record
 	vacancies := []disks.Vacancy{record.Vacancy(true, in.OSD.AllowSmaller)}
@@ -148,13 +160,18 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 		}
 	}
 	in.Match = disks.Pair(vacancies, inventory.Disks, in.Selector)[o.id]
-	for _, slot := range osdMap.Slots {
-		if disk := in.Match.Leftover; disk != nil && slices.Contains(disk.OSDs, slot.UUID) {
-			in.Match.Leftover = nil // never suggest wiping an existing OSD whose first block is damaged
-		}
+	if disk := in.Match.Leftover; disk != nil && slices.ContainsFunc(disk.OSDs, osdMap.Has) {
+		in.Match.Leftover = nil // never suggest wiping an existing OSD whose first block is damaged
 	}
 	_, hasDB := inventory.Volume(record.Layout.DB)
 	in.DBMissing = record.Layout.DB != "" && !hasDB
+	return nil
+}
+
+func diskOf(inventory disks.Inventory, slot ceph.Slot) *disks.Disk {
+	if disk, found := inventory.DiskOf(slot.UUID); found {
+		return &disk
+	}
 	return nil
 }
 

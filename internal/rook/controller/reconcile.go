@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -24,6 +25,8 @@ const (
 	nextStep = 100 * time.Millisecond
 	// shortPoll is the interval between checks while waiting for a Pod or for Rook.
 	shortPoll = 2 * time.Second
+
+	rookOperator = "rook-ceph-operator"
 )
 
 // A scope is the state that the replacements of one namespace share during a reconcile.
@@ -83,7 +86,7 @@ func (r *Reconciler) load(ctx context.Context, namespace string) (*scope, error)
 		r.Client.List(ctx, &deployments, in),
 		r.Client.List(ctx, &nodes),
 		r.Live.List(ctx, &jobList, in, client.HasLabels{jobs.LabelComponent}),
-		client.IgnoreNotFound(r.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "rook-ceph-operator"}, &operator)),
+		client.IgnoreNotFound(r.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: rookOperator}, &operator)),
 	); err != nil {
 		return nil, err
 	}
@@ -120,6 +123,8 @@ type operation struct {
 	deployment *appsv1.Deployment
 	cluster    *cluster
 	builder    jobs.Builder
+	// toolbox is set only in a preview, which starts no Jobs and so cannot scan the node.
+	toolbox ceph.Client
 }
 
 // step returns the delay before the next step, or zero if only a change to the Deployment can lead to one.
@@ -148,7 +153,7 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 
 func (o *operation) pollPeriod(status replace.Status) time.Duration {
 	long := []string{replace.ReasonDraining, replace.ReasonReadyForSwap, replace.ReasonBackfilling}
-	if status.IsWarning() || slices.Contains(long, status.Reason) {
+	if status.IsWarning() || slices.Contains(long, status.Reason) || o.journal.records[o.id].Assisted {
 		return o.PollPeriod
 	}
 	return min(shortPoll, o.PollPeriod)

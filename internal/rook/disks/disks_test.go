@@ -134,7 +134,9 @@ func TestSelects(t *testing.T) {
 func acme(serial string) Disk {
 	d := blank("nvme1n1", 1, 100)
 	d.ID, d.Serial = serial, serial
-	d.Links = []string{byID + "nvme-eui." + serial[:1], byID + "nvme-ACME_" + serial + "_1", byID + "nvme-ACME_" + serial, bay(1)}
+	d.Links = []string{
+		byID + "nvme-eui." + serial[:1], byID + "nvme-ACME_" + serial + "_1", byID + "nvme-ACME_" + serial, bay(1),
+	}
 	return d
 }
 

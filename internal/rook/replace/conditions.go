@@ -20,10 +20,10 @@ const (
 	ReasonBackfilling      = "Backfilling"
 	ReasonCompleted        = "Completed"
 	ReasonCancelled        = "Cancelled"
-	ReasonLeftToRook       = "LeftToRook"
 
 	ReasonRejected        = "Rejected"
 	ReasonNotSelected     = "NotSelected"
+	ReasonLeftToRook      = "LeftToRook"
 	ReasonNoRoom          = "NoRoom"
 	ReasonBlocked         = "Blocked"
 	ReasonRetrying        = "Retrying"
@@ -45,14 +45,11 @@ func Statusf(reason, format string, args ...any) Status {
 func (s Status) IsWarning() bool {
 	return slices.Contains([]string{
 		ReasonRejected, ReasonBlocked, ReasonRetrying, ReasonCancelRefused, ReasonDiskRefused, ReasonProvisionFailed,
-		ReasonAbandoned, ReasonNotSelected, ReasonNoRoom,
+		ReasonAbandoned, ReasonNotSelected, ReasonNoRoom, ReasonLeftToRook,
 	}, s.Reason)
 }
 
-// LeftToRook is the status of any request on Rook 1.21 or later.
-var LeftToRook = Status{ReasonLeftToRook, "Rook 1.21 and later replace OSDs themselves, so Holdfast takes no action."}
-
 // IsFinal reports whether the status ends a replacement.
 func (s Status) IsFinal() bool {
-	return slices.Contains([]string{ReasonCompleted, ReasonCancelled, ReasonAbandoned, ReasonLeftToRook}, s.Reason)
+	return slices.Contains([]string{ReasonCompleted, ReasonCancelled, ReasonAbandoned}, s.Reason)
 }

@@ -89,6 +89,8 @@ const (
 	// Retract removes the ready-for-swap annotation from an OSD that is not destroyed. "kubectl rollout undo" or an
 	// old manifest can restore the annotation while the disk holds data.
 	Retract Action = "Retract"
+	// Trigger makes Rook reconcile.
+	Trigger Action = "Trigger"
 	// Forget deletes the record, which also releases the fence.
 	Forget Action = "Forget"
 )
@@ -128,6 +130,8 @@ func Decide(in Input) Plan {
 
 func (in Input) next() Plan {
 	switch {
+	case in.Record.Assisted:
+		return in.assist()
 	case in.Job.Running:
 		return in.provisioning(None)
 	case in.isIntact() && in.OSD.ReadyForSwap:

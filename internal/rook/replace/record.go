@@ -54,6 +54,12 @@ type Record struct {
 	KeepIn   bool `json:"keepIn,omitempty"`
 	SetNoOut bool `json:"setNoOut,omitempty"`
 
+	// Assisted is true if Rook carries out the replacement. Triggers counts the reconciles that the controller has
+	// requested for NewDisk, and TriggeredAt is the time of the last.
+	Assisted    bool      `json:"assisted,omitempty"`
+	Triggers    int       `json:"triggers,omitempty"`
+	TriggeredAt time.Time `json:"triggeredAt,omitzero"`
+
 	Attempt *Attempt `json:"attempt,omitempty"`
 	// NewDisk is the disk that was last chosen for the OSD.
 	NewDisk *disks.Disk `json:"newDisk,omitempty"`
@@ -94,7 +100,7 @@ func (r *Record) addFailedUUID(uuid string) {
 func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 	vacancy := disks.Vacancy{
 		OSD: r.OSD, Open: open, Old: r.Disk, Class: r.Class, StaleUUIDs: r.StaleUUIDs(), AllowSmaller: allowSmaller,
-		AllowRenamed: true,
+		AllowRenamed: !r.Assisted, // Rook uses only what the CephCluster selects
 	}
 	for disk, failures := range r.Failures {
 		if failures >= maxFailures {

@@ -35,6 +35,8 @@ func (r Request) Rejection() string {
 	case !r.OSD.Requested:
 		return fmt.Sprintf("The annotation %s must have the value %s.",
 			rookapi.AnnotationReplace, rookapi.Confirmation(r.ID))
+	case r.Support == rookapi.Native:
+		return "" // Rook decides, and a hazard is only reported
 	case r.OSD.Paused || r.InMaintenance:
 		return "The OSD is under maintenance. End the maintenance and remove the label " +
 			rookapi.LabelDoNotReconcile + "."
@@ -109,6 +111,9 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	record.Layout = disks.Layout{
 		LVM: osd.Mode == "lvm", Encrypted: osd.Encrypted || data.Encrypted || db.Encrypted, DB: db.UUID,
 	}
+	if h.Unscanned && h.Metadata.DedicatedDB != 0 {
+		record.Layout.DB = "unknown" // until the node is scanned, which precedes any use of the volume
+	}
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
 		record.Replicas, record.MarkedOut, record.Fenced = 1, true, osd.Replicas == 0
@@ -127,7 +132,7 @@ func (h Hardware) unsupported(record Record) string {
 		return "Ceph has no record of the OSD's devices."
 	case h.Metadata.DedicatedWAL != 0:
 		return "OSDs with a separate WAL device are not supported."
-	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "" && !h.Unscanned:
+	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "":
 		return "The OSD has a separate DB device, but the node has no logical volume for it."
 	case h.isShared(record.Disk):
 		return "The disk is shared with other OSDs. Disks with several OSDs are not supported."

@@ -70,6 +70,7 @@ const rejectedPrefix = "rejected: "
 // on that value, so only a new request can start a replacement.
 func Reject(d *appsv1.Deployment, reason string) {
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, AnnotationReplace, rejectedPrefix+reason)
+	delete(d.Annotations, AnnotationAllowDegraded) // it must not apply to a later request
 }
 
 // Rejection returns the reason that Reject stored, and whether there is one.
@@ -234,6 +235,11 @@ func SupportOf(versions []string) Support {
 		}
 	}
 	return support
+}
+
+// IsNative reports whether the Rook that last wrote the Deployment replaces OSDs itself.
+func IsNative(d metav1.Object) bool {
+	return SupportOf([]string{d.GetLabels()[LabelVersion]}) == Native
 }
 
 // Versions returns the image tags of the Rook operator and the version labels of the Ceph daemons. The operator may be

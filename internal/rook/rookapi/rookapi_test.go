@@ -104,7 +104,8 @@ func TestNodeSettingsOverrideClusterSettings(t *testing.T) {
 	g.Expect(c.Selector("a.example.com", "a")).To(gomega.Equal(inherited))
 	g.Expect(c.Selector("b")).To(gomega.Equal(disks.Selector{
 		NameFilter: "vd", Split: true, MetadataDevices: []string{"m0", "m1"},
-		Devices: []disks.Device{{Reference: "/dev/y", Class: "fast", Split: true}}, Field: "spec.storage.nodes[name=b].devices",
+		Devices: []disks.Device{{Reference: "/dev/y", Class: "fast", Split: true}},
+		Field:   "spec.storage.nodes[name=b].devices",
 	}))
 	g.Expect(c.Selector("c")).To(gomega.Equal(disks.Selector{Field: "spec.storage.nodes[name=c].devices"}))
 	c.Spec.Storage.UseAllNodes = true

@@ -49,12 +49,19 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 	expect("replace osd.1", "y", cli.ExitNo, "Type osd.1 to continue")
 	f.Expect(f.osd(1).Requested).To(gomega.BeFalse())
 	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true},"status":{"ceph":{"health":"HEALTH_OK"}}}`)
-	expect("replace osd.1 --yes", "", cli.ExitNo, "removeOSDsIfOutAndSafeToRemove")
+	expect("plan osd.1", "", cli.ExitNo, "Blocked.*removeOSDsIfOutAndSafeToRemove")
+	expect("replace osd.1 --yes", "", cli.ExitNo, "(?s)removeOSDsIfOutAndSafeToRemove.*nothing was changed")
+	f.Expect(f.deployment(1).Annotations).To(gomega.BeEmpty())
+	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
+	expect("plan osd.1", "", cli.ExitUnknown, "toolbox .* is not running")
+	f.mu.Lock()
+	f.ceph.OSDs[1].Metadata = map[string]any{"bluefs_dedicated_wal": "1"}
+	f.mu.Unlock()
+	expect("replace osd.1 --yes", "", cli.ExitNo, "separate WAL")
 	expect("replace osd.1 --cancel", "", 0, "is cancelled")
 	expect("replace osd.1 --cancel", "", cli.ExitNo, "nothing to cancel")
-	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
 	f.mu.Lock()
-	f.ceph.ThreeReplicas = true
+	f.ceph.ThreeReplicas, f.ceph.OSDs[1].Metadata = true, nil
 	f.mu.Unlock()
 	expect("replace osd.1", "osd.1", cli.ExitNo, "repeat it with --degraded")
 	expect("status", "", cli.ExitNo, "replace osd.1 -n .* --degraded")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -266,18 +265,4 @@ func TestPurgedOSDReleasesTheNode(t *testing.T) {
 	f.must(f.admin.Delete(t.Context(), f.deployment(1)))
 	f.untilEvent(1, "Abandoned")
 	f.expectIdle()
-}
-
-func TestNewerRookTakesOver(t *testing.T) {
-	f := newFixture(t)
-	f.requestUntilReady(1)
-	f.patch(f.deployment(2), `{"metadata":{"labels":{"rook-version":"v1.21.0"}}}`)
-	f.request(0)
-	waiting, requested := f.osd(1), f.deployment(0)
-	f.swap(1, "sdnew")
-	f.untilEvent(0, "LeftToRook")
-	f.expectIdle()
-	f.Expect(strings.Join(f.events, "\n")).To(gomega.ContainSubstring("LeftToRook osd.1"))
-	f.Expect(f.osd(1)).To(gomega.Equal(waiting))
-	f.Expect(f.deployment(0)).To(gomega.Equal(requested))
 }

@@ -18,7 +18,7 @@
 - alert: RookOSDReplacementSlow
   expr: |
     max by (namespace, name, reason) (rook_osd_replacement_condition{
-      status="True", reason!~"ReadyForSwap|Completed|Cancelled|LeftToRook"
+      status="True", reason!~"ReadyForSwap|Completed|Cancelled"
     })
   for: 12h
   labels: {severity: warning}

@@ -24,6 +24,14 @@ const rookBinary = "/usr/local/bin/rook"
 
 var rookImage = regexp.MustCompile(`\S*rook/ceph:\S+`)
 
+// HasOwnFlow reports whether ROOK_DIR names a Rook that replaces OSDs itself.
+func HasOwnFlow() bool {
+	dir := os.Getenv("ROOK_DIR")
+	manifest, _ := os.ReadFile(filepath.Join(dir, "operator.yaml")) // Up reports a missing file
+	_, tag, _ := strings.Cut(rookImage.FindString(string(manifest)), "rook/ceph:")
+	return dir != "" && rookapi.SupportOf([]string{tag}) == rookapi.Native
+}
+
 // addRookFiles makes the Ceph image usable as Rook's image too, with the user IDs that Rook assumes.
 func (e *Env) addRookFiles(files map[string]string) {
 	files[rookBinary] = filepath.Join(e.RookDir, "rook")

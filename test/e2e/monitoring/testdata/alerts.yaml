@@ -192,7 +192,7 @@ tests:
     interval: 1m
     input_series:
       - series: rook_osd_replacement_condition{name="ok", kind="Deployment", type="Progressing",
-          status="True", reason="LeftToRook"}
+          status="True", reason="Completed"}
         values: 1+0x720
       - series: rook_osd_replacement_condition{name="a", kind="Deployment", type="Progressing",
           status="False", reason="DiskRefused"}

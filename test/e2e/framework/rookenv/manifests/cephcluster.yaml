@@ -9,6 +9,9 @@ spec:
   mgr: {count: 1}
   crashCollector: {disable: true}
   monitoring: {metricsDisabled: true}
+  healthCheck:
+    daemonHealth:
+      osd: {interval: 15s} # Rook's own flow takes one step per interval
   storage:
     nodes:
       - name: node-0

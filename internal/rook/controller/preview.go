@@ -1,0 +1,80 @@
+package controller
+
+import (
+	"context"
+	"errors"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+var errPreview = errors.New("a preview cannot scan the node")
+
+// Preview predicts the response to the request on an OSD's Deployment, which need not be stored. It only reads, and
+// knows the disks only from Ceph's metadata.
+func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv1.Deployment) (preview.Steps, error) {
+	o, err := previewOperation(ctx, c, d)
+	if err != nil {
+		return nil, err
+	}
+	if rookapi.Describe(d).InProgress {
+		return preview.Only(preview.None, "The OSD is already being replaced."), nil
+	}
+	if o.support == rookapi.Unknown {
+		return preview.Only(preview.Unknown, replace.UnknownRook.Message), nil
+	}
+	o.toolbox = toolbox
+	in := replace.Input{OSD: rookapi.Describe(d)}
+	record, rejection, err := o.validate(ctx)
+	if err == nil && rejection == "" {
+		in.Placement, err = toolbox.Placement(ctx)
+	}
+	switch {
+	case err != nil:
+		return preview.Only(preview.Unknown, "Cannot query Ceph: "+err.Error()), nil
+	case rejection != "":
+		return previewRejection(o, record, rejection), nil
+	}
+	record.Assisted = o.support == rookapi.Native
+	in.Record, in.Hazard, in.Selector = record, o.cluster.hazard(record), o.cluster.Selector(record.Node, record.Hostname)
+	o.observeOthers(&in)
+	return replace.Preview(in), nil
+}
+
+func previewRejection(o *operation, record replace.Record, rejection string) preview.Steps {
+	switch {
+	case o.support == rookapi.Native:
+		return preview.Only(preview.Unknown, replace.LeftToRook(rookapi.Describe(o.deployment), rejection).Message)
+	case record.Uninspected && rejection != o.cluster.hazard(record):
+		return preview.Only(preview.Unknown, "Unless a scan of the node contradicts Ceph's metadata, the request is "+
+			"rejected. "+rejection)
+	}
+	return preview.Only(preview.Blocked, rejection)
+}
+
+func previewOperation(ctx context.Context, c client.Reader, d *appsv1.Deployment) (*operation, error) {
+	var (
+		deployments appsv1.DeploymentList
+		nodes       corev1.NodeList
+		operator    appsv1.Deployment
+	)
+	s := &scope{Reconciler: &Reconciler{Live: c}, namespace: d.Namespace}
+	o := &operation{scope: s, deployment: d}
+	o.id, _ = rookapi.IDOf(d)
+	journal, err := loadJournal(ctx, c, nil, d.Namespace)
+	err = errors.Join(err,
+		c.List(ctx, &deployments, client.InNamespace(d.Namespace), client.HasLabels{rookapi.LabelCluster}),
+		c.List(ctx, &nodes, client.MatchingLabels(d.Spec.Template.Spec.NodeSelector)),
+		client.IgnoreNotFound(c.Get(ctx, s.key(rookOperator), &operator)),
+		o.readOwner(ctx),
+	)
+	s.deployments, s.nodes, s.journal = deployments.Items, nodes.Items, journal
+	s.support = rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items))
+	return o, err
+}

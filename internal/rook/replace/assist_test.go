@@ -1,0 +1,117 @@
+package replace
+
+import (
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+// assisted returns inputs in which the controller would act if Rook had no flow of its own.
+func assisted(base func() Input) func() Input {
+	return func() Input {
+		in := base()
+		in.Record.Attempt, in.Record.Prepared, in.Job = nil, nil, Job{}
+		in.Record = in.Record.Assist()
+		return in
+	}
+}
+
+func TestAssistLeavesEveryStepToRook(t *testing.T) {
+	cases{
+		"stopped":         {nil, None, ReasonStopping},
+		"draining":        {func(in *Input) { in.OSD.Replicas = 1 }, None, ReasonDraining},
+		"still in":        {func(in *Input) { in.Slot.In = true }, None, ReasonStarted},
+		"not accepted":    {func(in *Input) { in.OSD.InProgress = false }, None, ReasonWaitingForRook},
+		"unsafe setting":  {func(in *Input) { in.Hazard = "x" }, None, ReasonBlocked},
+		"cancelling":      {func(in *Input) { in.OSD.Requested = false }, None, ReasonWaitingForRook},
+		"cancelled":       {func(in *Input) { in.OSD = rookapi.OSD{Exists: true} }, Forget, ReasonCancelled},
+		"announced early": {func(in *Input) { in.OSD.ReadyForSwap = true }, None, ReasonBlocked},
+		"purged":          {func(in *Input) { in.Slot = ceph.Slot{} }, Forget, ReasonAbandoned},
+	}.check(t, assisted(drained))
+	cases{
+		"new disk":      {nil, Trigger, ReasonProvisioning},
+		"no disk":       {func(in *Input) { in.Match.Disk = nil }, None, ReasonReadyForSwap},
+		"not announced": {func(in *Input) { in.OSD.ReadyForSwap = false }, None, ReasonDestroyed},
+		"still running": {func(in *Input) { in.OSD.Replicas = 1 }, None, ReasonBlocked},
+		"Pod remains":   {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
+		"DB missing":    {func(in *Input) { in.DBMissing = true }, None, ReasonBlocked},
+		"disk refused":  {func(in *Input) { in.Match = disks.Match{Refused: []string{"x"}} }, None, ReasonDiskRefused},
+	}.check(t, assisted(swapped))
+	cases{
+		"claimed":     {nil, None, ReasonProvisioning},
+		"recreated":   {func(in *Input) { in.OSD = running().OSD }, None, ReasonStarting},
+		"rolled back": {func(in *Input) { in.Slot = running().Slot }, None, ReasonBlocked},
+		"up and in":   {func(in *Input) { in.OSD, in.Slot = running().OSD, running().Slot }, Forget, ReasonCompleted},
+	}.check(t, assisted(prepared))
+}
+
+func TestAssistTriggersThreeReconcilesPerDisk(t *testing.T) {
+	g, in := gomega.NewWithT(t), assisted(swapped)()
+	step := func(after time.Duration) Plan {
+		in.Now = in.Now.Add(after)
+		plan := Decide(in)
+		in.Record = plan.Record
+		return plan
+	}
+	for range maxTriggers {
+		g.Expect(step(time.Second).Action).To(gomega.Equal(Trigger))
+		g.Expect(step(triggerDelay - time.Second).Action).To(gomega.Equal(None))
+	}
+	g.Expect(step(time.Hour)).To(gomega.And(
+		gomega.HaveField("Action", None), gomega.HaveField("Status.Reason", ReasonProvisionFailed)))
+	in.Match.Disk = &disks.Disk{ID: "another"}
+	g.Expect(step(0).Action).To(gomega.Equal(Trigger))
+}
+
+func TestAssistNeverOffersOrStartsADegradedReplacement(t *testing.T) {
+	g, in := gomega.NewWithT(t), assisted(drained)()
+	var err error
+	in.Placement, err = fake.Dead.Placement(t.Context())
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	in.Record.OSD, in.Drain, in.OSD.AllowDegraded = 1, Drain{}, true
+	plan := Decide(in)
+	g.Expect(plan).To(gomega.And(gomega.HaveField("Action", None), gomega.HaveField("Status.Reason", ReasonNoRoom)))
+	g.Expect(plan.Status.Message).NotTo(gomega.ContainSubstring("degraded"))
+}
+
+func TestPreview(t *testing.T) {
+	type actions = []preview.Action
+	blocked := actions{preview.Blocked}
+	for name, tc := range map[string]struct {
+		scenario fake.Scenario
+		change   func(*Input)
+		want     actions
+	}{
+		"room":     {fake.Healthy, func(in *Input) { in.Placement.Pools = nil }, actions{preview.Drain, preview.Replace}},
+		"degraded": {fake.Dead, func(*Input) {}, actions{preview.Discard, preview.Replace}},
+		"not selected": {
+			fake.Dead, func(in *Input) { in.Selector.All = false }, actions{preview.Discard, preview.Replace, preview.Wait},
+		},
+		"no consent":      {fake.Healthy, func(in *Input) { in.OSD.AllowDegraded = false }, blocked},
+		"Rook's own flow": {fake.Healthy, func(in *Input) { in.Record.Assisted = true }, blocked},
+		"unsafe setting":  {fake.Healthy, func(in *Input) { in.Hazard = "x" }, blocked},
+		"another request": {fake.Healthy, func(in *Input) { in.Others = []int{0} }, blocked},
+		"second OSD down": {fake.SecondDown, func(*Input) {}, blocked},
+	} {
+		g := gomega.NewWithT(t)
+		placement, err := tc.scenario.Placement(t.Context())
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		in := Input{
+			Record: Record{OSD: 1}, OSD: rookapi.OSD{AllowDegraded: true}, Placement: placement,
+			Selector: disks.Selector{All: true},
+		}
+		tc.change(&in)
+		var got actions
+		for _, step := range Preview(in) {
+			got = append(got, step.Action)
+		}
+		g.Expect(got).To(gomega.Equal(tc.want), name)
+	}
+}

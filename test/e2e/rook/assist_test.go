@@ -1,0 +1,80 @@
+//go:build linux && e2e
+
+package rook_test
+
+import (
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/rookenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// Rook runs without its discovery daemon, so it notices the new disk only through the controller.
+func TestAssistRooksOwnFlow(t *testing.T) {
+	tier.FullOnly(t)
+	if !rookenv.HasOwnFlow() {
+		t.Skip("ROOK_DIR does not name a Rook that replaces OSDs itself")
+	}
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	f := fixture{T: t, ctx: ctx}
+	t.Cleanup(func() { f.must(framework.Down(clusterName)) })
+	env, err := rookenv.Up(ctx, clusterName, t.Output())
+	f.must(err)
+	f.env = env
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(env.Diagnostics(ctx))
+		}
+	})
+	t.Log(f.ceph("version"), f.kubectl("exec deployment/rook-ceph-operator -- rook version"))
+	finish := env.StartLoad(ctx)
+
+	const id = 1
+	before, siblings := f.state(id), f.siblings(id)
+	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	f.expectReserved(id)
+	f.wipeAndSwap(replacement, id, before.Bay)
+	f.must(replacement.WaitFor(ctx, "OSDReplaceProvisioning"))
+	f.expectReplaced(replacement, id, before)
+	f.expectIdle(id)
+	if now := f.siblings(id); now != siblings {
+		t.Errorf("the other OSDs restarted:\n%s\nbefore:\n%s", now, siblings)
+	}
+	objects, err := finish()
+	f.must(err)
+	t.Logf("verified %d objects", objects)
+}
+
+// wipeAndSwap first checks that wipefs is not enough for the old disk, and that the command in the status is.
+func (f fixture) wipeAndSwap(replacement *rookenv.Replacement, id, bay int) {
+	job := strings.TrimSpace(f.kubectl("get jobs -o=name -l osd.rook.io/replace-component=host"))
+	onNode, device := "exec "+job+" -c agent -- ", f.env.Disks[bay].Path
+	showLabel := strings.Fields(onNode + "ceph-bluestore-tool show-label --dev " + device)
+	f.kubectl(onNode + "wipefs --all " + device)
+	if err := f.env.Run(f.ctx, showLabel...); err != nil {
+		f.Errorf("Ceph finds no label after wipefs: %v", err)
+	}
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceReadyForSwap"))
+	d, err := f.env.Deployment(f.ctx, id)
+	f.must(err)
+	_, command, found := strings.Cut(d.Annotations[rookapi.AnnotationStatus], "run: kubectl ")
+	if !found {
+		f.Fatalf("no wipe command in %q", d.Annotations[rookapi.AnnotationStatus])
+	}
+	// A running controller would offer the wiped disk to Rook.
+	f.kubectl("scale deployments --all --replicas=0 -n " + framework.Namespace)
+	f.kubectl("wait pods --all --for=delete --timeout=5m -n " + framework.Namespace)
+	f.kubectl(command)
+	if err := f.env.Run(f.ctx, showLabel...); err == nil || !strings.Contains(err.Error(), "unable to read label") {
+		f.Errorf("Ceph still finds a label after the wipe: %v", err)
+	}
+	f.must(f.env.Swap(bay, false))
+	f.kubectl("scale deployments --all --replicas=1 -n " + framework.Namespace)
+}
