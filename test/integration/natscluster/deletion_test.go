@@ -49,7 +49,7 @@ func TestDeletionGuard(t *testing.T) {
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To keep the cluster, apply its " +
-		"manifest again; with a tool other than kubectl or Flux, first run kubectl delete natscluster demo -n " +
+		"manifest again; with a tool other than Flux or kubectl, first run kubectl delete natscluster demo -n " +
 		l.namespace + " --cascade=orphan. To delete the cluster anyway, " +
 		"run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
 	if diff := cmp.Diff(want, condition(blocked, v1beta1.ConditionDeleting).Message); diff != "" {

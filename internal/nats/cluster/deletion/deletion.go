@@ -191,7 +191,7 @@ func (in Input) notObserved(why string) Plan {
 }
 
 func (in Input) waysOut() string {
-	return fmt.Sprintf("To keep the cluster, apply its manifest again; with a tool other than kubectl or Flux, first "+
+	return fmt.Sprintf("To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first "+
 		"run kubectl delete natscluster %s -n %s --cascade=orphan. To delete the cluster anyway, run: %s",
 		in.Cluster, in.Namespace, in.forceCommand())
 }

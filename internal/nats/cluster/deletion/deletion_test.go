@@ -38,7 +38,7 @@ func deleted(changes ...func(*Input)) Input {
 }
 
 func TestDecide(t *testing.T) {
-	const order = "To keep the cluster, apply its manifest again; with a tool other than kubectl or Flux, first run " +
+	const order = "To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first run " +
 		"kubectl delete natscluster demo -n apps --cascade=orphan. To delete the cluster anyway, run: " +
 		"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-delete="
 	streams := func(names ...string) func(*Input) { return func(in *Input) { in.Streams = fact.Known(names) } }
