@@ -221,6 +221,10 @@ linters:
       - path: ^api/nats/jetstream/
         linters: [kubeapilinter]
         text: \.(Spec|Status|ConnectionRef|StreamRef) has a valid zero value|StreamSource\.SubjectTransforms is an array
+      # NATS and other operators write an empty string or 0 for a field that is not set.
+      - path: ^api/nats/jetstream/
+        linters: [kubeapilinter]
+        text: "optionalfields: field (Placement|StreamSource|ExternalStream|SubjectTransform|Republish|\\w+Config|ConsumerLimits|BalancerSpec)\\.\\w+ has a valid zero value"
       # In buckets, keys, tokens and grants, an unset field means the same as its zero value unless it is a pointer.
       - path: ^api/garage/v1beta1/(garage(bucket|key|admintoken|referencegrant)|resource)_types
         linters: [kubeapilinter]

@@ -88,8 +88,8 @@ spec:
                 description: interval is the time between moves, and between checks
                   of a balanced cluster. Defaults to 1m.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
                 x-kubernetes-validations:
                 - message: interval must be positive

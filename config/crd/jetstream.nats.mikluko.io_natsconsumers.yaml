@@ -59,8 +59,8 @@ spec:
             type: object
           spec:
             description: |-
-              spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
-              server, so the documented defaults apply only at creation.
+              spec is the desired configuration. Fields are mutable unless noted. Removing a field resets it to its
+              default, unless that would discard data. A field that the resource never set keeps its value on the server.
             minProperties: 1
             properties:
               ackPolicy:
@@ -76,15 +76,16 @@ spec:
                 description: ackWait is the time until an unacknowledged message is
                   redelivered. Defaults to 30s.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
               adoptionPolicy:
                 default: Never
                 description: |-
                   adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
                   nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
-                  and blocks on all others. Both fill in omitted fields from the server. Defaults to Never.
+                  and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource takes back
+                  the object of an earlier resource with its kind, namespace and name. Defaults to Never.
                 enum:
                 - Never
                 - Adopt
@@ -95,10 +96,10 @@ spec:
                   one overrides ackWait.
                 items:
                   description: Duration is a non-negative duration in Go syntax, such
-                    as 90s or 1h30m.
+                    as 90s or 1h30m. An empty string is the same as no value.
                   maxLength: 64
-                  minLength: 1
-                  pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                  minLength: 0
+                  pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                   type: string
                 maxItems: 1024
                 type: array
@@ -156,7 +157,7 @@ spec:
                   deliverSubject is the subject that a push consumer delivers to. Adding or removing it requires
                   recreateOnImmutableChange.
                 maxLength: 1024
-                minLength: 1
+                minLength: 0
                 type: string
               description:
                 description: description is a free-form description.
@@ -192,16 +193,16 @@ spec:
                   heartbeat is the interval of a push consumer's idle heartbeats. Defaults to none. A change requires
                   recreateOnImmutableChange.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
               inactiveThreshold:
                 description: |-
                   inactiveThreshold is how long the server keeps an unused consumer. The controller recreates an expired consumer at
                   the next resync. Defaults to the stream's limit.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
               maxAckPending:
                 description: maxAckPending limits the unacknowledged messages. Defaults
@@ -225,8 +226,8 @@ spec:
                 description: maxRequestExpires limits how long a pull request waits.
                   Defaults to 0s, which is unlimited.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
               maxRequestMaxBytes:
                 anyOf:
@@ -284,8 +285,8 @@ spec:
                 description: pinnedTTL is how long an idle client stays pinned under
                   PinnedClient. Defaults to 2m.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
               priorityGroups:
                 description: priorityGroups lists the groups that pull requests can
@@ -412,9 +413,10 @@ spec:
                 self.recreateOnImmutableChange'
             - message: heartbeat is immutable unless recreateOnImmutableChange is
                 true
-              rule: '!has(self.heartbeat) || !has(oldSelf.heartbeat) || duration(self.heartbeat)
-                == duration(oldSelf.heartbeat) || has(self.recreateOnImmutableChange)
-                && self.recreateOnImmutableChange'
+              rule: '!has(self.heartbeat) || !has(oldSelf.heartbeat) || self.heartbeat
+                == oldSelf.heartbeat || self.heartbeat == "" || duration(self.heartbeat)
+                == duration(oldSelf.heartbeat == "" ? ''0s'' : oldSelf.heartbeat)
+                || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange'
             - message: flowControl is immutable unless recreateOnImmutableChange is
                 true
               rule: '!has(self.flowControl) || !has(oldSelf.flowControl) || self.flowControl
@@ -564,16 +566,51 @@ spec:
                     description: bytes is the size of the stored messages.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                  checkpoint:
+                    description: |-
+                      checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
+                      uses them again has lost its messages.
+                    properties:
+                      sequence:
+                        description: sequence is the sequence number of the last message.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      time:
+                        description: time is when the server reported it.
+                        format: date-time
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                    required:
+                    - sequence
+                    - time
+                    type: object
                   created:
                     description: created is when the object was created on the server.
                     format: date-time
                     maxLength: 64
                     minLength: 1
                     type: string
+                  emptied:
+                    description: emptied is true from when the stream is found to
+                      have started over until it is restored or the loss is accepted.
+                    type: boolean
                   hadMessages:
                     description: hadMessages is true if the stream has ever stored
                       a message. Such a stream is recreated only on request.
                     type: boolean
+                  immutableFields:
+                    description: |-
+                      immutableFields names the immutable spec fields whose value on the server is not the default. Admission uses it
+                      to validate a field that is added to the spec.
+                    items:
+                      maxLength: 32
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
                   leader:
                     description: leader is the server that leads the object's Raft
                       group.
@@ -586,6 +623,47 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  origins:
+                    description: origins describes the mirror or up to 64 sources.
+                      Those that are not connected come first.
+                    items:
+                      description: OriginStatus is the state of the replication from
+                        a mirrored or sourced stream.
+                      properties:
+                        connected:
+                          description: connected is true if the origin has sent a
+                            message or heartbeat in the last 30 seconds.
+                          type: boolean
+                        error:
+                          description: error is the server's reason why the origin
+                            is not connected, if it has one.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        lag:
+                          description: lag is the number of messages that were left
+                            to replicate at the last contact.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        lastContact:
+                          description: lastContact is set if the origin is not connected,
+                            but has been since the stream's leader started.
+                          format: date-time
+                          type: string
+                        name:
+                          description: name is the name of the origin stream, followed
+                            by its external API prefix in parentheses if it has one.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                      required:
+                      - connected
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   replicas:
                     description: replicas lists the followers.
                     items:
@@ -692,6 +770,66 @@ spec:
         - message: spec.name is immutable
           rule: '(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name)
             ? oldSelf.spec.name : self.metadata.name)'
+        - fieldPath: .spec.deliverPolicy
+          message: deliverPolicy is immutable unless recreateOnImmutableChange is
+            true
+          rule: 'has(oldSelf.spec.deliverPolicy) || !has(self.spec.deliverPolicy)
+            || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange
+            || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.deliverPolicy
+            != ''All'') == (has(oldSelf.status.server.immutableFields) && ''deliverPolicy''
+            in oldSelf.status.server.immutableFields) : !(self.spec.deliverPolicy
+            != ''All'') || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.ackPolicy
+          message: ackPolicy is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.ackPolicy) || !has(self.spec.ackPolicy) || has(self.spec.recreateOnImmutableChange)
+            && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server)
+            ? (self.spec.ackPolicy != ''Explicit'') == (has(oldSelf.status.server.immutableFields)
+            && ''ackPolicy'' in oldSelf.status.server.immutableFields) : !(self.spec.ackPolicy
+            != ''Explicit'') || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.replayPolicy
+          message: replayPolicy is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.replayPolicy) || !has(self.spec.replayPolicy) ||
+            has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange
+            || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.replayPolicy
+            != ''Instant'') == (has(oldSelf.status.server.immutableFields) && ''replayPolicy''
+            in oldSelf.status.server.immutableFields) : !(self.spec.replayPolicy !=
+            ''Instant'') || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.optStartSeq
+          message: optStartSeq is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.optStartSeq) || !has(self.spec.optStartSeq) || has(self.spec.recreateOnImmutableChange)
+            && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server)
+            ? (self.spec.optStartSeq != 0) == (has(oldSelf.status.server.immutableFields)
+            && ''optStartSeq'' in oldSelf.status.server.immutableFields) : !(self.spec.optStartSeq
+            != 0) || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.optStartTime
+          message: optStartTime is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.optStartTime) || !has(self.spec.optStartTime) ||
+            has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange
+            || (has(oldSelf.status) && has(oldSelf.status.server) ? (has(self.spec.optStartTime))
+            == (has(oldSelf.status.server.immutableFields) && ''optStartTime'' in
+            oldSelf.status.server.immutableFields) : !(has(self.spec.optStartTime))
+            || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.heartbeat
+          message: heartbeat is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.heartbeat) || !has(self.spec.heartbeat) || has(self.spec.recreateOnImmutableChange)
+            && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server)
+            ? (self.spec.heartbeat.matches(''[1-9]'')) == (has(oldSelf.status.server.immutableFields)
+            && ''heartbeat'' in oldSelf.status.server.immutableFields) : !(self.spec.heartbeat.matches(''[1-9]''))
+            || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.flowControl
+          message: flowControl is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.flowControl) || !has(self.spec.flowControl) || has(self.spec.recreateOnImmutableChange)
+            && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server)
+            ? (self.spec.flowControl) == (has(oldSelf.status.server.immutableFields)
+            && ''flowControl'' in oldSelf.status.server.immutableFields) : !(self.spec.flowControl)
+            || self.spec.adoptionPolicy != ''Never'')'
+        - fieldPath: .spec.maxWaiting
+          message: maxWaiting is immutable unless recreateOnImmutableChange is true
+          rule: 'has(oldSelf.spec.maxWaiting) || !has(self.spec.maxWaiting) || has(self.spec.recreateOnImmutableChange)
+            && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server)
+            ? (self.spec.maxWaiting != 0 && self.spec.maxWaiting != 512) == (has(oldSelf.status.server.immutableFields)
+            && ''maxWaiting'' in oldSelf.status.server.immutableFields) : !(self.spec.maxWaiting
+            != 0 && self.spec.maxWaiting != 512) || self.spec.adoptionPolicy != ''Never'')'
     served: true
     storage: true
     subresources:

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -64,6 +65,7 @@ func (e *Exporter) addExisting(object *unstructured.Unstructured) {
 	}
 	annotations := object.GetAnnotations()
 	delete(annotations, corev1.LastAppliedConfigAnnotation)
+	delete(annotations, natsjetstream.AnnotationHadMessages) // the controller maintains it
 	for field, values := range map[string]map[string]string{"labels": object.GetLabels(), "annotations": annotations} {
 		if len(values) > 0 {
 			manifest.Metadata[field] = values

@@ -144,6 +144,7 @@ var boilerplate = regexp.MustCompile(`^.*strict decoding error: |^\S+ "[^"]*" is
 var colors = map[preview.Action]view.Color{
 	preview.Restart: view.Yellow, preview.Drain: view.Yellow, preview.Remove: view.Yellow, preview.Replace: view.Yellow,
 	preview.Rebalance: view.Yellow, preview.Wait: view.Yellow, preview.Unknown: view.Yellow, preview.Skipped: view.Cyan,
+	preview.Keep:    view.Yellow,
 	preview.Migrate: view.Red, preview.Blocked: view.Red, preview.Rejected: view.Red, preview.Discard: view.Red,
 }
 

@@ -74,7 +74,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		*natsjetstream.NatsObjectStore:
 		pool := p.Session.NATSConnections(c)
 		defer pool.Close()
-		steps = jetstreamcontroller.Preview(ctx, c, pool, object)
+		id := p.Session.OwnerID(ctx, jetstreamcontroller.Owner, object.GetNamespace())
+		steps = jetstreamcontroller.Preview(ctx, c, pool, id, object)
 	}
 	return steps, cmp.Or(c.Denied(), err)
 }

@@ -33,6 +33,9 @@ func (r *Report) Print(p *view.Printer) {
 		for _, problem := range kind.NotReady[:min(len(kind.NotReady), maxProblems)] {
 			p.Field(view.Yellow, "Not ready", kind.Kind+" "+problem)
 		}
+		for _, origin := range kind.Origins[:min(len(kind.Origins), maxProblems)] {
+			p.Field(view.Plain, "Replicates", kind.Kind+" "+origin)
+		}
 	}
 	if len(r.Denied) > 0 {
 		p.Heading("Not shown, because RBAC denies access: " + msgfmt.Names(r.Denied))

@@ -5,14 +5,17 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 )
 
@@ -22,6 +25,8 @@ type Resources struct {
 	Total int    `json:"total"`
 	// NotReady names each object that is not ready, with the cause.
 	NotReady []string `json:"notReady,omitempty"`
+	// Origins has the lag and the last contact of each mirror and source.
+	Origins []string `json:"origins,omitempty"`
 }
 
 // notCounted are the kinds that appear as clusters or members, or that need not have a Ready condition.
@@ -39,7 +44,9 @@ func (r *Report) AddResources(ctx context.Context, s *kube.Session) error {
 		case err != nil && !meta.IsNoMatchError(err):
 			return err
 		case len(objects) > 0:
-			r.Resources = append(r.Resources, Resources{Kind: kind.Kind, Total: len(objects), NotReady: notReady(objects)})
+			r.Resources = append(r.Resources, Resources{
+				Kind: kind.Kind, Total: len(objects), NotReady: notReady(objects), Origins: origins(objects),
+			})
 		}
 	}
 	return nil
@@ -56,6 +63,24 @@ func notReady(objects []unstructured.Unstructured) (found []string) {
 		if ready := condition(parsed.Status.Conditions, "Ready"); ready.Status != metav1.ConditionTrue {
 			found = append(found, fmt.Sprintf("%s: %s",
 				client.ObjectKeyFromObject(&object), cmp.Or(ready.Message, "no status yet")))
+		}
+	}
+	return found
+}
+
+func origins(objects []unstructured.Unstructured) (found []string) {
+	for _, object := range objects {
+		var server natsjetstream.ServerStatus
+		fields, _, _ := unstructured.NestedMap(object.Object, "status", "server")
+		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &server) // validated by the CRD
+		for _, origin := range server.Origins {
+			state := fmt.Sprintf("lag %d", origin.Lag)
+			if origin.LastContact != nil {
+				state += ", last contact " + origin.LastContact.UTC().Format(time.RFC3339)
+			} else if !ptr.Deref(origin.Connected, false) {
+				state = "no contact"
+			}
+			found = append(found, fmt.Sprintf("%s from %s: %s", client.ObjectKeyFromObject(&object), origin.Name, state))
 		}
 	}
 	return found

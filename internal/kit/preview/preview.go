@@ -30,6 +30,7 @@ const (
 
 // Actions that delay or prevent the change, or its prediction.
 const (
+	Keep     Action = "Keep"
 	Wait     Action = "Wait"
 	Blocked  Action = "Blocked"
 	Rejected Action = "Rejected"

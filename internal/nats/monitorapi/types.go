@@ -146,8 +146,9 @@ type StreamConfig struct {
 		Tags    []string `json:"tags,omitempty"`
 	} `json:"placement,omitzero"`
 	Metadata struct {
-		// Owner is the JetStream controller's ownership marker.
-		Owner string `json:"jetstream.nats.mikluko.io/owner,omitempty"`
+		// Owner and Identity are the JetStream controller's ownership marker.
+		Owner    string `json:"jetstream.nats.mikluko.io/owner,omitempty"`
+		Identity string `json:"jetstream.nats.mikluko.io/identity,omitempty"`
 	} `json:"metadata,omitzero"`
 }
 

@@ -3,11 +3,29 @@
 package chart
 
 import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrl "sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 func jetStreamChart() chart {
@@ -42,4 +60,49 @@ func newStream(namespace, name string) *v1beta1.NatsStream {
 	stream := &v1beta1.NatsStream{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	stream.Spec.ConnectionRef.Name, stream.Spec.DeletionPolicy = "main", v1beta1.DeletionDelete
 	return stream
+}
+
+// With watchNamespaces, a namespace's deletion removes the controller's Role before the resources.
+func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
+	c := jetStreamChart()
+	in := newInstallation(t, c, "")
+	home, watched, other := in.env.Namespace(t), in.env.Namespace(t), in.env.Namespace(t)
+	found := c.rendered(t, home, map[string]any{"watchNamespaces": []any{watched}})
+	for _, object := range found {
+		if strings.HasPrefix(object.GetKind(), "Role") || strings.HasSuffix(object.GetName(), "-finalizers") {
+			in.must(in.env.Client.Create(t.Context(), object.DeepCopy()))
+			t.Cleanup(func() { _ = in.env.Client.Delete(context.Background(), object) })
+		}
+	}
+	config := rest.CopyConfig(in.env.Config)
+	config.Impersonate.UserName = "system:serviceaccount:" + home + ":" + only[*corev1.ServiceAccount](t, found).Name
+	as, err := client.New(config, client.Options{Scheme: env.NewScheme()})
+	in.must(err)
+	stream, foreign := newStream(watched, "s"), newStream(other, "s")
+	stream.Finalizers = []string{v1beta1.Finalizer}
+	in.must(in.env.Client.Create(t.Context(), newConnection(watched, "nats://127.0.0.1:1")))
+	in.must(in.env.Client.Create(t.Context(), stream))
+	in.must(in.env.Client.Create(t.Context(), foreign))
+	in.Eventually(func() error {
+		return as.Patch(t.Context(), foreign, client.RawPatch(types.MergePatchType, []byte("{}")), client.DryRunAll)
+	}).Should(gomega.MatchError(gomega.ContainSubstring("outside its watchNamespaces")))
+
+	options, registry := controller.ManagerOptions(), prometheus.NewRegistry()
+	options.WatchNamespaces = []string{watched}
+	env.Run(t, config, options, func(mgr ctrlmanager.Manager, o ctrl.Options) error {
+		return (&controller.Controller{
+			ResyncPeriod: time.Minute, Metrics: metrics.New(registry, "nats"), Registry: registry, Transport: jsapi.Over,
+		}).Setup(t.Context(), mgr, o)
+	})
+	get := func(c client.Client) error { return c.Get(t.Context(), client.ObjectKeyFromObject(stream), stream) }
+	in.Eventually(func() ([]metav1.Condition, error) {
+		err := get(in.env.Client)
+		return stream.Status.Conditions, err
+	}).ShouldNot(gomega.BeEmpty())
+
+	in.must(in.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: watched}}))
+	in.must(in.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(watched)))
+	in.Eventually(get).WithArguments(as).Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
+	in.must(in.env.Client.Delete(t.Context(), stream))
+	in.Eventually(get).WithArguments(in.env.Client).Should(gomega.MatchError(apierrors.IsNotFound, "IsNotFound"))
 }

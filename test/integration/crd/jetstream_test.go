@@ -69,7 +69,20 @@ func TestNATSJetStreamUpdateRules(t *testing.T) {
 		{"Stream", "name: A", "name: null", "spec.name is immutable"},
 		{"Stream", "", "connectionRef: {name: other}", "connectionRef is immutable"},
 		{"Stream", "", "connectionRef: {namespace: other}", "connectionRef is immutable"},
-		{"Stream", "", "storage: Memory", ""},
+		{"Stream", "", "storage: File, retention: Interest, allowMsgCounter: false, persistMode: Default", ""},
+		{"Stream", "adoptionPolicy: Adopt", "storage: Memory", ""}, // the controller fills it in
+		{"Stream", "", "storage: Memory", "storage is immutable"},
+		{"KeyValue", "", "storage: Memory", "storage is immutable"},
+		{"ObjectStore", "", "storage: Memory", "storage is immutable"},
+		{"Stream", "", "mirror: {name: A}", "mirror is immutable"},
+		{"KeyValue", "", "mirror: {name: A}", "mirror is immutable"},
+		{"Stream", "", "retention: WorkQueue", "to or from WorkQueue"},
+		{"Stream", "", "allowMsgCounter: true", "allowMsgCounter is immutable"},
+		{"Stream", "", "persistMode: Async", "persistMode is immutable"},
+		{"Stream", "", `sources: [{name: o, filterSubject: "", subjectTransforms: [{source: o.a, destination: ""}]}]`, ""},
+		{"Stream", "", `maxAge: "", replicas: 0, placement: {cluster: ""}, republish: {source: "", destination: ""}`, ""},
+		{"Stream", "", `republish: {source: a, destination: ""}`, "destination is required"},
+		{"Consumer", `stream: A, heartbeat: ""`, `deliverSubject: "", heartbeat: 0s, maxWaiting: 512`, ""},
 		{"Stream", "storage: File", "storage: Memory", "storage is immutable"},
 		{"KeyValue", "storage: File", "storage: Memory", "storage is immutable"},
 		{"ObjectStore", "storage: File", "storage: Memory", "storage is immutable"},
@@ -103,11 +116,13 @@ func TestNATSJetStreamUpdateRules(t *testing.T) {
 	for field, values := range map[string][2]string{
 		"deliverPolicy": {"All", "New"}, "ackPolicy": {"All", "None"}, "replayPolicy": {"Instant", "Original"},
 		"optStartSeq": {"1", "2"}, "optStartTime": {`"2026-01-01T00:00:00Z"`, `"2027-01-01T00:00:00Z"`},
-		"heartbeat": {"1s", "2s"}, "flowControl": {"true", "false"}, "maxWaiting": {"1", "2"},
+		"heartbeat": {"1s", "2s"}, "flowControl": {"false", "true"}, "maxWaiting": {"1", "2"},
 	} {
 		before, patch := "stream: A, "+field+": "+values[0], field+": "+values[1]
 		updates = append(updates, update{"Consumer", before, patch, field + " is immutable"},
-			update{"Consumer", before, patch + ", recreateOnImmutableChange: true", ""})
+			update{"Consumer", before, patch + ", recreateOnImmutableChange: true", ""},
+			update{"Consumer", "stream: A", patch, field + " is immutable"},
+			update{"Consumer", "stream: A", patch + ", recreateOnImmutableChange: true", ""})
 	}
 	e := start(t)
 	ns := e.Namespace(t)

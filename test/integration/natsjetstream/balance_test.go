@@ -3,15 +3,19 @@
 package natsjetstream
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mover"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
@@ -190,40 +194,88 @@ func TestBalancersLoseNoMessages(t *testing.T) {
 	ledger.Finish()
 }
 
-func TestBalancerCancelsAMoveThatLeavesTheCluster(t *testing.T) {
-	tier.FullOnly(t)
-	t.Parallel()
-	t.Run("reply", func(t *testing.T) { checkMoveStaysInCluster(t, false) })
-	t.Run("lost reply", func(t *testing.T) { checkMoveStaysInCluster(t, true) })
-}
-
-func checkMoveStaysInCluster(t *testing.T, loseReply bool) {
+// crowdEast returns a supercluster with three streams on east-0, of which only the stream large can move.
+func crowdEast(t *testing.T) (f *supercluster, fill func()) {
 	t.Helper()
-	f := newSupercluster(t, 3, 2)
-	// The reservations leave no room in east for the stream large, which a NatsBalancer cannot know.
-	for name, server := range map[string]string{"large": "east-0", "b": "east-1", "c": "east-2"} {
-		f.ok(realnats.CreateStream(t.Context(), f.js, jetstream.StreamConfig{
+	f = newSupercluster(t, 3, 2)
+	reserve := func(name, server string) error {
+		_, err := realnats.CreateStream(t.Context(), f.js, jetstream.StreamConfig{
 			Name: name, MaxBytes: 600 << 20, Placement: &jetstream.Placement{Tags: []string{server}},
-		}))
+		})
+		return err
 	}
+	f.must(reserve("large", "east-0"))
 	f.ok(f.js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "large", MaxBytes: 600 << 20}))
 	f.ok(f.js.Publish(t.Context(), "large", nil))
 	f.run(f.user, f.intercept)
 	for _, name := range []string{"d", "e"} {
 		f.createSynced("Stream", name, onOrders+"placement: {tags: [east-0]}")
 	}
-	system := f.create("SystemBalancer", "system", onSystem+"interval: 1s, moves: {placement: true}")
-	f.await(system, balanced)
-	f.awaitRequests("STATSZ", 3)
-	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
-	f.remove(system)
+	// The reservations leave no room in east for the stream large. Servers report theirs to the meta leader with a delay.
+	return f, sync.OnceFunc(func() {
+		if err := cmp.Or(reserve("b", "east-1"), reserve("c", "east-2")); err != nil {
+			t.Error(err)
+		}
+		f.Eventually(func() error {
+			_, err := f.js.CreateStream(t.Context(), jetstream.StreamConfig{
+				Name: "probe", MaxBytes: 600 << 20, Placement: &jetstream.Placement{Cluster: "east"},
+			})
+			if err == nil {
+				err = f.js.DeleteStream(t.Context(), "probe")
+			}
+			return err
+		}).Should(gomega.MatchError(gomega.ContainSubstring("no suitable peers")))
+	})
+}
 
-	thaw := f.freezeWestOnMove(loseReply)
-	account := f.create("Balancer", "account", onOrders+"interval: 1s, moves: {placement: true}")
-	f.await(account, "Ready=False/MoveRefused")
+func TestBalancersStartNoMoveThatLeavesTheCluster(t *testing.T) {
+	tier.FullOnly(t)
+	f, fill := crowdEast(t)
+	// The room is taken between the system balancer's check and its request. A NatsBalancer cannot check at all.
+	f.inject(func(_ context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
+		if strings.Contains(subject, moveRequest) {
+			fill()
+		}
+		return send()
+	})
+	for _, balancer := range [][2]string{{"SystemBalancer", onSystem}, {"Balancer", onOrders}} {
+		o := f.create(balancer[0], "east", balancer[1]+"interval: 1s, moves: {placement: true}")
+		f.await(o, "Ready=False/MoveRefused")
+		f.remove(o)
+		f.Expect(f.located(f.js, "large")()).To(gomega.Equal("east-0 messages=1"))
+	}
+	f.Expect(f.sent("CANCEL_MOVE")).To(gomega.BeZero())
+
+	f.await(f.create("SystemBalancer", "checks", onSystem+"interval: 1s, moves: {placement: true}"), balanced)
+	f.awaitRequests("STATSZ", 3)
+	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
+
+	f.must(f.js.DeleteStream(t.Context(), "b"))
+	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta1.NatsSystemBalancer{}, client.InNamespace(f.namespace)))
+	f.create("Balancer", "moves", onOrders+"interval: 1s, moves: {placement: true}")
+	f.createSynced("Stream", "small", onOrders+"placement: {tags: [east-1]}")
+	f.Eventually(f.located(f.js, "large")).Should(gomega.Equal("east-1 messages=1"))
+}
+
+func TestBalancerCancelsAMoveThatLeavesTheCluster(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	t.Run("reply", func(t *testing.T) { checkMoveIsCancelled(t, false) })
+	t.Run("lost reply", func(t *testing.T) { checkMoveIsCancelled(t, true) })
+}
+
+func checkMoveIsCancelled(t *testing.T, loseReply bool) {
+	t.Helper()
+	f, fill := crowdEast(t)
+	// Without a tag that sets east apart, the request cannot rule out west.
+	server := f.servers[2]
+	server.Config["server_tags"] = []string{server.Name}
+	f.must(cmp.Or(server.Stop(), server.Write(server.Config), server.Start()))
+	thaw := f.freezeWestOnMove(loseReply, fill)
+	system := f.create("SystemBalancer", "system", onSystem+"interval: 1s, moves: {placement: true}")
+	f.Eventually(f.events).Should(gomega.ContainElement("system MoveCancelled"))
 	thaw()
-	f.Eventually(f.events).Should(gomega.ContainElements("account MoveCancelled", "account MoveRefused"))
-	f.await(account, balanced)
+	f.await(system, "Ready=False/MoveRefused")
 	f.Eventually(f.located(f.js, "large")).Should(gomega.Equal("east-0 messages=1"))
 	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
 }

@@ -123,7 +123,7 @@ func TestEveryFieldRoundTrips(t *testing.T) {
 			original := f.create(kind, name, common+strings.ReplaceAll(spec, "\t", ""))
 			f.await(original, synced, "matches the spec")
 			f.remove(original)
-			adopted := f.createSynced(kind, name, common+"adoptionPolicy: Adopt")
+			adopted := f.createSynced(kind, name+"-adopted", common+"adoptionPolicy: Adopt, name: "+name)
 			writes := f.sent("UPDATE") + f.sent("CREATE")
 			f.edit(adopted, "adoptionPolicy: Never", synced)
 			f.Expect(f.sent("UPDATE")+f.sent("CREATE")).To(gomega.Equal(writes), "the adopted spec changed the object")

@@ -5,6 +5,7 @@ package natsjetstream
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,6 +32,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -58,6 +60,7 @@ type fixture struct {
 	env       *env.Env
 	namespace string
 	watched   []string
+	ownerID   owner.ID
 	user      *rest.Config
 	servers   []*realnats.Server
 	js        jetstream.JetStream
@@ -157,7 +160,7 @@ func (f *fixture) run(user *rest.Config, intercept interceptor) (stop func()) {
 	f.Helper()
 	f.registry = prometheus.NewRegistry()
 	c := &controller.Controller{
-		Registry: f.registry, LeaseNamespace: f.watched[0],
+		Registry: f.registry, LeaseNamespace: f.watched[0], OwnerID: f.ownerID,
 		ResyncPeriod: resync, Metrics: metrics.New(f.registry, "nats_operator"),
 		Transport: func(conn *nats.Conn) jsapi.Transport {
 			return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
@@ -349,14 +352,15 @@ func (f *fixture) foreignStream(name string) *jetstream.StreamInfo {
 }
 
 // expectUntouched checks that a stream has its earlier configuration and messages, apart from the ownership marker.
-func (f *fixture) expectUntouched(before *jetstream.StreamInfo, owner types.UID) {
+func (f *fixture) expectUntouched(before *jetstream.StreamInfo, holder types.UID) {
 	f.Helper()
 	now := f.stream(before.Config.Name)
 	f.Expect(now).NotTo(gomega.BeNil())
-	f.Expect(now.Config.Metadata[v1beta1.MetadataOwner]).To(gomega.BeEquivalentTo(owner))
+	f.Expect(now.Config.Metadata[v1beta1.MetadataOwner]).To(gomega.BeEquivalentTo(holder))
 	for _, info := range []*jetstream.StreamInfo{before, now} {
-		delete(info.Config.Metadata, v1beta1.MetadataOwner)
-		delete(info.Config.Metadata, v1beta1.MetadataOrigin)
+		maps.DeleteFunc(info.Config.Metadata, func(key, _ string) bool {
+			return strings.HasPrefix(key, v1beta1.GroupVersion.Group)
+		})
 	}
 	f.Expect(now.Config).To(gomega.BeComparableTo(before.Config))
 	f.Expect(now.State.Msgs).To(gomega.Equal(before.State.Msgs))

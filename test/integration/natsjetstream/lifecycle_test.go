@@ -23,7 +23,7 @@ func TestEditChangesOnlyDeclaredFields(t *testing.T) {
 	want.Config.MaxMsgs, want.Config.Metadata["team"] = 42, "a"
 	f.ok(f.js.UpdateStream(t.Context(), want.Config))
 
-	f.edit(o, "maxBytes: 1Mi, description: null", synced)
+	f.edit(o, "maxBytes: 1Mi", synced)
 	want.Config.MaxBytes = 1 << 20
 	f.expectUntouched(want, o.GetUID())
 
@@ -128,11 +128,11 @@ func TestRejectedConfigIsNotRetried(t *testing.T) {
 	f.createSynced("Stream", "bystander", "")
 	o := f.createSynced("Stream", "s", "")
 	before := f.stream("s")
-	f.edit(o, "storage: Memory, maxMsgs: 1", "Ready=False/Terminal", "Terminal=True/Rejected", "can not change storage")
+	f.edit(o, "discardNewPerSubject: true, maxMsgs: 1", "Ready=False/Terminal", "Terminal=True/Rejected", "discard new")
 	requests := f.sent(".s")
 	f.awaitResyncs(3)
 	f.Expect(f.sent(".s")).To(gomega.Equal(requests))
-	f.edit(o, "storage: null, maxBytes: 500m", "Terminal=True/Rejected", "maxBytes")
+	f.edit(o, "discardNewPerSubject: null, maxBytes: 500m", "Terminal=True/Rejected", "maxBytes")
 	f.edit(o, "maxBytes: null, placement: {preferred: a}", "Terminal=True/Rejected", "preferred")
 	f.edit(o, "placement: null, replicas: 3", "Terminal=True/Rejected", "non-clustered")
 	f.expectUntouched(before, o.GetUID())
@@ -170,7 +170,7 @@ func TestOnlyTheOwnerDeletes(t *testing.T) {
 	f.remove(owner)
 	f.expectUntouched(before, owner.GetUID())
 
-	heir := f.create("KeyValue", "b", "deletionPolicy: Delete")
+	heir := f.create("KeyValue", "heir", "name: b, deletionPolicy: Delete")
 	f.await(heir, "Terminal=True/ExistsUnowned")
 	f.edit(heir, "adoptionPolicy: Adopt", synced, "Adopted=True/FoundUnowned")
 	f.remove(heir)
@@ -228,7 +228,8 @@ func TestConsumerIsRecreatedOnlyWithAValidSpec(t *testing.T) {
 func TestSteadyStateOnlyLists(t *testing.T) {
 	f := start(t)
 	busy := f.createSynced("Stream", "busy", "maxMsgs: 0")
-	f.createSynced("KeyValue", "kv", "sources: [{name: other}]")
+	f.createSynced("KeyValue", "other", "")
+	f.await(f.create("KeyValue", "kv", "sources: [{name: other}]"), "Ready=True")
 	f.await(f.create("Consumer", "c", "stream: busy, ackWait: 9s, backOff: [1s, 2s]"), synced, "overrides: ackWait")
 	f.awaitResyncs(2)
 	f.requests.Take()

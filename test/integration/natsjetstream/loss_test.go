@@ -180,6 +180,7 @@ func TestRemovingASourceNamesTheMessagesOfItsOrigin(t *testing.T) {
 	config := f.stream("archive").Config
 	config.Sources = []*jetstream.StreamSource{{Name: "jobs"}}
 	f.edit(archive, "sources: null", synced)
+	config.Metadata = f.stream("archive").Config.Metadata
 	f.ok(f.js.UpdateStream(t.Context(), config))
 	f.Eventually(f.stream).WithArguments("jobs").Should(gomega.HaveField("State.Consumers", 1))
 	f.publish("jobs", 10)

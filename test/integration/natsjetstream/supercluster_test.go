@@ -222,7 +222,7 @@ func (f *supercluster) startLedger(streams, counters int) *ledgerproc.Ledger {
 }
 
 // freezeWestOnMove suspends west just before the first placement move, so that a move to it cannot finish.
-func (f *supercluster) freezeWestOnMove(loseReply bool) (thaw func()) {
+func (f *supercluster) freezeWestOnMove(loseReply bool, before ...func()) (thaw func()) {
 	signal := func(send func(*realnats.Server) error) {
 		for _, s := range f.servers {
 			if strings.HasPrefix(s.Name, "west") && send(s) != nil {
@@ -234,6 +234,9 @@ func (f *supercluster) freezeWestOnMove(loseReply bool) (thaw func()) {
 	f.inject(func(_ context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
 		if !strings.Contains(subject, moveRequest) {
 			return send()
+		}
+		for _, do := range before {
+			do()
 		}
 		freeze()
 		reply, err := send()

@@ -92,6 +92,22 @@ func TestPlanNamesDiscardedMessagesAndExportChangesNothing(t *testing.T) {
 	f.Expect(after.Labels).To(gomega.Equal(before.Labels))
 }
 
+func TestPlanAndStatusOfRemovedFieldsAndMirrors(t *testing.T) {
+	f := newFixture(t)
+	f.connectToExternalNATS()
+	stream := func(name, spec string) string {
+		return manifest("NatsStream", name, "connectionRef: {name: demo}, "+spec)
+	}
+	f.must(f.apply(stream("s", "maxAge: 5s, denyPurge: true") + stream("copy", "mirror: {name: s}") +
+		stream("dead", "mirror: {name: s, external: {apiPrefix: $JS.typo.API}}")))
+	f.Eventually(func() string { return f.run("status").stdout }).Should(gomega.And(
+		gomega.ContainSubstring("copy from s: lag 0"), gomega.ContainSubstring("dead from s ($JS.typo.API): no contact")))
+	f.expect("plan -f "+f.file(stream("s", "")), 0, "Keep", "keeps denyPurge", "Update", "maxAge")
+
+	f.must(f.env.Client.Delete(t.Context(), get(f, "s", &natsjetstream.NatsStream{})))
+	f.await("plan -f "+f.file(stream("s", "maxAge: 5s, denyPurge: true")), 0, "is taken back")
+}
+
 func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {
 	f := newFixture(t)
 	f.runJetStreamController()

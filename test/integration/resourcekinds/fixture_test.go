@@ -267,7 +267,7 @@ func (f *fixture) RoundTrip(request *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(request)
 }
 
-var jetStreamWrite = regexp.MustCompile(`\.(CREATE|UPDATE|DELETE|MOVE|STEPDOWN)\b`)
+var jetStreamWrite = regexp.MustCompile(`\.(CREATE|UPDATE|DELETE|MOVE|EVACUATE|STEPDOWN)\b`)
 
 func (f *fixture) jetStreamTransport(conn *nats.Conn) jsapi.Transport {
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {

@@ -6,10 +6,10 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
-// Duration is a non-negative duration in Go syntax, such as 90s or 1h30m.
-// +kubebuilder:validation:MinLength=1
+// Duration is a non-negative duration in Go syntax, such as 90s or 1h30m. An empty string is the same as no value.
+// +kubebuilder:validation:MinLength=0
 // +kubebuilder:validation:MaxLength=64
-// +kubebuilder:validation:Pattern=`^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$`
+// +kubebuilder:validation:Pattern=`^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$`
 type Duration string
 
 // Timestamp is an RFC 3339 time. Unlike a Kubernetes time, it keeps the fractional seconds that NATS stores.
@@ -62,7 +62,8 @@ type Lifecycle struct {
 	Name string `json:"name,omitempty"`
 	// adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
 	// nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
-	// and blocks on all others. Both fill in omitted fields from the server. Defaults to Never.
+	// and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource takes back
+	// the object of an earlier resource with its kind, namespace and name. Defaults to Never.
 	// +optional
 	// +kubebuilder:default=Never
 	AdoptionPolicy AdoptionPolicy `json:"adoptionPolicy,omitempty"`
@@ -85,8 +86,9 @@ type StreamLifecycle struct {
 	// +optional
 	// +kubebuilder:default=Retain
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
-	// recreateOnLoss creates the stream again, empty, whenever the server reports that it no longer exists, instead of
-	// reporting DataLossSuspected. Use it for caches in Memory storage, which a restart can remove. Defaults to false.
+	// recreateOnLoss creates the stream again, empty, whenever the server reports that it no longer exists, and accepts
+	// one that NATS has recreated empty, instead of reporting DataLossSuspected. Use it for caches in Memory storage,
+	// which a restart can remove. Defaults to false.
 	// +optional
 	RecreateOnLoss *bool `json:"recreateOnLoss,omitempty"`
 }
@@ -105,9 +107,9 @@ type StorageConfig struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="storage is immutable"
 	Storage StorageType `json:"storage,omitempty" nats:"storage"`
-	// replicas is the number of replicas. Defaults to 1.
+	// replicas is the number of replicas. Defaults to 1, and 0 is the same as no value.
 	// +optional
-	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=5
 	Replicas int32 `json:"replicas,omitempty" nats:"num_replicas"`
 	// placement restricts the servers that store replicas. A change moves the data. Set {} to remove it.
@@ -125,7 +127,7 @@ type StorageConfig struct {
 type Placement struct {
 	// cluster is the name of a NATS cluster.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=255
 	Cluster string `json:"cluster,omitempty" nats:"cluster"`
 	// tags lists server tags, all of which a server must have.
@@ -137,7 +139,7 @@ type Placement struct {
 	Tags []string `json:"tags,omitempty" nats:"tags"`
 	// preferred is the preferred leader. nats-server 2.15 rejects it in a stream configuration.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=255
 	Preferred string `json:"preferred,omitempty" nats:"preferred"`
 }
@@ -159,7 +161,7 @@ type StreamSource struct {
 	OptStartTime Timestamp `json:"optStartTime,omitempty" nats:"opt_start_time"`
 	// filterSubject selects the subjects to replicate. Defaults to all.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	FilterSubject string `json:"filterSubject,omitempty" nats:"filter_subject"`
 	// subjectTransforms select and rewrite subjects. They cannot be combined with filterSubject.
@@ -184,7 +186,7 @@ type ExternalStream struct {
 	APIPrefix string `json:"apiPrefix,omitempty" nats:"api"`
 	// deliverPrefix is the subject prefix for delivered messages.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	DeliverPrefix string `json:"deliverPrefix,omitempty" nats:"deliver"`
 }
@@ -208,28 +210,28 @@ type SourceConsumer struct {
 type SubjectTransform struct {
 	// source selects the subjects to rewrite. Defaults to all.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	Source string `json:"source,omitempty" nats:"src"`
-	// destination is the new subject, which can use mapping functions. If omitted, subjects are not rewritten.
+	// destination is the new subject, which can use mapping functions. If empty, subjects are not rewritten.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	Destination string `json:"destination,omitempty" nats:"dest"`
 }
 
 // Republish publishes each stored message to a core NATS subject.
 // +kubebuilder:validation:MinProperties=0
-// +kubebuilder:validation:XValidation:rule="has(self.destination) || !has(self.source) && !has(self.headersOnly)",message="destination is required"
+// +kubebuilder:validation:XValidation:rule="has(self.destination) && self.destination != \"\" || (!has(self.source) || self.source == \"\") && (!has(self.headersOnly) || !self.headersOnly)",message="destination is required"
 type Republish struct {
 	// source selects the subjects to republish. Defaults to all.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	Source string `json:"source,omitempty" nats:"src"`
 	// destination is the subject to publish to. It is required unless the object is empty.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	Destination string `json:"destination,omitempty" nats:"dest"`
 	// headersOnly omits the payload. Defaults to false.

@@ -3,16 +3,27 @@ package v1beta1
 const (
 	// Finalizer delays the deletion of a resource until its deletion policy has run.
 	Finalizer = "jetstream.nats.mikluko.io/finalizer"
-	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value must equal
-	// status.server.created, so that it cannot apply to a later loss. The controller removes it.
+	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value is a time that the
+	// condition's message names, so that it cannot apply to a later loss. The controller removes it.
 	AnnotationRecreate = "jetstream.nats.mikluko.io/recreate"
 	// AnnotationDiscardMessages lets the controller delete or recreate a consumer although its Interest stream then drops
 	// unprocessed messages. Its value must equal status.server.created, so that it cannot apply to a later consumer.
 	AnnotationDiscardMessages = "jetstream.nats.mikluko.io/discard-messages"
+	// AnnotationHadMessages is set by the controller, to status.server.created, once a stream has stored a message. It
+	// keeps loss detection working after a restore that drops the status.
+	AnnotationHadMessages = "jetstream.nats.mikluko.io/had-messages"
 	// MetadataOwner is the metadata key on the server object that contains the UID of the owning resource.
 	MetadataOwner = "jetstream.nats.mikluko.io/owner"
 	// MetadataOrigin is the metadata key on the server object that contains its Origin.
 	MetadataOrigin = "jetstream.nats.mikluko.io/origin"
+	// MetadataIdentity is the metadata key on the server object that contains the owner ID and the kind, namespace and
+	// name of the owning resource.
+	MetadataIdentity = "jetstream.nats.mikluko.io/identity"
+	// MetadataFields is the metadata key on the server object that lists the fields that the resource has set.
+	MetadataFields = "jetstream.nats.mikluko.io/fields"
+	// MetadataReclaimed is the metadata key on the server object that is set if an earlier resource with the same
+	// identity owned it.
+	MetadataReclaimed = "jetstream.nats.mikluko.io/reclaimed"
 )
 
 // Condition types. docs/troubleshooting/jetstream.md explains them and their reasons.
@@ -41,12 +52,17 @@ const (
 	ReasonWouldDiscard          = "WouldDiscard"
 	ReasonNotFound              = "NotFound"
 	ReasonReconfiguring         = "Reconfiguring"
+	ReasonDisplaced             = "Displaced"
+	ReasonConflict              = "Conflict"
+	ReasonOriginConnecting      = "OriginConnecting"
+	ReasonOriginUnreachable     = "OriginUnreachable"
 	ReasonSyncFailed            = "SyncFailed"
 )
 
 // Reasons of the Synced condition while the resource is Ready.
 const (
 	ReasonMatchesSpec    = "MatchesSpec"
+	ReasonValuesKept     = "ValuesKept"
 	ReasonDriftCorrected = "DriftCorrected"
 	ReasonMoving         = "Moving"
 )

@@ -18,14 +18,22 @@ import (
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name) ? oldSelf.spec.name : self.metadata.name)",message="spec.name is immutable"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.deliverPolicy) || !has(self.spec.deliverPolicy) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.deliverPolicy != 'All') == (has(oldSelf.status.server.immutableFields) && 'deliverPolicy' in oldSelf.status.server.immutableFields) : !(self.spec.deliverPolicy != 'All') || self.spec.adoptionPolicy != 'Never')",message="deliverPolicy is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.deliverPolicy"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.ackPolicy) || !has(self.spec.ackPolicy) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.ackPolicy != 'Explicit') == (has(oldSelf.status.server.immutableFields) && 'ackPolicy' in oldSelf.status.server.immutableFields) : !(self.spec.ackPolicy != 'Explicit') || self.spec.adoptionPolicy != 'Never')",message="ackPolicy is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.ackPolicy"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.replayPolicy) || !has(self.spec.replayPolicy) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.replayPolicy != 'Instant') == (has(oldSelf.status.server.immutableFields) && 'replayPolicy' in oldSelf.status.server.immutableFields) : !(self.spec.replayPolicy != 'Instant') || self.spec.adoptionPolicy != 'Never')",message="replayPolicy is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.replayPolicy"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.optStartSeq) || !has(self.spec.optStartSeq) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.optStartSeq != 0) == (has(oldSelf.status.server.immutableFields) && 'optStartSeq' in oldSelf.status.server.immutableFields) : !(self.spec.optStartSeq != 0) || self.spec.adoptionPolicy != 'Never')",message="optStartSeq is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.optStartSeq"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.optStartTime) || !has(self.spec.optStartTime) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (has(self.spec.optStartTime)) == (has(oldSelf.status.server.immutableFields) && 'optStartTime' in oldSelf.status.server.immutableFields) : !(has(self.spec.optStartTime)) || self.spec.adoptionPolicy != 'Never')",message="optStartTime is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.optStartTime"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.heartbeat) || !has(self.spec.heartbeat) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.heartbeat.matches('[1-9]')) == (has(oldSelf.status.server.immutableFields) && 'heartbeat' in oldSelf.status.server.immutableFields) : !(self.spec.heartbeat.matches('[1-9]')) || self.spec.adoptionPolicy != 'Never')",message="heartbeat is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.heartbeat"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.flowControl) || !has(self.spec.flowControl) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.flowControl) == (has(oldSelf.status.server.immutableFields) && 'flowControl' in oldSelf.status.server.immutableFields) : !(self.spec.flowControl) || self.spec.adoptionPolicy != 'Never')",message="flowControl is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.flowControl"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.maxWaiting) || !has(self.spec.maxWaiting) || has(self.spec.recreateOnImmutableChange) && self.spec.recreateOnImmutableChange || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.maxWaiting != 0 && self.spec.maxWaiting != 512) == (has(oldSelf.status.server.immutableFields) && 'maxWaiting' in oldSelf.status.server.immutableFields) : !(self.spec.maxWaiting != 0 && self.spec.maxWaiting != 512) || self.spec.adoptionPolicy != 'Never')",message="maxWaiting is immutable unless recreateOnImmutableChange is true",fieldPath=".spec.maxWaiting"
 type NatsConsumer struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
-	// server, so the documented defaults apply only at creation.
+	// spec is the desired configuration. Fields are mutable unless noted. Removing a field resets it to its
+	// default, unless that would discard data. A field that the resource never set keeps its value on the server.
 	// +required
 	Spec NatsConsumerSpec `json:"spec,omitzero"`
 	// status is the observed state.
@@ -53,7 +61,7 @@ type NatsConsumerList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.replayPolicy) || !has(oldSelf.replayPolicy) || self.replayPolicy == oldSelf.replayPolicy || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="replayPolicy is immutable unless recreateOnImmutableChange is true"
 // +kubebuilder:validation:XValidation:rule="!has(self.optStartSeq) || !has(oldSelf.optStartSeq) || self.optStartSeq == oldSelf.optStartSeq || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="optStartSeq is immutable unless recreateOnImmutableChange is true"
 // +kubebuilder:validation:XValidation:rule="!has(self.optStartTime) || !has(oldSelf.optStartTime) || self.optStartTime == oldSelf.optStartTime || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="optStartTime is immutable unless recreateOnImmutableChange is true"
-// +kubebuilder:validation:XValidation:rule="!has(self.heartbeat) || !has(oldSelf.heartbeat) || duration(self.heartbeat) == duration(oldSelf.heartbeat) || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="heartbeat is immutable unless recreateOnImmutableChange is true"
+// +kubebuilder:validation:XValidation:rule="!has(self.heartbeat) || !has(oldSelf.heartbeat) || self.heartbeat == oldSelf.heartbeat || self.heartbeat == \"\" || duration(self.heartbeat) == duration(oldSelf.heartbeat == \"\" ? '0s' : oldSelf.heartbeat) || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="heartbeat is immutable unless recreateOnImmutableChange is true"
 // +kubebuilder:validation:XValidation:rule="!has(self.flowControl) || !has(oldSelf.flowControl) || self.flowControl == oldSelf.flowControl || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="flowControl is immutable unless recreateOnImmutableChange is true"
 // +kubebuilder:validation:XValidation:rule="!has(self.maxWaiting) || !has(oldSelf.maxWaiting) || self.maxWaiting == oldSelf.maxWaiting || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange",message="maxWaiting is immutable unless recreateOnImmutableChange is true"
 type NatsConsumerSpec struct {
@@ -186,7 +194,7 @@ type ConsumerConfig struct {
 	// deliverSubject is the subject that a push consumer delivers to. Adding or removing it requires
 	// recreateOnImmutableChange.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	DeliverSubject string `json:"deliverSubject,omitempty" nats:"deliver_subject"`
 	// deliverGroup is the queue group of a push consumer's subscribers.

@@ -15,14 +15,16 @@ import (
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name) ? oldSelf.spec.name : self.metadata.name)",message="spec.name is immutable"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.storage) || !has(self.spec.storage) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.storage == 'Memory') == (has(oldSelf.status.server.immutableFields) && 'storage' in oldSelf.status.server.immutableFields) : !(self.spec.storage == 'Memory') || self.spec.adoptionPolicy != 'Never')",message="storage is immutable",fieldPath=".spec.storage"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.mirror) || !has(self.spec.mirror) || (has(oldSelf.status) && has(oldSelf.status.server) ? (has(self.spec.mirror)) == (has(oldSelf.status.server.immutableFields) && 'mirror' in oldSelf.status.server.immutableFields) : !(has(self.spec.mirror)) || self.spec.adoptionPolicy != 'Never')",message="mirror is immutable",fieldPath=".spec.mirror"
 type NatsKeyValue struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
-	// server, so the documented defaults apply only at creation.
+	// spec is the desired configuration. Fields are mutable unless noted. Removing a field resets it to its
+	// default, unless that would discard data. A field that the resource never set keeps its value on the server.
 	// +required
 	Spec NatsKeyValueSpec `json:"spec,omitzero"`
 	// status is the observed state.
@@ -59,9 +61,9 @@ type KeyValueConfig struct {
 	// maxValueSize limits the size of one value in bytes. Defaults to -1, which is unlimited.
 	// +optional
 	MaxValueSize *resource.Quantity `json:"maxValueSize,omitempty" nats:"max_msg_size"`
-	// history is the number of revisions kept per key. Defaults to 1.
+	// history is the number of revisions kept per key. Defaults to 1, and 0 is the same as no value.
 	// +optional
-	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=64
 	History int32 `json:"history,omitempty" nats:"max_msgs_per_subject"`
 	// limitMarkerTTL is how long a marker remains after a key expires. It also enables a TTL per key. Defaults to 0s,

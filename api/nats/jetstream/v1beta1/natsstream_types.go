@@ -15,14 +15,19 @@ import (
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name) ? oldSelf.spec.name : self.metadata.name)",message="spec.name is immutable"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.storage) || !has(self.spec.storage) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.storage == 'Memory') == (has(oldSelf.status.server.immutableFields) && 'storage' in oldSelf.status.server.immutableFields) : !(self.spec.storage == 'Memory') || self.spec.adoptionPolicy != 'Never')",message="storage is immutable",fieldPath=".spec.storage"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.mirror) || !has(self.spec.mirror) || (has(oldSelf.status) && has(oldSelf.status.server) ? (has(self.spec.mirror)) == (has(oldSelf.status.server.immutableFields) && 'mirror' in oldSelf.status.server.immutableFields) : !(has(self.spec.mirror)) || self.spec.adoptionPolicy != 'Never')",message="mirror is immutable",fieldPath=".spec.mirror"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.retention) || !has(self.spec.retention) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.retention == 'WorkQueue') == (has(oldSelf.status.server.immutableFields) && 'retention' in oldSelf.status.server.immutableFields) : !(self.spec.retention == 'WorkQueue') || self.spec.adoptionPolicy != 'Never')",message="retention cannot change to or from WorkQueue",fieldPath=".spec.retention"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.allowMsgCounter) || !has(self.spec.allowMsgCounter) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.allowMsgCounter) == (has(oldSelf.status.server.immutableFields) && 'allowMsgCounter' in oldSelf.status.server.immutableFields) : !(self.spec.allowMsgCounter) || self.spec.adoptionPolicy != 'Never')",message="allowMsgCounter is immutable",fieldPath=".spec.allowMsgCounter"
+// +kubebuilder:validation:XValidation:rule="has(oldSelf.spec.persistMode) || !has(self.spec.persistMode) || (has(oldSelf.status) && has(oldSelf.status.server) ? (self.spec.persistMode == 'Async') == (has(oldSelf.status.server.immutableFields) && 'persistMode' in oldSelf.status.server.immutableFields) : !(self.spec.persistMode == 'Async') || self.spec.adoptionPolicy != 'Never')",message="persistMode is immutable",fieldPath=".spec.persistMode"
 type NatsStream struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
-	// server, so the documented defaults apply only at creation.
+	// spec is the desired configuration. Fields are mutable unless noted. Removing a field resets it to its
+	// default, unless that would discard data. A field that the resource never set keeps its value on the server.
 	// +required
 	Spec NatsStreamSpec `json:"spec,omitzero"`
 	// status is the observed state.

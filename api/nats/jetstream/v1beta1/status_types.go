@@ -143,6 +143,61 @@ type ServerStatus struct {
 	// hadMessages is true if the stream has ever stored a message. Such a stream is recreated only on request.
 	// +optional
 	HadMessages *bool `json:"hadMessages,omitempty"`
+	// checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
+	// uses them again has lost its messages.
+	// +optional
+	Checkpoint Checkpoint `json:"checkpoint,omitzero"`
+	// emptied is true from when the stream is found to have started over until it is restored or the loss is accepted.
+	// +optional
+	Emptied *bool `json:"emptied,omitempty"`
+	// immutableFields names the immutable spec fields whose value on the server is not the default. Admission uses it
+	// to validate a field that is added to the spec.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=32
+	ImmutableFields []string `json:"immutableFields,omitempty"`
+	// origins describes the mirror or up to 64 sources. Those that are not connected come first.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	Origins []OriginStatus `json:"origins,omitempty"`
+}
+
+// Checkpoint is a sequence number that a stream had reached at a certain time.
+type Checkpoint struct {
+	// sequence is the sequence number of the last message.
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	Sequence int64 `json:"sequence,omitempty"`
+	// time is when the server reported it.
+	// +required
+	Time Timestamp `json:"time,omitempty"`
+}
+
+// OriginStatus is the state of the replication from a mirrored or sourced stream.
+type OriginStatus struct {
+	// name is the name of the origin stream, followed by its external API prefix in parentheses if it has one.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	Name string `json:"name,omitempty"`
+	// connected is true if the origin has sent a message or heartbeat in the last 30 seconds.
+	// +required
+	Connected *bool `json:"connected,omitempty"`
+	// lag is the number of messages that were left to replicate at the last contact.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Lag int64 `json:"lag,omitempty"`
+	// lastContact is set if the origin is not connected, but has been since the stream's leader started.
+	// +optional
+	LastContact *metav1.Time `json:"lastContact,omitempty"`
+	// error is the server's reason why the origin is not connected, if it has one.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	Error string `json:"error,omitempty"`
 }
 
 // ReplicaStatus is the state of one follower.

@@ -58,15 +58,16 @@ spec:
             type: object
           spec:
             description: |-
-              spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
-              server, so the documented defaults apply only at creation.
+              spec is the desired configuration. Fields are mutable unless noted. Removing a field resets it to its
+              default, unless that would discard data. A field that the resource never set keeps its value on the server.
             properties:
               adoptionPolicy:
                 default: Never
                 description: |-
                   adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
                   nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
-                  and blocks on all others. Both fill in omitted fields from the server. Defaults to Never.
+                  and blocks on all others. Both fill in omitted fields from the server. Under every policy, a resource takes back
+                  the object of an earlier resource with its kind, namespace and name. Defaults to Never.
                 enum:
                 - Never
                 - Adopt
@@ -140,13 +141,13 @@ spec:
                   cluster:
                     description: cluster is the name of a NATS cluster.
                     maxLength: 255
-                    minLength: 1
+                    minLength: 0
                     type: string
                   preferred:
                     description: preferred is the preferred leader. nats-server 2.15
                       rejects it in a stream configuration.
                     maxLength: 255
-                    minLength: 1
+                    minLength: 0
                     type: string
                   tags:
                     description: tags lists server tags, all of which a server must
@@ -161,14 +162,16 @@ spec:
                 type: object
               recreateOnLoss:
                 description: |-
-                  recreateOnLoss creates the stream again, empty, whenever the server reports that it no longer exists, instead of
-                  reporting DataLossSuspected. Use it for caches in Memory storage, which a restart can remove. Defaults to false.
+                  recreateOnLoss creates the stream again, empty, whenever the server reports that it no longer exists, and accepts
+                  one that NATS has recreated empty, instead of reporting DataLossSuspected. Use it for caches in Memory storage,
+                  which a restart can remove. Defaults to false.
                 type: boolean
               replicas:
-                description: replicas is the number of replicas. Defaults to 1.
+                description: replicas is the number of replicas. Defaults to 1, and
+                  0 is the same as no value.
                 format: int32
                 maximum: 5
-                minimum: 1
+                minimum: 0
                 type: integer
               storage:
                 description: storage is the storage backend. Defaults to File. Immutable.
@@ -192,8 +195,8 @@ spec:
                 description: ttl is how long objects are kept. Defaults to 0s, which
                   is unlimited.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                minLength: 0
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))*)$
                 type: string
             required:
             - connectionRef
@@ -339,16 +342,51 @@ spec:
                     description: bytes is the size of the stored messages.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                  checkpoint:
+                    description: |-
+                      checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
+                      uses them again has lost its messages.
+                    properties:
+                      sequence:
+                        description: sequence is the sequence number of the last message.
+                        format: int64
+                        minimum: 1
+                        type: integer
+                      time:
+                        description: time is when the server reported it.
+                        format: date-time
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                    required:
+                    - sequence
+                    - time
+                    type: object
                   created:
                     description: created is when the object was created on the server.
                     format: date-time
                     maxLength: 64
                     minLength: 1
                     type: string
+                  emptied:
+                    description: emptied is true from when the stream is found to
+                      have started over until it is restored or the loss is accepted.
+                    type: boolean
                   hadMessages:
                     description: hadMessages is true if the stream has ever stored
                       a message. Such a stream is recreated only on request.
                     type: boolean
+                  immutableFields:
+                    description: |-
+                      immutableFields names the immutable spec fields whose value on the server is not the default. Admission uses it
+                      to validate a field that is added to the spec.
+                    items:
+                      maxLength: 32
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
                   leader:
                     description: leader is the server that leads the object's Raft
                       group.
@@ -361,6 +399,47 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  origins:
+                    description: origins describes the mirror or up to 64 sources.
+                      Those that are not connected come first.
+                    items:
+                      description: OriginStatus is the state of the replication from
+                        a mirrored or sourced stream.
+                      properties:
+                        connected:
+                          description: connected is true if the origin has sent a
+                            message or heartbeat in the last 30 seconds.
+                          type: boolean
+                        error:
+                          description: error is the server's reason why the origin
+                            is not connected, if it has one.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        lag:
+                          description: lag is the number of messages that were left
+                            to replicate at the last contact.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        lastContact:
+                          description: lastContact is set if the origin is not connected,
+                            but has been since the stream's leader started.
+                          format: date-time
+                          type: string
+                        name:
+                          description: name is the name of the origin stream, followed
+                            by its external API prefix in parentheses if it has one.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                      required:
+                      - connected
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   replicas:
                     description: replicas lists the followers.
                     items:
@@ -467,6 +546,12 @@ spec:
         - message: spec.name is immutable
           rule: '(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name)
             ? oldSelf.spec.name : self.metadata.name)'
+        - fieldPath: .spec.storage
+          message: storage is immutable
+          rule: 'has(oldSelf.spec.storage) || !has(self.spec.storage) || (has(oldSelf.status)
+            && has(oldSelf.status.server) ? (self.spec.storage == ''Memory'') == (has(oldSelf.status.server.immutableFields)
+            && ''storage'' in oldSelf.status.server.immutableFields) : !(self.spec.storage
+            == ''Memory'') || self.spec.adoptionPolicy != ''Never'')'
     served: true
     storage: true
     subresources:

@@ -1,5 +1,5 @@
 # RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
-# patch sets the finalizer and writes adopted configuration into the spec.
+# patch sets the finalizer and annotations, and writes adopted configuration into the spec.
 - apiGroups: [jetstream.nats.mikluko.io]
   resources: [natsstreams, natsconsumers, natskeyvalues, natsobjectstores]
   verbs: [get, list, watch, patch]

@@ -52,6 +52,10 @@ roleRef:
   name: {{ $name }}
 {{- include "holdfast.subjects" . }}
 {{- end }}
+{{- with include "holdfast.finalizers" . }}
+---
+{{ . }}
+{{- end }}
 {{- with .root.Files.Get (printf "files/rules/%s-everywhere.yaml" .suffix) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 
@@ -65,23 +64,6 @@ func (c Config) With(fields Config) Config {
 	maps.Copy(next, fields)
 	maps.DeleteFunc(next, func(_ string, value any) bool { return value == nil })
 	return next
-}
-
-// Owner returns the ownership marker. Its UID is empty if there is none.
-func (c Config) Owner() v1beta1.Ownership {
-	metadata := Config(c.metadataWithout())
-	owner := v1beta1.Ownership{UID: metadata.Text(v1beta1.MetadataOwner), Origin: v1beta1.OriginAdopted}
-	if metadata.Text(v1beta1.MetadataOrigin) == string(v1beta1.OriginCreated) {
-		owner.Origin = v1beta1.OriginCreated
-	}
-	return owner
-}
-
-// OwnedBy returns a copy of c with the given ownership marker.
-func (c Config) OwnedBy(owner v1beta1.Ownership) Config {
-	metadata := c.metadataWithout(serverPrefix, markerPrefix)
-	metadata[v1beta1.MetadataOwner], metadata[v1beta1.MetadataOrigin] = owner.UID, string(owner.Origin)
-	return c.With(Config{"metadata": metadata})
 }
 
 func (c Config) metadataWithout(prefixes ...string) object {

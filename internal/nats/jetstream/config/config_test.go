@@ -68,9 +68,14 @@ func TestImmutableChanges(t *testing.T) {
 }
 
 func TestSpecCannotForgeTheMarker(t *testing.T) {
-	owner := v1beta1.Ownership{UID: "me", Origin: v1beta1.OriginCreated}
-	if got := parse(t, "metadata: {"+v1beta1.MetadataOwner+": other}").OwnedBy(owner).Owner(); got != owner {
-		t.Errorf("got %+v, want %+v", got, owner)
+	owner := Marker{Ownership: v1beta1.Ownership{UID: "me", Origin: v1beta1.OriginCreated}, Fields: []string{}}
+	for _, key := range []string{
+		v1beta1.MetadataOwner, v1beta1.MetadataOrigin, v1beta1.MetadataIdentity, v1beta1.MetadataFields,
+		v1beta1.MetadataReclaimed,
+	} {
+		if diff := cmp.Diff(owner, parse(t, "metadata: {"+key+": other}").OwnedBy(owner).Owner()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", key, diff)
+		}
 	}
 }
 

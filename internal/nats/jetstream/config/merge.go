@@ -53,10 +53,17 @@ func NextUpdate(current, desired Config) Config {
 	if desired["placement"] == nil || Same(current, desired, "placement") {
 		return desired
 	}
+	postponed := Config{"num_replicas": current["num_replicas"], "retention": current["retention"]}
 	if desired.Int("num_replicas") < current.Int("num_replicas") {
-		return desired.With(Config{"placement": current["placement"]})
+		postponed = Config{"placement": current["placement"]}
 	}
-	return desired.With(Config{"num_replicas": current["num_replicas"], "retention": current["retention"]})
+	next := desired.With(postponed)
+	if marker := desired.Owner(); !Same(next, desired, "retention") && marker.UID != "" &&
+		!slices.Contains(marker.Fields, "retention") { // the second update must still know that it was removed
+		marker.Fields = append(marker.Fields, "retention")
+		return next.OwnedBy(marker)
+	}
+	return next
 }
 
 // ImmutableChanges returns the differences that require a consumer to be recreated. It is empty for streams.

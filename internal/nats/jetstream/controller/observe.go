@@ -14,7 +14,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
 )
 
 // listingLifetime is how long the resources of one resync share a list.
@@ -25,29 +28,31 @@ const maxName = 255
 
 // An observation summarizes a server object.
 type observation struct {
-	digest string // of the configuration
-	owner  v1beta1.Ownership
-	server v1beta1.ServerStatus
+	digest   string // of the configuration
+	marker   config.Marker
+	server   v1beta1.ServerStatus
+	contents lifecycle.Contents
 }
 
 func observe(info *jsapi.Info) observation {
+	contents := lifecycle.ContentsOf(info)
 	server := v1beta1.ServerStatus{
-		Created:  info.CreatedAt(),
-		Leader:   msgfmt.Truncate(info.Cluster.Leader, maxName),
-		Messages: info.State.Messages,
+		Created:    info.CreatedAt(),
+		Leader:     msgfmt.Truncate(info.Cluster.Leader, maxName),
+		Messages:   info.State.Messages,
+		Checkpoint: contents.Checkpoint(), Origins: origins.Observe(info),
 	}
 	if info.State.Bytes > 0 {
 		server.Bytes = apiresource.NewQuantity(info.State.Bytes, apiresource.BinarySI)
 	}
-	// The sequence number also reveals messages that were consumed between two observations.
-	if info.State.Messages > 0 || info.State.LastSeq >= uint64(max(info.Config.Int("first_seq"), 1)) {
+	if contents.HadMessages {
 		server.HadMessages = new(true)
 	}
 	for _, peer := range info.Cluster.Replicas {
 		server.Replicas = append(server.Replicas, replicaStatus(peer))
 	}
 	slices.SortFunc(server.Replicas, func(a, b v1beta1.ReplicaStatus) int { return cmp.Compare(a.Name, b.Name) })
-	return observation{digest: info.Config.Digest(), owner: info.Config.Owner(), server: server}
+	return observation{digest: info.Config.Digest(), marker: info.Config.Owner(), server: server, contents: contents}
 }
 
 func replicaStatus(peer jsapi.Peer) v1beta1.ReplicaStatus {

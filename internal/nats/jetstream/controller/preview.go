@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -24,7 +25,10 @@ import (
 
 // Preview returns what reconciling a stream, consumer or bucket would do. It only reads, so it cannot report whether
 // the server accepts the configuration.
-func Preview(ctx context.Context, c client.Client, pool *connect.Pool, object client.Object) preview.Steps {
+func Preview(
+	ctx context.Context, c client.Client, pool *connect.Pool, id owner.ID, object client.Object,
+) preview.Steps {
+	object = object.DeepCopyObject().(client.Object)
 	s := &session{
 		reconciler: &reconciler{
 			access: access.Connector{Client: unindexed{c}, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
@@ -32,6 +36,8 @@ func Preview(ctx context.Context, c client.Client, pool *connect.Pool, object cl
 		},
 		Resource: managed.View(object), key: client.ObjectKeyFromObject(object),
 	}
+	s.identity = id.Of(s.Kind(), object)
+	s.Recall()
 	steps, err := s.preview(ctx)
 	switch resource.ReasonOf(err) {
 	case "", v1beta1.ReasonStreamNotFound, v1beta1.ReasonStreamNotReady, v1beta1.ReasonConnectionNotFound,
@@ -66,7 +72,10 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	default:
 		if next.Adopts {
 			steps.Note(preview.Adopt, s.Title())
+		} else if next.Reclaims {
+			steps.Note(preview.Adopt, s.Title()+" is taken back from an earlier resource of this name")
 		}
+		steps.Note(preview.Keep, next.Kept)
 		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
 			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed))
 		}

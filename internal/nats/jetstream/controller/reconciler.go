@@ -6,15 +6,19 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
 )
 
 const (
@@ -22,9 +26,11 @@ const (
 	pollInterval = time.Second
 	// recheckInterval applies to states that end without a Kubernetes event, such as a missing stream.
 	recheckInterval = 30 * time.Second
-	// unusedInterval applies to streams without a first message, whose loss could not be detected yet, and to
-	// streams with recreateOnLoss.
-	unusedInterval = time.Minute
+	// watchInterval replaces a longer resync period for the streams that needsWatching selects.
+	watchInterval = time.Minute
+	// connectGrace is how long a mirror or source can be disconnected before that is reported. A new leader of the
+	// stream has to connect first.
+	connectGrace = 5 * time.Second
 	// catchUpWindow is how long after a change the controller polls for replicas to become current.
 	catchUpWindow = 30 * time.Second
 )
@@ -37,6 +43,7 @@ var errReconfiguring = resource.Waiting(v1beta1.ReasonReconfiguring,
 type reconciler struct {
 	access   access.Connector
 	listings *listings
+	lag      origins.Metrics
 
 	kind  managed.Kind
 	slots *slots
@@ -53,6 +60,11 @@ type memo struct {
 	digest string
 	// overridden names the declared fields for which the server chose another value.
 	overridden string
+	// kept describes the removed fields that keep their value, and immutable is status.server.immutableFields.
+	kept      string
+	immutable []string
+	// disconnected is when an origin was first seen disconnected, or zero if all are connected.
+	disconnected time.Time
 	// changed is the time of the last change on the server, and due the time of the next resync.
 	changed, due time.Time
 }
@@ -63,8 +75,9 @@ type session struct {
 	*resource.Session
 	managed.Resource
 
-	key  client.ObjectKey
-	memo memo
+	key      client.ObjectKey
+	identity owner.Identity
+	memo     memo
 	// conn and api are set by connect.
 	conn *nats.Conn
 	api  jsapi.Client
@@ -72,6 +85,8 @@ type session struct {
 	seen observation
 	// drift describes the drift that this reconcile corrected.
 	drift string
+	// unmarked is true if the server refused to update the marker. The next resync tries again.
+	unmarked bool
 	// transfer is set while the stream moves to another NATS cluster.
 	transfer v1beta1.Transfer
 	// applied becomes status.applied if the sync succeeds.
@@ -81,6 +96,8 @@ type session struct {
 // start returns the handler for one reconcile of a resource.
 func (r *reconciler) start(loop *resource.Session, object client.Object) resource.Handler {
 	s := &session{reconciler: r, Session: loop, Resource: managed.View(object), key: client.ObjectKeyFromObject(object)}
+	s.identity = loop.OwnerID.Of(r.kind.Name, object)
+	s.Recall()
 	stored, _ := r.memos.Load(s.key)
 	if m, _ := stored.(memo); m.uid == s.UID() && m.generation == object.GetGeneration() {
 		s.memo = m
@@ -95,6 +112,7 @@ func (r *reconciler) start(loop *resource.Session, object client.Object) resourc
 
 func (r *reconciler) forget(key client.ObjectKey) {
 	r.memos.Delete(key)
+	r.lag.Set(r.kind.Name, key, nil)
 	r.backoff.Forget(reconcile.Request{NamespacedName: key})
 }
 
@@ -102,10 +120,13 @@ func (r *reconciler) forget(key client.ObjectKey) {
 func (s *session) scheduleResync() {
 	s.backoff.Forget(reconcile.Request{NamespacedName: s.key})
 	now, period := s.Clock.Now(), s.ResyncPeriod
-	if s.api.Stream == "" && s.Status.Server.HadMessages == nil || ptr.Deref(s.RecreateOnLoss, false) {
-		period = min(period, unusedInterval)
+	if needsWatching(s.Resource) {
+		period = min(period, watchInterval)
 	}
 	s.memo.uid, s.memo.generation, s.memo.digest = s.UID(), s.Object.GetGeneration(), s.seen.digest
+	if s.unmarked {
+		s.memo.digest = ""
+	}
 	s.memo.due = now.Truncate(period).Add(period)
 	s.memos.Store(s.key, s.memo)
 	switch {
@@ -120,6 +141,24 @@ func (s *session) scheduleResync() {
 	}
 }
 
+// needsWatching reports whether a resource is a stream whose state can change for the worse between two resyncs: its
+// first message is not recorded yet, one server can lose it, or it depends on an origin.
+func needsWatching(r managed.Resource) bool {
+	server := r.Status.Server
+	return !r.IsConsumer() && (server.HadMessages == nil || len(server.Replicas) == 0 || len(server.Origins) > 0 ||
+		ptr.Deref(r.RecreateOnLoss, false))
+}
+
+// retryDelay returns the delay for a state that usually ends within seconds, but can last. It grows with the time
+// since the condition changed.
+func retryDelay(r managed.Resource, conditionType string, now time.Time) time.Duration {
+	c := meta.FindStatusCondition(r.Status.Conditions, conditionType)
+	if c == nil || c.Status == metav1.ConditionTrue || c.ObservedGeneration != r.Object.GetGeneration() {
+		return pollInterval
+	}
+	return min(max(now.Sub(c.LastTransitionTime.Time)/2, pollInterval), recheckInterval)
+}
+
 // explain converts the error of a reconcile to a problem.
 func (s *session) explain(err error) error {
 	p, known := errors.AsType[*resource.Problem](err)
@@ -131,6 +170,10 @@ func (s *session) explain(err error) error {
 		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot delete %s: %v.", s.Title(), err).Because(err)
 	case jsapi.IsReconfiguring(err):
 		p = errReconfiguring
+	case jsapi.IsConflict(err):
+		p = resource.Waiting(v1beta1.ReasonConflict, "The configuration conflicts with another stream, a consumer or a "+
+			"limit: %v. Change either side. The controller will retry.", err,
+		).After(retryDelay(s.Resource, v1beta1.ConditionSynced, s.Clock.Now()))
 	case jsapi.IsRejected(err):
 		p = resource.Stalled(v1beta1.ReasonRejected, "The server rejected the configuration: %v. Correct the spec.", err)
 	case jsapi.IsStreamNotFound(err) && s.IsConsumer():

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -64,17 +62,17 @@ func (s *session) resolveStream(
 	return managed.View(stream).Spec.Name, ref, nil
 }
 
-// wasUsable reports whether the last reconcile of a stream found it working. Uncorrected drift does not stop it, and
-// an Interest stream drops messages for as long as a consumer is missing.
+// wasUsable reports whether the last reconcile of a stream found it working. An update that waits does not stop it: an
+// Interest stream drops messages for as long as a consumer is missing, and the update can depend on a consumer's.
 func wasUsable(stream managed.Resource) bool {
-	ready := meta.FindStatusCondition(stream.Status.Conditions, v1beta1.ConditionReady)
-	return ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == v1beta1.ReasonWouldDiscard)
+	reason := stream.Ready().Reason
+	return stream.WasApplied() || reason == v1beta1.ReasonWouldDiscard ||
+		reason == v1beta1.ReasonConflict && stream.Status.Ownership.UID == stream.UID()
 }
 
 // isUsable is wasUsable for the current generation.
 func isUsable(stream managed.Resource) bool {
-	ready := meta.FindStatusCondition(stream.Status.Conditions, v1beta1.ConditionReady)
-	return wasUsable(stream) && ready.ObservedGeneration == stream.Object.GetGeneration()
+	return wasUsable(stream) && stream.Ready().ObservedGeneration == stream.Object.GetGeneration()
 }
 
 // ownedPrefix starts the index keys that find the owner of an object whose marker a client has removed.
@@ -86,10 +84,10 @@ func ownedKey(r managed.Resource, created v1beta1.Timestamp) string {
 
 // ownerExists reports whether a resource of any kind owns the object.
 func (s *session) ownerExists(ctx context.Context, seen observation) (bool, error) {
-	if seen.owner.UID == s.UID() {
-		return true, nil
+	if seen.marker.UID == s.UID() || seen.marker.Identity == s.identity.String() {
+		return seen.marker.UID == s.UID(), nil
 	}
-	key := cmp.Or(seen.owner.UID, ownedKey(s.Resource, seen.server.Created))
+	key := cmp.Or(seen.marker.UID, ownedKey(s.Resource, seen.server.Created))
 	for _, k := range managed.Kinds {
 		if found, err := s.lookup(ctx, k, key); err != nil || len(found) > 0 {
 			return len(found) > 0, err

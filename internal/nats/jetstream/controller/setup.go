@@ -35,10 +35,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mover"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
 )
 
 // Owner is the controller's field manager, event source and NATS user preset.
-const Owner = "jetstream-controller"
+const Owner = managed.FieldManager
 
 const (
 	// index is the cache index of the keys that indexKeys returns.
@@ -51,7 +52,7 @@ const (
 func ManagerOptions() manager.Options {
 	cached := map[client.Object]cache.ByObject{&natsv1beta1.NatsConnection{}: {}, &natsv1beta1.NatsReferenceGrant{}: {}}
 	for _, k := range slices.Concat(managed.Kinds, mover.Kinds) {
-		cached[k.NewObject()] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
+		cached[k.NewObject()] = cache.ByObject{Transform: managed.TrimManagedFields}
 	}
 	return manager.Options{
 		FieldOwner: Owner, Cached: cached, ResyncPeriod: 10 * time.Minute,
@@ -66,7 +67,7 @@ type Controller struct {
 	// OwnerID is the installation in ownership markers.
 	OwnerID owner.ID
 	Metrics *metrics.Recorder
-	// Registry receives the metrics of balancers and evacuations.
+	// Registry receives the metrics of mirrors, sources, balancers and evacuations.
 	Registry prometheus.Registerer
 	// LeaseNamespace contains the Leases that allow one balancer at a time to move in each NATS cluster.
 	LeaseNamespace string
@@ -76,6 +77,7 @@ type Controller struct {
 	env      resource.Env
 	access   access.Connector
 	listings listings
+	lag      origins.Metrics
 }
 
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
@@ -86,6 +88,7 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
 		ResyncPeriod: c.ResyncPeriod, RetryPeriod: recheckInterval,
 	}
+	c.lag = origins.NewMetrics(c.Registry)
 	if err := c.setupConnections(mgr, options); err != nil {
 		return err
 	}
@@ -105,7 +108,7 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k managed.Kind) error {
 	wake := &trigger{}
 	r := &reconciler{
-		access: c.access, listings: &c.listings, kind: k, backoff: manager.RateLimiter(),
+		access: c.access, listings: &c.listings, lag: c.lag, kind: k, backoff: manager.RateLimiter(),
 		slots: newSlots(options.MaxConcurrentReconciles, wake.enqueue),
 	}
 	loop := resource.NewReconciler(c.env, resource.Kind[client.Object]{

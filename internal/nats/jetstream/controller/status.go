@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
 )
 
 // terminalReasons stop all requests until the spec changes or the terminal policy allows a retry.
@@ -20,27 +22,42 @@ var terminalReasons = []string{
 	v1beta1.ReasonImmutableField, v1beta1.ReasonRejected,
 }
 
-// eventRules report only Synced, which has the most specific reason in every state.
+// eventRules report Synced, which has the most specific reason in every state but that of an unreachable origin.
 func eventRules(previous, next []metav1.Condition) events.Rules {
-	if len(previous) == 0 && meta.IsStatusConditionTrue(next, v1beta1.ConditionReady) {
-		return events.Rules{} // the Created or Adopted event is enough
+	if len(previous) == 0 && hasReason(next, v1beta1.ReasonMatchesSpec) {
+		return events.Rules{} // the Created, Adopted or Reclaimed event is enough
 	}
-	return events.Rules{Types: []string{v1beta1.ConditionSynced}, Warnings: append([]string{
+	types := []string{v1beta1.ConditionSynced}
+	if hasReason(next, v1beta1.ReasonOriginUnreachable) ||
+		hasReason(previous, v1beta1.ReasonOriginUnreachable) && meta.IsStatusConditionTrue(next, v1beta1.ConditionReady) {
+		types = append(types, v1beta1.ConditionReady)
+	}
+	return events.Rules{Types: types, Warnings: append([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonConnectionNotFound, v1beta1.ReasonConnectionFailed,
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
-		v1beta1.ReasonSyncFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard,
+		v1beta1.ReasonSyncFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard, v1beta1.ReasonDisplaced,
+		v1beta1.ReasonConflict, v1beta1.ReasonValuesKept, v1beta1.ReasonOriginUnreachable,
 	}, terminalReasons...)}
+}
+
+func hasReason(conditions []metav1.Condition, reason string) bool {
+	return slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return c.Reason == reason })
 }
 
 // report completes the status and schedules the next reconcile. p is nil after a successful sync.
 func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) {
 	now, next := s.Clock.Now().Truncate(time.Second), s.Status
 	next.Name, next.NextCheckTime = s.Spec.Name, nil
-	if s.seen.owner.UID == s.UID() {
-		next.Ownership = s.seen.owner
-		if s.isServerStatusDue(now, p == nil) {
-			next.Server = s.serverStatus()
-		}
+	if s.seen.marker.UID == s.UID() {
+		next.Ownership = s.seen.marker.Ownership
+	}
+	if s.seen.contents.IsEmptied(next.Server) {
+		next.Server.Emptied = new(true)
+	} else if s.seen.marker.UID == s.UID() && s.isServerStatusDue(now, p == nil) {
+		next.Server = s.serverStatus()
+	}
+	if !s.IsConsumer() {
+		s.lag.Set(s.kind.Name, s.key, s.seen.server.Origins)
 	}
 	s.RemoveConditions(v1beta1.ConditionTerminal, v1beta1.ConditionReferencesResolved, v1beta1.ConditionAdopted)
 	if p == nil {
@@ -64,11 +81,13 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 }
 
 func (s *session) reportSynced() {
-	message := "The server's configuration matches the spec."
-	if s.memo.overridden != "" {
+	reason, message := v1beta1.ReasonMatchesSpec, "The server's configuration matches the spec."
+	if s.memo.kept != "" {
+		reason, message = v1beta1.ReasonValuesKept, s.memo.kept+". Set the fields in the spec to keep or change them."
+	} else if s.memo.overridden != "" {
 		message = "The spec is applied, but the server overrides: " + s.memo.overridden + "."
 	}
-	s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSynced, message)
+	s.reportReady(message)
 	switch {
 	case s.drift != "":
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, s.drift)
@@ -76,7 +95,29 @@ func (s *session) reportSynced() {
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonMoving,
 			"The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+". See status.transfer.")
 	default:
-		s.SetCondition(v1beta1.ConditionSynced, true, v1beta1.ReasonMatchesSpec, message)
+		s.SetCondition(v1beta1.ConditionSynced, true, reason, message)
+	}
+}
+
+// reportReady sets Ready after a successful sync. A stream that does not receive its origin's messages is not Ready.
+func (s *session) reportReady(message string) {
+	now, causes := s.Clock.Now(), origins.Disconnected(s.seen.server.Origins)
+	if causes == "" {
+		s.memo.disconnected = time.Time{}
+		s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSynced, message)
+		return
+	}
+	if s.memo.disconnected.IsZero() {
+		s.memo.disconnected = now
+	}
+	s.RequeueAfter(retryDelay(s.Resource, v1beta1.ConditionReady, now))
+	switch {
+	case now.Sub(s.memo.disconnected) >= connectGrace || s.Ready().Reason == v1beta1.ReasonOriginUnreachable:
+		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonOriginUnreachable, "The "+s.Title()+
+			" receives nothing from "+causes+". Check the origin's name and API prefix, and the link to its servers.")
+	case !s.Has(v1beta1.ConditionReady):
+		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonOriginConnecting,
+			"The "+s.Title()+" is connecting to its mirror or sources.")
 	}
 }
 
@@ -86,7 +127,9 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 	case slices.Contains(terminalReasons, p.Reason):
 		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonTerminal, p.Message)
 		s.SetCondition(v1beta1.ConditionTerminal, true, p.Reason, p.Message)
-		if s.TerminalPolicy == v1beta1.TerminalRetry {
+		if p.Reason == v1beta1.ReasonOwnedByOther {
+			s.RequeueAfter(retryDelay(s.Resource, v1beta1.ConditionSynced, now))
+		} else if s.TerminalPolicy == v1beta1.TerminalRetry {
 			s.Status.NextCheckTime = new(metav1.NewTime(now.Add(s.ResyncPeriod)))
 		}
 	case p.Stalled: // a restore or a consumer's progress can end it
@@ -96,20 +139,27 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 	}
 }
 
-// serverStatus keeps hadMessages for the lifetime of a stream, because a recovering replica can report an empty state.
+// serverStatus never lowers hadMessages and the checkpoint of a stream, because a recovering replica can report an
+// empty state.
 func (s *session) serverStatus() v1beta1.ServerStatus {
-	server := s.seen.server
-	if server.HadMessages == nil && server.Created == s.Status.Server.Created {
-		server.HadMessages = s.Status.Server.HadMessages
+	server, last := s.seen.server, s.Status.Server
+	server.ImmutableFields = s.memo.immutable
+	if server.Created != last.Created {
+		return server
+	}
+	server.HadMessages = cmp.Or(server.HadMessages, last.HadMessages)
+	isRestored := last.Emptied != nil
+	if server.Checkpoint.Sequence <= last.Checkpoint.Sequence && !isRestored {
+		server.Checkpoint = last.Checkpoint
 	}
 	return server
 }
 
 // isServerStatusDue limits the writes that traffic on a stream causes to one per resync period.
 func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
-	last, seen := s.Status.Server, s.seen.server
+	last, seen := s.Status.Server, s.serverStatus()
 	switch {
-	case last.Created != seen.Created, last.HadMessages == nil && seen.HadMessages != nil:
+	case differsBeyondCounters(last, seen):
 		return true
 	case !synced:
 		return false
@@ -117,6 +167,13 @@ func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
 		return true
 	}
 	return s.Status.LastSyncedTime == nil || s.Status.LastSyncedTime.Time.Before(now.Truncate(s.ResyncPeriod))
+}
+
+func differsBeyondCounters(last, seen v1beta1.ServerStatus) bool {
+	return last.Created != seen.Created || last.Emptied != nil ||
+		last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0 ||
+		!slices.Equal(last.ImmutableFields, seen.ImmutableFields) ||
+		origins.Disconnected(last.Origins) != origins.Disconnected(seen.Origins)
 }
 
 func isCatchingUp(server v1beta1.ServerStatus) bool {

@@ -7,15 +7,17 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
@@ -27,7 +29,7 @@ import (
 // sync brings the server object in line with the spec.
 func (s *session) sync(ctx context.Context) error {
 	_, invalid := s.Declared()
-	if err := cmp.Or(s.holdTerminal(), invalid); err != nil {
+	if err := cmp.Or(holdTerminal(s.Resource, s.Clock.Now()), invalid); err != nil {
 		return err
 	}
 	if err := s.connect(ctx); err != nil {
@@ -42,7 +44,7 @@ func (s *session) sync(ctx context.Context) error {
 			return err
 		}
 		s.transfer = s.observeTransfer(ctx, info.Cluster)
-		if s.NeedsLateInit() {
+		if s.NeedsLateInit(s.seen.marker) {
 			if err := s.fillSpec(ctx, info.Config); err != nil {
 				return err
 			}
@@ -50,19 +52,32 @@ func (s *session) sync(ctx context.Context) error {
 		declared, _ := s.Declared() // valid, because it was applied
 		s.applied = discard.Record(s.Object.GetGeneration(), declared, info.Config)
 	}
-	if _, set := s.Object.GetAnnotations()[v1beta1.AnnotationRecreate]; set {
-		return apply.Edit(ctx, s.Client, s.Object, func(o client.Object) {
-			delete(o.GetAnnotations(), v1beta1.AnnotationRecreate)
-		})
-	}
-	return nil
+	return s.syncAnnotations(ctx)
 }
 
-// holdTerminal skips the reconcile of a Terminal resource, as its terminal policy requires.
-func (s *session) holdTerminal() error {
-	switch next, now := s.Status.NextCheckTime, s.Clock.Now(); {
-	case !s.Has(v1beta1.ConditionTerminal):
-	case s.TerminalPolicy != v1beta1.TerminalRetry:
+// syncAnnotations removes the requests that a successful sync has used up, and records that the stream had messages.
+func (s *session) syncAnnotations(ctx context.Context) error {
+	next := map[string]string{}
+	maps.Copy(next, s.Object.GetAnnotations())
+	for _, key := range []string{v1beta1.AnnotationRecreate, owner.AnnotationReclaim, v1beta1.AnnotationHadMessages} {
+		delete(next, key)
+	}
+	if server := s.serverStatus(); server.HadMessages != nil && !ptr.Deref(s.RecreateOnLoss, false) {
+		next[v1beta1.AnnotationHadMessages] = string(server.Created)
+	}
+	if maps.Equal(next, s.Object.GetAnnotations()) {
+		return nil
+	}
+	return apply.Edit(ctx, s.Client, s.Object, func(o client.Object) { o.SetAnnotations(next) })
+}
+
+// holdTerminal skips the reconcile of a Terminal resource, as its terminal policy requires. OwnedByOther is exempt,
+// because deleting the other resource ends it.
+func holdTerminal(r managed.Resource, now time.Time) error {
+	switch next := r.Status.NextCheckTime; {
+	case !r.Has(v1beta1.ConditionTerminal):
+	case meta.FindStatusCondition(r.Status.Conditions, v1beta1.ConditionTerminal).Reason == v1beta1.ReasonOwnedByOther:
+	case r.TerminalPolicy != v1beta1.TerminalRetry:
 		return resource.Skip(0, "waiting for a spec change")
 	case next != nil && next.After(now):
 		return resource.Skip(next.Sub(now), "the next check is not due")
@@ -76,7 +91,7 @@ func (s *session) isListedUnchanged(ctx context.Context) bool {
 		return false
 	}
 	listed := s.listings.get(ctx, listingKey{s.conn, s.api.Stream, s.memo.due.UnixNano()}, s.api, s.Spec.ServerName())
-	if listed.digest != s.memo.digest {
+	if listed.digest != s.memo.digest || listed.contents.IsEmptied(s.Status.Server) {
 		return false
 	}
 	s.seen = listed
@@ -85,9 +100,9 @@ func (s *session) isListedUnchanged(ctx context.Context) bool {
 
 // read returns the state of the server object.
 func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
-	state.Resource = s.Resource
+	state.Resource, state.Identity = s.Resource, s.identity
 	if state.Current, err = s.api.Get(ctx, s.Spec.ServerName()); state.Current != nil {
-		s.seen = observe(state.Current)
+		s.seen, s.memo.immutable = observe(state.Current), s.Spec.ImmutableFields(state.Current.Config)
 		state.UpToDate = s.seen.digest == s.memo.digest
 		state.OwnerExists, err = s.ownerExists(ctx, s.seen)
 	}
@@ -126,11 +141,14 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 		return nil, err
 	}
 	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
+	if next.Reclaims { // a cached earlier incarnation must not displace its successor
+		if err := s.CheckCurrent(ctx); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case next.Repair != nil:
-		if _, failed := s.api.Update(ctx, s.Spec.ServerName(), next.Repair); failed != nil {
-			log.FromContext(ctx).Error(failed, "Cannot restore the ownership marker; the next check tries again")
-		}
+		s.repair(ctx, next)
 	case err != nil:
 	case next.Action == lifecycle.Import:
 		err = s.fillSpec(ctx, state.Current.Config)
@@ -141,6 +159,9 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if !state.UpToDate {
+		s.memo.kept = next.Kept
 	}
 	if next.Action == lifecycle.Create || next.Action == lifecycle.Recreate {
 		return s.create(ctx, next)
@@ -159,47 +180,15 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 		s.Events.Warning(s.Object, nil, "Recreated", "Create",
 			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
 		return info, nil
-	case s.Has(v1beta1.ConditionReady):
+	case s.IsApplied():
 		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
 	}
 	s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
 	return info, nil
 }
 
-// update applies the declared fields and the ownership marker to an existing object.
-func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycle.Step) (*jsapi.Info, error) {
-	request := next.Desired
-	if len(config.Diff(current.Config, request)) == 0 {
-		return current, nil
-	}
-	if current.Cluster.Name != "" {
-		request = config.NextUpdate(current.Config, request)
-	}
-	info, err := s.api.Update(ctx, s.Spec.ServerName(), request)
-	if !jsapi.IsRefused(err) {
-		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
-	}
-	if err != nil {
-		return nil, err
-	}
-	s.recordChange(info, next.Declared)
-	switch changed := s.Spec.FieldNames(config.Diff(current.Config, info.Config)); {
-	case next.Adopts:
-		s.Events.Action(s.Object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.Title()))
-	case changed == "":
-	case s.Has(v1beta1.ConditionReady):
-		s.drift = fmt.Sprintf("The %s was changed outside Kubernetes. The controller restored: %s.", s.Title(), changed)
-	default:
-		s.Events.Action(s.Object, nil, "Updated", "Update", fmt.Sprintf("Updated %s: %s.", s.Title(), changed))
-	}
-	if len(config.Diff(request, next.Desired)) > 0 {
-		return nil, errReconfiguring
-	}
-	return info, nil
-}
-
 func (s *session) recordChange(info *jsapi.Info, declared config.Config) {
-	s.seen, s.memo.changed = observe(info), s.Clock.Now()
+	s.seen, s.memo.changed, s.memo.immutable = observe(info), s.Clock.Now(), s.Spec.ImmutableFields(info.Config)
 	s.memo.overridden = s.Spec.FieldNames(config.Differences(info.Config, declared))
 }
 

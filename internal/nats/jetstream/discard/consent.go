@@ -69,7 +69,7 @@ func IsHarmless(current, desired config.Config, field string) bool {
 	case "num_replicas": // a consumer with 0 follows its stream
 		return current.Int(field) > 0 && desired.Int(field) > current.Int(field)
 	case "subjects":
-		return covers(desired.Texts(field), current.Texts(field))
+		return Covers(desired.Texts(field), current.Texts(field))
 	}
 	return false
 }

@@ -18,7 +18,7 @@ func ConsumerUpdate(consumer, stream *jsapi.Info, desired config.Config) (effect
 	for i := range unprocessed {
 		unprocessed[i].UpperBound = unprocessed[i].Count != nil
 	}
-	if len(unprocessed) > 0 && !covers(filters(desired), filters(current)) {
+	if len(unprocessed) > 0 && !Covers(filters(desired), filters(current)) {
 		effect = Effect{changed(current, desired, "filter_subject", "filter_subjects"), unprocessed}
 	}
 	expiry := desired
@@ -88,7 +88,7 @@ func uncopied(current, desired config.Config, known map[string]*jsapi.Info) (los
 // Position returns what deleting a consumer discards of the consumer itself.
 func Position(consumer *jsapi.Info) loss.Loss {
 	if consumer.Delivered.Count > 0 || consumer.Pending > 0 && startsAtCreation(consumer.Config) ||
-		!isAuthoritative(consumer) {
+		!consumer.IsAuthoritative() {
 		return loss.Loss{positionOf(consumer)}
 	}
 	return nil
@@ -128,8 +128,8 @@ func filters(consumer config.Config) []string {
 	return []string{">"}
 }
 
-// covers reports whether each of the subjects is a subset of one of the patterns.
-func covers(patterns, subjects []string) bool {
+// Covers reports whether each of the subjects is a subset of one of the patterns.
+func Covers(patterns, subjects []string) bool {
 	return !slices.ContainsFunc(subjects, func(subject string) bool {
 		return !slices.Contains(patterns, subject) &&
 			!slices.ContainsFunc(patterns, func(pattern string) bool { return isSubset(subject, pattern) })

@@ -140,7 +140,7 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 			continue
 		}
 		removed := r.removes(stream, desired)
-		if removed.count <= 0 && isAuthoritative(stream) {
+		if removed.count <= 0 && stream.IsAuthoritative() {
 			continue
 		}
 		total = bound{total.count + removed.count, removed.exact && len(effect.Fields) == 0}
@@ -150,7 +150,7 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 		effect.Loss = messages(stream, total)
 	}
 	fewer := stream.Config.Int("num_replicas") - max(desired.Int("num_replicas"), 1)
-	if fewer > 0 && (stream.State.Messages > 0 || !isAuthoritative(stream)) {
+	if fewer > 0 && (stream.State.Messages > 0 || !stream.IsAuthoritative()) {
 		effect.add("num_replicas", loss.Exactly("stream", stream.Name(), uint64(fewer), "replica"))
 	}
 	if stream.State.Consumers > 0 && endangersConsumers(stream.Config, desired) {
@@ -159,6 +159,15 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	effect.add("sources", uncopied(stream.Config, desired, origins)...)
 	slices.Sort(effect.Fields)
 	effect.Fields = slices.Compact(effect.Fields)
+	return effect
+}
+
+// Expiry returns the messages that a lower maxAge removes at any later time, which StreamUpdate counts only if that is
+// soon.
+func Expiry(stream *jsapi.Info, desired config.Config) (effect Effect) {
+	if shortensAge(stream.Config, desired) {
+		effect.add("max_age", messages(stream, bound{count: stream.State.Messages})...)
+	}
 	return effect
 }
 
@@ -177,15 +186,10 @@ func PurgesAtRestart(stream *jsapi.Info) bool {
 	return stream.Config.Int("first_seq") > int64(min(stream.State.FirstSeq, math.MaxInt64))
 }
 
-// isAuthoritative reports whether a leader replied. Without one, a replica that is behind can answer.
-func isAuthoritative(info *jsapi.Info) bool {
-	return info.Cluster.Name == "" || info.Cluster.Leader != ""
-}
-
 func messages(stream *jsapi.Info, removed bound) loss.Loss {
 	count := uint64(max(min(removed.count, stream.State.Messages), 0))
 	switch {
-	case !isAuthoritative(stream):
+	case !stream.IsAuthoritative():
 		return loss.Loss{loss.Unknown("stream", stream.Name(), "message")}
 	case count == 0:
 		return nil

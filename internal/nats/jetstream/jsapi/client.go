@@ -77,6 +77,9 @@ type Info struct {
 	Cluster Cluster   `json:"cluster"`
 	// State is zero for consumers.
 	State State `json:"state"`
+	// Mirror and Sources are reported by the leader of a stream that replicates others.
+	Mirror  *Origin  `json:"mirror"`
+	Sources []Origin `json:"sources"`
 
 	// Only consumers have these counters.
 	Pending     int64 `json:"num_pending"`
@@ -93,6 +96,21 @@ func (i *Info) Name() string { return cmp.Or(i.Config.Text("name"), i.Config.Tex
 // CreatedAt returns the creation time as a resource's status has it.
 func (i *Info) CreatedAt() v1beta1.Timestamp {
 	return v1beta1.Timestamp(i.Created.UTC().Format(time.RFC3339Nano))
+}
+
+// IsAuthoritative reports whether a leader replied. Without one, a replica that is behind can answer.
+func (i *Info) IsAuthoritative() bool { return i.Cluster.Name == "" || i.Cluster.Leader != "" }
+
+// Origin describes the replication from a mirrored or sourced stream.
+type Origin struct {
+	Name     string `json:"name"`
+	External struct {
+		API string `json:"api"`
+	} `json:"external"`
+	Lag uint64 `json:"lag"`
+	// Active is the time since the last message or heartbeat. It is negative if there has been none.
+	Active time.Duration `json:"active"`
+	Error  *Error        `json:"error"`
 }
 
 // State describes the contents of a stream.
@@ -258,6 +276,12 @@ func (c Client) Update(ctx context.Context, name string, desired config.Config) 
 	info.Config = info.Config.With(pause)
 	_, err = c.request(ctx, "PAUSE", name, pause)
 	return info, err
+}
+
+// Resume removes the pause of a consumer, which Update leaves in place.
+func (c Client) Resume(ctx context.Context, name string) error {
+	_, err := c.request(ctx, "PAUSE", name, nil)
+	return err
 }
 
 func (c Client) putConsumer(ctx context.Context, action, name string, desired config.Config) (*Info, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -20,6 +21,7 @@ const (
 	codeInvalidConfig         = 10052
 	codeStreamExists          = 10058
 	codeStreamNotFound        = 10059
+	codeSubjectOverlap        = 10065
 	codeStreamUpdate          = 10069
 	codeNotClustered          = 10074
 	codeNoLimits              = 10120
@@ -58,18 +60,42 @@ func IsReconfiguring(err error) bool {
 	return hasCode(err, codeMoveInProgress, codeReconfigureInProgress)
 }
 
-// IsRejected reports whether the configuration itself is invalid. Placement failures, exhausted quotas and races with
-// other clients are not rejections, because the same request can succeed later.
+// conflicts are the codes of rejections that depend on another stream or consumer, or on a limit.
+var conflicts = []int{
+	codeSubjectOverlap,
+	10022,        // a source's delivery prefix overlaps the subjects of its origin
+	10030, 10046, // the origin of a mirror or source allows larger messages
+	10081,        // a consumer delivers to a subject of its stream
+	10099, 10100, // another consumer of a work queue has the same subjects
+	10113, 10122, // the account requires or limits maxBytes
+	10121, 10125, 10153, // a consumer exceeds a limit of its stream, account or server
+	10126, 10134, // a consumer's replicas do not fit those of its stream
+}
+
+// conflictTexts identify such rejections among those with a general code.
+var conflictTexts = regexp.MustCompile(`violates consumers|detected cycle|larger then server limit`)
+
+// IsConflict reports whether the server rejected a configuration that a change of another object can make valid.
+func IsConflict(err error) bool {
+	reply, ok := errors.AsType[*Error](err)
+	return ok && (slices.Contains(conflicts, reply.Code) || conflictTexts.MatchString(reply.Description))
+}
+
+// IsSubjectOverlap reports whether another stream has one of the requested subjects.
+func IsSubjectOverlap(err error) bool { return hasCode(err, codeSubjectOverlap) }
+
+// IsRejected reports whether the configuration itself is invalid. Conflicts, placement failures, exhausted quotas and
+// races with other clients are not rejections, because the same request can succeed later.
 func IsRejected(err error) bool {
 	reply, ok := errors.AsType[*Error](err)
-	if !ok {
+	if !ok || IsConflict(err) {
 		return errors.Is(err, errWorkQueue)
 	}
 	switch reply.Code {
 	case codeInvalidConfig, codeNotClustered:
 		return true
 	case codeConsumerCreate, codeStreamUpdate: // these also wrap storage errors
-		return strings.Contains(reply.Description, "can not") || strings.Contains(reply.Description, "violates")
+		return strings.Contains(reply.Description, "can not")
 	case codeNoPeers, codeAccountResources, codeConsumerLimit, codeStreamLimit, codeNoLimits,
 		codeStreamExists, codeConsumerExists, codeConsumerInUse, codeNoConsumerToUpdate,
 		codeMoveInProgress, codeReconfigureInProgress:

@@ -33,10 +33,16 @@ func (m Mover) CanStepDown(ctx context.Context) bool {
 	return IsStreamNotFound(m.StepDown(ctx, "holdfast/probe", "", ""))
 }
 
-// MoveReplica starts to replace the replica on a server, and returns the NATS cluster that the stream moves to. If no
-// other server of the same cluster is eligible, NATS moves all replicas to another cluster.
-func (m Mover) MoveReplica(ctx context.Context, stream, server, cluster string) (target string, err error) {
-	out, err := m.request(ctx, "MOVE", stream, map[string]string{"server": server, "cluster": cluster})
+// MoveReplica starts to replace the replica on a server, and returns the NATS cluster that the stream moves to.
+//
+// An account's own request never leaves the cluster. The system account has only a request with which NATS moves all
+// replicas to another cluster, if no other server of this one is eligible. That cluster's servers must have the tags.
+func (m Mover) MoveReplica(ctx context.Context, stream, server, cluster string, tags []string) (string, error) {
+	if !m.System {
+		_, err := m.Transport.call(ctx, "$JS.API.STREAM.PEER.EVACUATE."+stream, map[string]string{"peer": server})
+		return cluster, err
+	}
+	out, err := m.request(ctx, "MOVE", stream, map[string]any{"server": server, "cluster": cluster, "tags": tags})
 	if err != nil {
 		return "", err
 	}

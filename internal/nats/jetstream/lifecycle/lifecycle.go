@@ -3,25 +3,31 @@
 // The ownership marker is part of the object's configuration, so one request both creates or adopts the object and
 // records its owner. After a crash or a lost reply, the next reconcile reads the outcome from the server. The finalizer
 // is added before that request and removed after the deletion. Only an object that carries the resource's own UID is
-// ever deleted.
+// ever deleted. The marker also has the resource's identity, by which a recreated resource takes the object back.
 //
 // The JetStream API has no preconditions. If another client replaces an object between the controller's read and its
 // next request, that request applies to the replacement.
 package lifecycle
 
-import "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
 
 // Input describes a resource and the server's reply about its object. Without a reply, there is nothing to decide.
 type Input struct {
 	// UID is the resource's UID.
 	UID      string
+	Identity owner.Identity
 	Adoption v1beta1.AdoptionPolicy
 	// MayRecreate is spec.recreateOnImmutableChange.
 	MayRecreate bool
 	// RecreateOnLoss is spec.recreateOnLoss. For a consumer, it reports that its stream was recreated.
 	RecreateOnLoss bool
-	// AcceptedLoss is the value of the recreate annotation.
-	AcceptedLoss string
+	// AcceptedLoss and Reclaim are the values of the annotations with those purposes.
+	AcceptedLoss, Reclaim string
 	// Status is the resource's status before this reconcile.
 	Status v1beta1.ResourceStatus
 	// Object is nil if the server replied that the object does not exist.
@@ -35,6 +41,10 @@ type Object struct {
 	// marker, if a resource's status shows that it owns the object.
 	Owner       string
 	OwnerExists bool
+	// Identity is the identity in the ownership marker, if any.
+	Identity string
+	// Emptied is the result of Contents.IsEmptied.
+	Emptied bool
 	// WrongLayout is true if the resource is a bucket and the stream is not.
 	WrongLayout bool
 	// ImmutableChange is true if the spec differs in a field that the server cannot update.
@@ -70,14 +80,17 @@ type Plan struct {
 
 // Decide returns the next step for a resource that is not being deleted.
 func Decide(in Input) Plan {
+	verdict := in.verdict()
+	if verdict == owner.Displaced {
+		return Plan{Reason: v1beta1.ReasonDisplaced}
+	}
 	if in.suspectsLoss() {
 		return Plan{Reason: v1beta1.ReasonDataLossSuspected}
 	}
 	if in.Object == nil {
 		return decideMissing(in)
 	}
-	marked := in.Object.Owner == in.UID
-	if !marked && !in.lostMarker() {
+	if !in.isMarked() && !in.lostMarker() {
 		if reason := refuseAdoption(in); reason != "" {
 			return Plan{Reason: reason}
 		}
@@ -88,10 +101,26 @@ func Decide(in Input) Plan {
 	if !in.Object.ImmutableChange {
 		return Plan{Action: Update}
 	}
-	if marked && in.MayRecreate {
+	// Until a first sync, the difference is not an edit. A restore can bring back an older spec.
+	if verdict == owner.Held && in.MayRecreate && in.Status.Applied.Generation != 0 {
 		return Plan{Action: Recreate}
 	}
 	return Plan{Reason: v1beta1.ReasonImmutableField}
+}
+
+func (in Input) verdict() owner.Verdict {
+	if in.Object == nil {
+		return owner.Unmarked
+	}
+	return owner.Claim{
+		Identity: in.Identity.String(), Holder: in.UID, MarkedIdentity: in.Object.Identity, MarkedHolder: in.Object.Owner,
+		HasHeld: in.wasOwner(), Reclaim: in.Reclaim,
+	}.Verdict()
+}
+
+// isMarked reports whether the marker names this resource or an earlier incarnation of it.
+func (in Input) isMarked() bool {
+	return in.verdict() == owner.Held || in.verdict() == owner.Reclaimable
 }
 
 func (in Input) wasOwner() bool { return in.Status.Ownership.UID == in.UID }
@@ -106,14 +135,21 @@ func (in Input) hadMessages() bool {
 	return in.Status.Server.HadMessages != nil && *in.Status.Server.HadMessages
 }
 
-// suspectsLoss reports whether a stream that had messages is missing or replaced, and the user has not accepted that.
+// suspectsLoss reports whether a stream that had messages is missing, replaced or emptied, without acceptance.
 // A restored backup can have a new creation time, but it still carries the marker.
 func (in Input) suspectsLoss() bool {
-	created := in.Status.Server.Created
-	if !in.hadMessages() || in.RecreateOnLoss || in.AcceptedLoss == string(created) {
+	if !in.hadMessages() || in.RecreateOnLoss || in.AcceptedLoss == string(in.lossID()) {
 		return false
 	}
-	return in.Object == nil || in.Object.Owner != in.UID && in.Object.Created != created
+	return in.Object == nil || in.Object.Emptied || !in.isMarked() && in.Object.Created != in.Status.Server.Created
+}
+
+// lossID returns the value that accepts this loss and no later one. An emptied stream keeps its creation time.
+func (in Input) lossID() v1beta1.Timestamp {
+	if in.Object != nil && in.Object.Emptied {
+		return cmp.Or(in.Status.Server.Checkpoint.Time, in.Status.Server.Created)
+	}
+	return in.Status.Server.Created
 }
 
 func decideMissing(in Input) Plan {
@@ -127,9 +163,16 @@ func decideMissing(in Input) Plan {
 	return Plan{Action: Create}
 }
 
+// mayHaveRemoteOwner reports whether the marker can belong to a living resource that this controller cannot see. A
+// previous owner yields to any unknown UID. Otherwise two Kubernetes clusters would adopt the object in turns.
+func (in Input) mayHaveRemoteOwner() bool {
+	marked, valid := owner.Parse(in.Object.Identity)
+	return in.Object.Owner != "" && in.Reclaim != in.Object.Owner &&
+		(in.wasOwner() || valid && marked.ID != in.Identity.ID)
+}
+
 func refuseAdoption(in Input) string {
-	// A previous owner yields even to an unknown UID. Otherwise two Kubernetes clusters would adopt the object in turns.
-	if in.Object.OwnerExists || in.Object.Owner != "" && in.wasOwner() {
+	if in.Object.OwnerExists || in.mayHaveRemoteOwner() {
 		return v1beta1.ReasonOwnedByOther
 	}
 	if in.Object.WrongLayout {
@@ -145,7 +188,7 @@ func refuseAdoption(in Input) string {
 	return ""
 }
 
-// MayDelete reports whether a deleted resource with the given policy and UID deletes an object marked with owner.
-func MayDelete(policy v1beta1.DeletionPolicy, uid, owner string) bool {
-	return policy == v1beta1.DeletionDelete && owner != "" && owner == uid
+// MayDelete reports whether a deleted resource with the given policy and UID deletes an object marked with holder.
+func MayDelete(policy v1beta1.DeletionPolicy, uid, holder string) bool {
+	return policy == v1beta1.DeletionDelete && holder != "" && holder == uid
 }

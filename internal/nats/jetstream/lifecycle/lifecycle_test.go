@@ -2,8 +2,11 @@ package lifecycle
 
 import (
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
 func TestDecide(t *testing.T) {
@@ -14,6 +17,12 @@ func TestDecide(t *testing.T) {
 	do := func(action Action) Plan { return Plan{Action: action} }
 	block := func(reason string) Plan { return Plan{Reason: reason} }
 	replacement := &Object{Created: "t2"}
+	me := owner.Identity{ID: "default", Kind: "NatsStream", Namespace: "a", Name: "s"}
+	earlier, remote := &Object{Owner: "x", Identity: me.String()}, &Object{Owner: "x", Identity: "dr/NatsStream/a/s"}
+	tenant := &Object{Owner: "x", Identity: "default/NatsStream/b/s"}
+	applied, restored, checked := owned, used, used
+	applied.Applied.Generation, restored.Ownership.UID, checked.Server.Checkpoint.Time = 1, "", "t3"
+	emptied := &Object{Owner: "me", Created: "t1", Emptied: true}
 	changed := &Object{Owner: "me", ImmutableChange: true}
 	for name, c := range map[string]struct {
 		in   Input
@@ -60,14 +69,32 @@ func TestDecide(t *testing.T) {
 		"never owned":      {Input{Adoption: adopt, RecreateOnLoss: true}, block("NotFound")},
 		"client was first": {Input{Status: used, RecreateOnLoss: true, Object: replacement}, block("ExistsUnowned")},
 
+		"taken back":                 {Input{Object: earlier}, do(Update)},
+		"taken back under Adopt":     {Input{Adoption: adopt, Object: earlier}, do(Update)},
+		"both restored":              {Input{Status: restored, Object: earlier}, do(Update)},
+		"only the resource restored": {Input{Status: restored}, block("DataLossSuspected")},
+		"displaced":                  {Input{Status: used, Adoption: either, Object: earlier}, block("Displaced")},
+		"displaced again":            {Input{Status: used, Reclaim: "y", Object: earlier}, block("Displaced")},
+		"reclaimed on request":       {Input{Status: used, Reclaim: "x", Object: earlier}, do(Update)},
+		"another namespace":          {Input{Object: tenant}, block("ExistsUnowned")},
+		"another owner ID":           {Input{Adoption: either, Object: remote}, block("OwnedByOther")},
+		"handed over":                {Input{Adoption: either, Reclaim: "x", Object: remote}, do(Update)},
+		"annotation alone":           {Input{Reclaim: "x", Object: remote}, block("ExistsUnowned")},
+
+		"emptied":           {Input{Status: checked, Object: emptied}, block("DataLossSuspected")},
+		"emptied again":     {Input{Status: checked, AcceptedLoss: "t1", Object: emptied}, block("DataLossSuspected")},
+		"emptied, accepted": {Input{Status: checked, AcceptedLoss: "t3", Object: emptied}, do(Update)},
+		"emptied cache":     {Input{Status: checked, RecreateOnLoss: true, Object: emptied}, do(Update)},
+
 		"immutable change":    {Input{Object: changed}, block("ImmutableField")},
-		"recreation allowed":  {Input{MayRecreate: true, Object: changed}, do(Recreate)},
+		"recreation allowed":  {Input{MayRecreate: true, Status: applied, Object: changed}, do(Recreate)},
+		"never synced":        {Input{MayRecreate: true, Status: owned, Object: changed}, block("ImmutableField")},
 		"recreation unneeded": {Input{MayRecreate: true, Object: &Object{Owner: "me"}}, do(Update)},
 		"recreation of an unowned consumer": {
 			Input{Adoption: either, MayRecreate: true, Object: &Object{ImmutableChange: true}}, block("ImmutableField"),
 		},
 	} {
-		c.in.UID = "me"
+		c.in.UID, c.in.Identity = "me", me
 		if got := Decide(c.in); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
@@ -85,6 +112,50 @@ func TestMayDelete(t *testing.T) {
 	} {
 		if got := MayDelete(c.policy, c.uid, c.owner); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
+func TestIsEmptied(t *testing.T) {
+	recorded := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	before, after := recorded.Add(-time.Hour), recorded.Add(time.Hour)
+	stored := func(first, last uint64, at time.Time) jsapi.State {
+		return jsapi.State{Messages: int64(last + 1 - first), FirstSeq: first, LastSeq: last, FirstTime: at, LastTime: at}
+	}
+	last := v1beta1.ServerStatus{
+		HadMessages: new(true),
+		Checkpoint:  ContentsOf(&jsapi.Info{Time: recorded, State: stored(1, 100, before)}).Checkpoint(),
+	}
+	for name, c := range map[string]struct {
+		state                                   jsapi.State
+		leaderless, latched, noCheckpoint, want bool
+	}{
+		"unchanged":                      {state: stored(1, 100, before)},
+		"purged":                         {state: stored(101, 100, time.Time{})},
+		"purged and used":                {state: stored(101, 105, after)},
+		"consumed":                       {state: stored(201, 200, after)},
+		"replica behind":                 {state: stored(1, 90, before)},
+		"empty replica without a leader": {leaderless: true},
+		"empty":                          {want: true},
+		"empty without a checkpoint":     {noCheckpoint: true, want: true},
+		"used without a checkpoint":      {state: stored(1, 5, after), noCheckpoint: true},
+		"used again":                     {state: stored(1, 5, after), want: true},
+		"used and consumed":              {state: stored(6, 5, after), want: true},
+		"past the checkpoint":            {state: stored(1, 500, after), want: true},
+		"reported, then consumed":        {state: stored(501, 500, after), latched: true, want: true},
+		"reported, then restored":        {state: stored(1, 90, before), latched: true},
+	} {
+		info := &jsapi.Info{State: c.state}
+		if c.leaderless {
+			info.Cluster.Name = "east"
+		}
+		status := last
+		status.Created, status.Emptied = info.CreatedAt(), &c.latched
+		if c.noCheckpoint {
+			status.Checkpoint = v1beta1.Checkpoint{}
+		}
+		if got := ContentsOf(info).IsEmptied(status); got != c.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

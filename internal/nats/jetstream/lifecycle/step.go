@@ -2,16 +2,14 @@ package lifecycle
 
 import (
 	"errors"
-	"fmt"
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
@@ -27,6 +25,7 @@ var ErrNeedsStream = errors.New("a related stream was not read")
 type State struct {
 	managed.Resource
 
+	Identity owner.Identity
 	// Current is nil if the object does not exist. Parent is a consumer's stream, if it was read.
 	Current, Parent *jsapi.Info
 	// Origins has the streams that Current replicates, if they were read. See discard.StreamUpdate.
@@ -44,6 +43,14 @@ type Step struct {
 	Declared, Desired config.Config
 	// Adopts is true if the step makes the resource the owner of an existing object.
 	Adopts bool
+	// Reclaims is true if the step, or Repair, takes back the object of an earlier incarnation.
+	Reclaims bool
+	// AcceptsLoss is true if the step continues with a stream that NATS has recreated empty.
+	AcceptsLoss bool
+	// OnlyMarks is true if the step only updates the marker of the resource's own object. The spec holds without it.
+	OnlyMarks bool
+	// Kept describes the fields that were removed from the spec and keep their value, or is empty.
+	Kept string
 	// Loss is what the step discards with the user's consent, and Cause names that consent.
 	Loss  loss.Loss
 	Cause string
@@ -66,16 +73,19 @@ func (s State) Next() (next Step, err error) {
 	decision := Decide(in)
 	switch next.Action = decision.Action; next.Action {
 	case Block:
-		return next, s.explain(decision.Reason, next.Declared)
+		return next, s.explain(in, decision.Reason, next.Declared)
 	case Update, Import:
+		next.Reclaims, next.AcceptsLoss = in.verdict() == owner.Reclaimable, in.Object.Emptied
 		return s.update(next)
 	case Recreate:
 		next.Cause = "spec.recreateOnImmutableChange allows recreating the consumer"
 		next.Loss, err = s.DeletionLoss()
 	case Create:
 	}
-	owner := v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginCreated}
-	next.Desired = config.Merge(s.Spec.Defaults(), next.Declared).OwnedBy(owner)
+	next.Desired = config.Merge(s.Spec.Defaults(), next.Declared).OwnedBy(config.Marker{
+		Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginCreated},
+		Identity:  s.Identity.String(), Fields: s.SetByUser(next.Declared),
+	})
 	return next, err
 }
 
@@ -84,6 +94,7 @@ func (s State) input(declared config.Config) (Input, error) {
 		UID: s.UID(), Adoption: s.AdoptionPolicy, MayRecreate: s.MayRecreate, Status: *s.Status,
 		RecreateOnLoss: ptr.Deref(s.RecreateOnLoss, false),
 		AcceptedLoss:   s.Object.GetAnnotations()[v1beta1.AnnotationRecreate],
+		Identity:       s.Identity, Reclaim: s.Object.GetAnnotations()[owner.AnnotationReclaim],
 	}
 	if s.Current != nil {
 		current := s.Current.Config
@@ -91,6 +102,7 @@ func (s State) input(declared config.Config) (Input, error) {
 		in.Object = &Object{
 			Created: s.Current.CreatedAt(), Owner: current.Owner().UID, OwnerExists: s.OwnerExists,
 			WrongLayout: !s.Spec.Fits(current), ImmutableChange: len(config.ImmutableChanges(current, desired)) > 0,
+			Identity: current.Owner().Identity, Emptied: ContentsOf(s.Current).IsEmptied(s.Status.Server),
 			Differs: len(differences) > 0,
 			Harmful: slices.ContainsFunc(differences, func(f string) bool { return !discard.IsHarmless(current, desired, f) }),
 		}
@@ -102,52 +114,6 @@ func (s State) input(declared config.Config) (Input, error) {
 		in.RecreateOnLoss = s.Parent.Created.After(created)
 	}
 	return in, nil
-}
-
-// update blocks if it would discard something that no edit of the spec asks for.
-func (s State) update(next Step) (Step, error) {
-	current, owner := s.Current.Config, s.Current.Config.Owner()
-	switch {
-	case s.UpToDate:
-		next.Desired = current
-		return next, nil
-	case owner.UID == s.UID():
-	case s.Status.Ownership.UID == s.UID() && s.Status.Server.Created == s.Current.CreatedAt():
-		owner = s.Status.Ownership
-	default:
-		owner, next.Adopts = v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}, true
-	}
-	if !next.Adopts && discard.PurgesAtRestart(s.Current) {
-		current = current.With(config.Config{"first_seq": nil})
-	}
-	next.Desired = config.Merge(current, next.Declared).OwnedBy(owner)
-	effect, err := s.effectOf(next.Desired)
-	if slices.Contains(effect.Fields, "inactive_threshold") && next.Desired.Int("inactive_threshold") == 0 {
-		return next, resource.Stalled(v1beta1.ReasonWouldDiscard, "Any update gives %s the "+
-			"consumerLimits.inactiveThreshold of stream %s, so that the server deletes it when it is unused. Remove that "+
-			"limit, or set the threshold yourself: in the spec if this resource owns the consumer, and otherwise on the "+
-			"server.", s.Title(), s.Parent.Name())
-	}
-	if fields := effect.Drifted(s.Status.Applied, current); len(fields) > 0 {
-		if !next.Adopts {
-			next.Repair = s.repair(current.OwnedBy(owner))
-		}
-		return next, resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s was changed on the server, and applying %s "+
-			"would discard data of %s. Set the server's values in the manifest that you apply, not with kubectl edit: "+
-			"changing them back afterwards, as a GitOps tool would, discards the data.",
-			s.Title(), s.Spec.Compare(fields, current), effect.Loss[:1].Objects())
-	}
-	next.Loss, next.Cause = effect.Loss, "the spec changes "+s.Spec.FieldNames(effect.Fields)
-	return next, err
-}
-
-// repair returns the configuration if applying it changes something and discards nothing, and otherwise nil.
-func (s State) repair(repaired config.Config) config.Config {
-	effect, err := s.effectOf(repaired)
-	if err != nil || len(effect.Fields) > 0 || len(config.Diff(s.Current.Config, repaired)) == 0 {
-		return nil
-	}
-	return repaired
 }
 
 func (s State) effectOf(desired config.Config) (none discard.Effect, err error) {
@@ -177,53 +143,10 @@ func (s State) DeletionLoss() (loss.Loss, error) {
 	}
 	if s.IsDeleting() {
 		return nil, resource.Stalled(v1beta1.ReasonWouldDiscard, "deleting it would discard %s, which has Interest "+
-			"retention. The stream keeps collecting messages for it. Adopt it again, or discard them with: "+
+			"retention. The stream keeps collecting messages for it. Apply the resource again, or discard them with: "+
 			"nats consumer rm %s %s", messages, s.Parent.Name(), s.Spec.Name)
 	}
 	return nil, resource.Stalled(v1beta1.ReasonWouldDiscard, "Recreating %s would discard unprocessed messages of "+
 		"Interest stream %s. Wait until they are processed, revert the change, or discard them with: %s",
-		s.Title(), s.Parent.Name(), s.annotateCommand(v1beta1.AnnotationDiscardMessages, created))
-}
-
-// explain describes a reason that Decide returned.
-func (s State) explain(reason string, declared config.Config) *resource.Problem {
-	switch reason {
-	case v1beta1.ReasonDataLossSuspected:
-		advice := "no longer exists. Restore it, or create an empty one"
-		if s.Current != nil {
-			advice = "was replaced by a new one at " + string(s.Current.CreatedAt()) + ". Restore it, or accept the loss"
-		}
-		return resource.Stalled(reason, "The %s had data and %s with: %s",
-			s.Title(), advice, s.annotateCommand(v1beta1.AnnotationRecreate, s.Status.Server.Created))
-	case v1beta1.ReasonNotFound:
-		return resource.Waiting(reason, "The %s does not exist. To create it, set spec.adoptionPolicy to AdoptOrCreate.",
-			s.Title())
-	case v1beta1.ReasonOwnedByOther:
-		owner := "UID " + s.Current.Config.Owner().UID
-		if s.Current.Config.Owner().UID == "" {
-			owner = "status.server.created " + string(s.Current.CreatedAt())
-		}
-		return resource.Stalled(reason, "The %s belongs to the resource with %s. Delete this resource. To transfer "+
-			"ownership, also delete the owner with deletionPolicy Retain, then adopt the %s.", s.Title(), owner, s.Noun)
-	case v1beta1.ReasonNotABucket:
-		return resource.Stalled(reason, "Stream %s exists, but is not a bucket. Recreate the resource with another name.",
-			s.Spec.ServerName())
-	case v1beta1.ReasonImmutableField:
-		immutable := config.ImmutableChanges(s.Current.Config, s.Current.Config.With(declared))
-		return resource.Stalled(reason, "The server cannot update %s. Revert the change, or set "+
-			"spec.recreateOnImmutableChange. Recreating the consumer discards its position.", s.Spec.FieldNames(immutable))
-	case v1beta1.ReasonSpecDiffers:
-		return resource.Stalled(reason, "The existing %s is not adopted, because the spec differs from it in %s. In the "+
-			"manifest that you apply, remove these fields or set the server's values. You can change them after the "+
-			"adoption.", s.Title(), s.Spec.Compare(config.Differences(s.Current.Config, declared), s.Current.Config))
-	default:
-		return resource.Stalled(reason, "The %s already exists. To manage it, set spec.adoptionPolicy to Adopt. "+
-			"The adoption changes nothing, and blocks if a declared field differs from the server.", s.Title())
-	}
-}
-
-func (s State) annotateCommand(annotation string, created v1beta1.Timestamp) string {
-	kind := strings.ToLower(reflect.TypeOf(s.Object).Elem().Name())
-	return fmt.Sprintf("kubectl annotate -n %s %s %s --overwrite %s=%s",
-		s.Object.GetNamespace(), kind, s.Object.GetName(), annotation, created)
+		s.Title(), s.Parent.Name(), s.annotateCommand(v1beta1.AnnotationDiscardMessages, string(created)))
 }

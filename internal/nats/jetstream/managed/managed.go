@@ -4,6 +4,8 @@ package managed
 import (
 	"cmp"
 	"fmt"
+	"reflect"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -99,10 +101,31 @@ func (r Resource) UID() string { return string(r.Object.GetUID()) }
 // IsDeleting reports whether the resource has a deletion timestamp.
 func (r Resource) IsDeleting() bool { return r.Object.GetDeletionTimestamp() != nil }
 
+// Kind returns the name of the resource's kind.
+func (r Resource) Kind() string { return reflect.TypeOf(r.Object).Elem().Name() }
+
 // Has reports whether a condition is true for the current generation.
 func (r Resource) Has(conditionType string) bool {
 	c := meta.FindStatusCondition(r.Status.Conditions, conditionType)
 	return c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == r.Object.GetGeneration()
+}
+
+// IsApplied reports whether the last reconcile applied the current generation.
+func (r Resource) IsApplied() bool {
+	ready := r.Ready()
+	return ready.ObservedGeneration == r.Object.GetGeneration() && r.WasApplied()
+}
+
+// WasApplied is IsApplied for whichever generation was last reconciled.
+func (r Resource) WasApplied() bool {
+	ready := r.Ready()
+	return ready.Status == metav1.ConditionTrue ||
+		ready.Reason == v1beta1.ReasonOriginConnecting || ready.Reason == v1beta1.ReasonOriginUnreachable
+}
+
+// Ready returns the Ready condition, or the zero value.
+func (r Resource) Ready() metav1.Condition {
+	return ptr.Deref(meta.FindStatusCondition(r.Status.Conditions, v1beta1.ConditionReady), metav1.Condition{})
 }
 
 // IsConsumer reports whether the resource is a NatsConsumer.
@@ -123,7 +146,20 @@ func (r Resource) Declared() (config.Config, error) {
 }
 
 // NeedsLateInit reports whether omitted fields are still to be filled in from the server. That happens once, so that
-// the user can remove a field again.
-func (r Resource) NeedsLateInit() bool {
-	return r.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate && r.Status.LastSyncedTime == nil
+// the user can remove a field again, and never for an object that was taken back.
+func (r Resource) NeedsLateInit(marker config.Marker) bool {
+	return r.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate && r.Status.LastSyncedTime == nil && !marker.Reclaimed
+}
+
+// Recall corrects the status of a restored resource, in memory. A status that another incarnation wrote is no consent
+// to an edit. Without a status, an annotation shows that the stream had messages.
+func (r Resource) Recall() {
+	if uid := r.Status.Ownership.UID; uid != "" && uid != r.UID() {
+		*r.Status = v1beta1.ResourceStatus{ObservedGeneration: r.Status.ObservedGeneration, Server: r.Status.Server}
+	}
+	created := r.Object.GetAnnotations()[v1beta1.AnnotationHadMessages]
+	if at, err := time.Parse(time.RFC3339, created); err == nil && r.Status.Server.Created == "" && !r.IsConsumer() {
+		r.Status.Server.Created = v1beta1.Timestamp(at.UTC().Format(time.RFC3339Nano))
+		r.Status.Server.HadMessages = new(true)
+	}
 }

@@ -47,6 +47,8 @@ type balancer struct {
 	spec     v1beta1.BalancerSpec
 	status   *v1beta1.BalancerStatus
 	interval time.Duration
+	// tags are those that all servers of the NATS cluster have, if they are known.
+	tags []string
 }
 
 func newBalancer(p *pass, spec v1beta1.BalancerSpec, state *v1beta1.BalancerStatus, s scope) *balancer {
@@ -76,7 +78,7 @@ func (b *balancer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.status.Cluster = cluster
+	b.status.Cluster, b.tags = cluster, placement.CommonTags(snapshot.Servers)
 	unsettled := slices.Concat(snapshot.Missing, snapshot.Unsettled)
 	if err := b.trackPending(ctx, snapshot.Groups, len(unsettled) == 0); err != nil {
 		return err
@@ -213,7 +215,7 @@ func (b *balancer) request(ctx context.Context, move v1beta1.Move) error {
 		return api.StepDown(ctx, move.Stream, move.Consumer, move.To)
 	}
 	b.tried.Insert(id)
-	target, err := api.MoveReplica(ctx, move.Stream, move.From, b.status.Cluster)
+	target, err := api.MoveReplica(ctx, move.Stream, move.From, b.status.Cluster, b.tags)
 	if err != nil {
 		return err
 	}

@@ -243,7 +243,8 @@ func (p *pass) mover(account string) jsapi.Mover {
 	return jsapi.Mover{Transport: p.send, Account: account, System: p.kind.Name != v1beta1.KindNatsBalancer}
 }
 
-// resolveOwners sets the owner of each group. The creation time identifies a stream whose marker a client has removed.
+// resolveOwners sets the owner of each group. The creation time identifies a stream whose marker a client has removed,
+// and the identity one that a recreated resource has not taken back yet.
 func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) error {
 	type identity struct{ stream, proof string }
 	owners := map[identity]placement.Owner{}
@@ -258,13 +259,18 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 				Labels:       o.GetLabels(), Cluster: r.PinnedCluster(),
 			}
 			owners[identity{r.Spec.ServerName(), r.UID()}] = owner
+			owners[identity{r.Spec.ServerName(), p.OwnerID.Of(k.Name, o).String()}] = owner
 			owners[identity{r.Spec.ServerName(), string(r.Status.Server.Created)}] = owner
 		}); err != nil {
 			return err
 		}
 	}
 	for _, g := range groups {
-		g.Owner = owners[identity{g.Stream, cmp.Or(g.Config.OwnerUID, string(g.Config.Created))}]
+		var found bool
+		g.Owner, found = owners[identity{g.Stream, cmp.Or(g.Config.OwnerUID, string(g.Config.Created))}]
+		if !found && g.Config.OwnerIdentity != "" {
+			g.Owner = owners[identity{g.Stream, g.Config.OwnerIdentity}]
+		}
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 	return best
 }
 
-// canMove follows the peer selection of nats-server. A move without an eligible server would leave the NATS cluster.
+// canMove follows the peer selection of nats-server. A move without an eligible server fails or leaves the cluster.
 func (g *Group) canMove(from string, to Server, servers map[string]Server) bool {
 	if slices.Contains(g.Members, to.Name) || !to.accepts(g.Config) {
 		return false

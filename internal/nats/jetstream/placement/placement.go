@@ -79,9 +79,9 @@ type Config struct {
 	InMemory bool
 	// ReplicatedGroups counts the stream and those of its consumers that have several replicas.
 	ReplicatedGroups int64
-	// OwnerUID is the ownership marker.
-	OwnerUID string
-	Created  v1beta1.Timestamp
+	// OwnerUID and OwnerIdentity are the ownership marker.
+	OwnerUID, OwnerIdentity string
+	Created                 v1beta1.Timestamp
 }
 
 // An Owner is a NatsStream, NatsKeyValue or NatsObjectStore.
@@ -115,6 +115,20 @@ func (s Server) accepts(stream *Config) bool {
 	}
 	return stream.MaxBytes <= free && stream.ReplicatedGroups <= s.Capacity.Groups &&
 		!s.hasTag("!jetstream") && s.Matches(stream.Tags)
+}
+
+// CommonTags returns the tags that all servers have. Added to a move request, they rule out every other NATS cluster
+// that lacks one of them. A tag with the unique prefix is left out, because it would turn off that constraint.
+func CommonTags(servers []Server) []string {
+	if len(servers) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(servers[0].Tags), func(tag string) bool {
+		return strings.HasPrefix(tag, "!") || slices.ContainsFunc(servers, func(s Server) bool {
+			return !s.hasTag(tag) ||
+				s.Capacity != nil && s.Capacity.UniqueTag != "" && strings.HasPrefix(tag, s.Capacity.UniqueTag)
+		})
+	})
 }
 
 // A Load maps server names to counts.

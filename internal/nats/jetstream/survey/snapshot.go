@@ -46,7 +46,8 @@ func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 		config := &placement.Config{
 			Cluster: from.Placement.Cluster, Tags: from.Placement.Tags,
 			MaxBytes: from.MaxBytes, InMemory: from.Storage == "memory", OwnerUID: from.Metadata.Owner,
-			Created: v1beta1.Timestamp(stream.Created.UTC().Format(time.RFC3339Nano)),
+			OwnerIdentity: from.Metadata.Identity,
+			Created:       v1beta1.Timestamp(stream.Created.UTC().Format(time.RFC3339Nano)),
 		}
 		if known := s.groups[id]; known != nil {
 			config = known.Config

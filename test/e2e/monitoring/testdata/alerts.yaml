@@ -188,6 +188,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="NatsStreamMoveStuck", name="a"}', value: 1}
 
+  - name: mirrors and sources
+    interval: 1m
+    input_series:
+      - series: nats_operator_condition{name="a", kind="NatsStream", type="Ready",
+          status="False", reason="OriginUnreachable"}
+        values: 1+0x30
+      - series: nats_operator_origin_lag_messages{name="b", kind="NatsStream", origin="ORDERS"}
+        values: 20000+0x30
+      - series: nats_operator_origin_lag_messages{name="ok", kind="NatsStream", origin="ORDERS"}
+        values: 100+0x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="NatsOriginUnreachable", name="a"}', value: 1}
+          - {labels: '{alertname="NatsOriginLagging", name="b"}', value: 1}
+
   - name: OSD replacements
     interval: 1m
     input_series:

@@ -1,0 +1,52 @@
+package config
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+)
+
+// A Marker is what the controller records in the metadata of a server object. It is stored with the data, so it
+// outlives the resource.
+type Marker struct {
+	v1beta1.Ownership
+
+	// Identity is the owner.Identity of the resource. Earlier versions did not record it.
+	Identity string
+	// Fields names the fields that the resource has set, so that it can reset one that is removed from its spec.
+	Fields []string
+	// Reclaimed is true if an earlier resource with the same identity owned the object.
+	Reclaimed bool
+}
+
+// Owner returns the marker. Its UID is empty if there is none.
+func (c Config) Owner() Marker {
+	metadata := Config(c.metadataWithout())
+	marker := Marker{
+		Ownership: v1beta1.Ownership{UID: metadata.Text(v1beta1.MetadataOwner), Origin: v1beta1.OriginAdopted},
+		Identity:  metadata.Text(v1beta1.MetadataIdentity),
+		Fields:    strings.Fields(metadata.Text(v1beta1.MetadataFields)),
+		Reclaimed: metadata.Text(v1beta1.MetadataReclaimed) != "",
+	}
+	if metadata.Text(v1beta1.MetadataOrigin) == string(v1beta1.OriginCreated) {
+		marker.Origin = v1beta1.OriginCreated
+	}
+	return marker
+}
+
+// OwnedBy returns a copy of c with the given marker. It drops every other key with the marker's prefix, so a spec
+// cannot set one.
+func (c Config) OwnedBy(marker Marker) Config {
+	keys := object{
+		v1beta1.MetadataOwner: marker.UID, v1beta1.MetadataOrigin: string(marker.Origin),
+		v1beta1.MetadataIdentity: marker.Identity, v1beta1.MetadataFields: strings.Join(marker.Fields, " "),
+	}
+	if marker.Reclaimed {
+		keys[v1beta1.MetadataReclaimed] = "true"
+	}
+	maps.DeleteFunc(keys, func(_ string, value any) bool { return value == "" })
+	metadata := c.metadataWithout(serverPrefix, markerPrefix)
+	maps.Copy(metadata, keys)
+	return c.With(Config{"metadata": metadata})
+}

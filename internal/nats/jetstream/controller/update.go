@@ -1,0 +1,121 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+)
+
+// update applies the declared fields and the ownership marker to an existing object.
+func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycle.Step) (*jsapi.Info, error) {
+	if next.AcceptsLoss {
+		s.Events.Warning(s.Object, nil, "Recreated", "Update",
+			fmt.Sprintf("The %s was lost with its messages. Continuing with the one that NATS created.", s.Title()))
+		s.Status.Server = v1beta1.ServerStatus{}
+	}
+	request := next.Desired
+	if len(config.Diff(current.Config, request)) == 0 {
+		return current, nil
+	}
+	if current.Cluster.Name != "" {
+		request = config.NextUpdate(current.Config, request)
+	}
+	info, err := s.send(ctx, current.Config, request)
+	if !jsapi.IsRefused(err) {
+		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
+	} else if next.OnlyMarks {
+		log.FromContext(ctx).Error(err, "Cannot update the ownership marker; the next check tries again")
+		s.unmarked = true
+		return current, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.recordChange(info, next.Declared)
+	s.announce(next, s.Spec.FieldNames(config.Diff(current.Config.OwnedBy(info.Config.Owner()), info.Config)),
+		current.Config.Owner().UID == "")
+	if len(config.Diff(request, next.Desired)) > 0 {
+		return nil, errReconfiguring
+	}
+	return info, nil
+}
+
+// send requests an update, with the additional requests that some changes need.
+func (s *session) send(ctx context.Context, current, request config.Config) (*jsapi.Info, error) {
+	// This comes first, because the update removes the field from the marker.
+	if current["pause_until"] != nil && request["pause_until"] == nil {
+		if err := s.api.Resume(ctx, s.Spec.ServerName()); err != nil {
+			return nil, err
+		}
+	}
+	info, err := s.api.Update(ctx, s.Spec.ServerName(), request)
+	if jsapi.IsSubjectOverlap(err) && current.Owner().UID == s.UID() {
+		s.releaseSubjects(ctx, current, request.Texts("subjects"))
+	}
+	return info, err
+}
+
+// releaseSubjects gives up the subjects that the spec no longer has and that another NatsStream is waiting for. Two
+// streams that exchange subjects would otherwise wait for each other forever.
+func (s *session) releaseSubjects(ctx context.Context, current config.Config, desired []string) {
+	var streams v1beta1.NatsStreamList
+	ref := s.ConnectionRef
+	key := "connection/" + ref.NamespaceFrom(s.key.Namespace) + "/" + ref.Name
+	err := s.Client.List(ctx, &streams, client.MatchingFields{index: key})
+	var kept []any
+	for _, subject := range current.Texts("subjects") {
+		if discard.Covers(desired, []string{subject}) || !slices.ContainsFunc(streams.Items, func(o v1beta1.NatsStream) bool {
+			return managed.View(&o).Ready().Reason == v1beta1.ReasonConflict && slices.Contains(o.Spec.Subjects, subject)
+		}) {
+			kept = append(kept, subject)
+		}
+	}
+	if len(kept) < len(current.Texts("subjects")) {
+		if _, err = s.api.Update(ctx, s.Spec.ServerName(), current.With(config.Config{"subjects": kept})); err == nil {
+			s.Events.Action(s.Object, nil, "Updated", "Update",
+				fmt.Sprintf("Released the subjects of %s that another NatsStream declares.", s.Title()))
+		}
+	}
+	if err != nil {
+		log.FromContext(ctx).Error(err, "Cannot release subjects; the next check tries again")
+	}
+}
+
+// repair writes the marker while the rest of the step is blocked.
+func (s *session) repair(ctx context.Context, next lifecycle.Step) {
+	info, err := s.api.Update(ctx, s.Spec.ServerName(), next.Repair)
+	if err != nil {
+		log.FromContext(ctx).Error(err, "Cannot restore the ownership marker; the next check tries again")
+		return
+	}
+	s.seen = observe(info)
+	s.announce(next, "", false)
+}
+
+// announce reports an update. changed names its fields, and remarked is true if the object had no marker.
+func (s *session) announce(next lifecycle.Step, changed string, remarked bool) {
+	if next.Reclaims {
+		s.Events.Action(s.Object, nil, "Reclaimed", "Adopt", fmt.Sprintf("Took back %s.", s.Title()))
+	} else if changed == "" && remarked {
+		changed = "the ownership marker"
+	}
+	switch {
+	case next.Adopts:
+		s.Events.Action(s.Object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.Title()))
+	case changed == "":
+	case s.IsApplied():
+		s.drift = fmt.Sprintf("The %s was changed outside Kubernetes. The controller restored: %s.", s.Title(), changed)
+	default:
+		s.Events.Action(s.Object, nil, "Updated", "Update", fmt.Sprintf("Updated %s: %s.", s.Title(), changed))
+	}
+}

@@ -1,0 +1,71 @@
+package lifecycle
+
+import (
+	"math"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// Contents is the part of a reply that shows whether a stream has lost its messages.
+type Contents struct {
+	jsapi.State
+
+	Created v1beta1.Timestamp
+	// Time is the server's clock at the time of the reply.
+	Time time.Time
+	// HadMessages is also true if the messages were consumed or purged.
+	HadMessages, Authoritative bool
+}
+
+// ContentsOf summarizes a reply.
+func ContentsOf(info *jsapi.Info) Contents {
+	return Contents{
+		State: info.State, Created: info.CreatedAt(), Time: info.Time, Authoritative: info.IsAuthoritative(),
+		HadMessages: info.State.Messages > 0 || info.State.LastSeq >= uint64(max(info.Config.Int("first_seq"), 1)),
+	}
+}
+
+// Checkpoint returns what IsEmptied compares later replies with, or the zero value if the stream is unused.
+func (c Contents) Checkpoint() v1beta1.Checkpoint {
+	if !c.HadMessages {
+		return v1beta1.Checkpoint{}
+	}
+	at := c.Time
+	if c.LastTime.After(at) { // a mirror keeps the timestamps of its origin
+		at = c.LastTime
+	}
+	return v1beta1.Checkpoint{
+		Sequence: int64(min(c.LastSeq, math.MaxInt64)), Time: v1beta1.Timestamp(at.UTC().Format(time.RFC3339Nano)),
+	}
+}
+
+// IsEmptied reports whether the stream has started over since the status last was recorded. When a clustered stream
+// loses all replicas, NATS creates it again with the same configuration and creation time, and from the first sequence
+// number. Purges, limits and acknowledgements never lower a sequence number.
+//
+// A message from before the checkpoint proves the opposite, as after a restore or from a replica that is behind.
+func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
+	if c.Created != last.Created || !ptr.Deref(last.HadMessages, false) {
+		return false
+	}
+	at, err := time.Parse(time.RFC3339, string(last.Checkpoint.Time))
+	oldest, sequence := c.LastTime, uint64(max(last.Checkpoint.Sequence, 0))
+	if c.Messages > 0 {
+		oldest = c.FirstTime
+	}
+	switch {
+	case c.HadMessages && oldest.Unix() > 0 && !oldest.After(at):
+		return false
+	case ptr.Deref(last.Emptied, false): // new messages must not hide the loss
+		return true
+	case !c.Authoritative:
+		return false
+	case err != nil:
+		return !c.HadMessages
+	}
+	return c.LastSeq < sequence || c.Messages > 0 && c.FirstSeq <= sequence && c.FirstTime.After(at)
+}

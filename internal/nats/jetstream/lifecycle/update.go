@@ -1,0 +1,121 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
+)
+
+// update blocks if it would discard something that no edit of the spec asks for.
+func (s State) update(next Step) (Step, error) {
+	current := s.Current.Config
+	if s.UpToDate {
+		next.Desired = current
+		return next, nil
+	}
+	var marker config.Marker
+	if marker, next.Adopts = s.marker(next.Reclaims); !next.Adopts && discard.PurgesAtRestart(s.Current) {
+		current = current.With(config.Config{"first_seq": nil})
+	}
+	current = current.OwnedBy(marker)
+	var err error
+	if next.Desired, next.Kept, err = s.desired(current, next.Declared); err != nil {
+		return next, err
+	}
+	next.OnlyMarks = s.Current.Config.Owner().UID == s.UID() &&
+		len(config.Diff(s.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired)) == 0
+	effect, err := s.effectOf(next.Desired)
+	if err != nil {
+		return next, err
+	}
+	if next.OnlyMarks && len(effect.Fields) > 0 {
+		next.Desired = s.Current.Config
+		return next, nil
+	}
+	if err := s.checkConsent(next, effect); err != nil {
+		if !next.Adopts {
+			next.Repair = s.repair(current)
+		}
+		return next, err
+	}
+	next.Loss, next.Cause = effect.Loss, "the spec changes "+s.Spec.FieldNames(effect.Fields)
+	return next, nil
+}
+
+// marker returns the marker that makes the resource the owner, with the fields that were recorded so far.
+func (s State) marker(reclaims bool) (marker config.Marker, adopts bool) {
+	switch marker = s.Current.Config.Owner(); {
+	case marker.UID == s.UID():
+	case reclaims:
+		marker.UID, marker.Reclaimed = s.UID(), true
+	case marker.UID == "" && s.Status.Ownership.UID == s.UID() && s.Status.Server.Created == s.Current.CreatedAt():
+		marker = config.Marker{Ownership: s.Status.Ownership}
+	default:
+		marker, adopts = config.Marker{Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}}, true
+	}
+	marker.Identity = s.Identity.String()
+	return marker, adopts
+}
+
+// desired applies the declared fields and resets the removed ones. A removed field that the server cannot reset, or
+// only by discarding data, keeps its value and stays in the marker. kept describes those.
+func (s State) desired(current, declared config.Config) (desired config.Config, kept string, err error) {
+	marker := current.Owner()
+	removed := s.Spec.Removed(marker, declared)
+	reset := slices.DeleteFunc(slices.Clone(removed), func(f string) bool { return !s.Spec.CanReset(current, f) })
+	merge := func() config.Config { return config.Merge(s.Spec.Reset(current, reset), declared) }
+	if len(reset) > 0 {
+		effect, err := s.effectOf(merge().OwnedBy(marker))
+		if err != nil {
+			return nil, "", err
+		}
+		reset = slices.DeleteFunc(reset, func(f string) bool { return slices.Contains(effect.Fields, f) })
+	}
+	desired = merge()
+	stay := s.Spec.NonDefault(desired, removed)
+	stay = slices.DeleteFunc(stay, func(f string) bool { return slices.Contains(reset, f) })
+	if len(stay) > 0 {
+		kept = fmt.Sprintf("The %s keeps %s, because a reset would discard data or replicas, or NATS does not allow it",
+			s.Title(), s.Spec.Compare(stay, current))
+	}
+	marker.Fields = slices.Sorted(slices.Values(append(s.SetByUser(declared), stay...)))
+	return desired.OwnedBy(marker), kept, nil
+}
+
+// checkConsent returns a problem unless an edit of the spec causes everything that the step discards.
+func (s State) checkConsent(next Step, effect discard.Effect) error {
+	if slices.Contains(effect.Fields, "inactive_threshold") && next.Desired.Int("inactive_threshold") == 0 {
+		return resource.Stalled(v1beta1.ReasonWouldDiscard, "Any update gives %s the "+
+			"consumerLimits.inactiveThreshold of stream %s, so that the server deletes it when it is unused. Remove that "+
+			"limit, or set the threshold yourself: in the spec if this resource owns the consumer, and otherwise on the "+
+			"server.", s.Title(), s.Parent.Name())
+	}
+	applied, cause := s.Status.Applied, "was changed on the server"
+	if next.Reclaims || applied.Generation == 0 {
+		applied, cause = v1beta1.AppliedSpec{}, "existed before this resource"
+		if len(effect.Fields) == 0 {
+			effect = discard.Expiry(s.Current, next.Desired)
+		}
+	}
+	fields := effect.Drifted(applied, s.Current.Config)
+	if len(fields) == 0 {
+		return nil
+	}
+	return resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s %s, and applying %s "+
+		"would discard data of %s. Set the server's values in the manifest that you apply, not with kubectl edit: "+
+		"changing them back afterwards, as a GitOps tool would, discards the data.",
+		s.Title(), cause, s.Spec.Compare(fields, s.Current.Config), effect.Loss[:1].Objects())
+}
+
+// repair returns the configuration if applying it changes something and discards nothing, and otherwise nil.
+func (s State) repair(repaired config.Config) config.Config {
+	effect, err := s.effectOf(repaired)
+	if err != nil || len(effect.Fields) > 0 || len(config.Diff(s.Current.Config, repaired)) == 0 {
+		return nil
+	}
+	return repaired
+}
