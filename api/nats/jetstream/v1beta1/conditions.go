@@ -50,12 +50,12 @@ const (
 	ReasonConnectionFailed      = "ConnectionFailed"
 	ReasonDataLossSuspected     = "DataLossSuspected"
 	ReasonWouldDiscard          = "WouldDiscard"
-	ReasonNotFound              = "NotFound"
-	ReasonReconfiguring         = "Reconfiguring"
 	ReasonDisplaced             = "Displaced"
 	ReasonConflict              = "Conflict"
 	ReasonOriginConnecting      = "OriginConnecting"
 	ReasonOriginUnreachable     = "OriginUnreachable"
+	ReasonNotFound              = "NotFound"
+	ReasonReconfiguring         = "Reconfiguring"
 	ReasonSyncFailed            = "SyncFailed"
 )
 
