@@ -100,7 +100,7 @@ func (s *session) isListedUnchanged(ctx context.Context) bool {
 
 // read returns the state of the server object.
 func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
-	state.Resource, state.Identity = s.Resource, s.identity
+	state.Resource, state.Identity, state.Kept = s.Resource, s.identity, s.memo.kept
 	if state.Current, err = s.api.Get(ctx, s.Spec.ServerName()); state.Current != nil {
 		s.seen, s.memo.immutable = observe(state.Current), s.Spec.ImmutableFields(state.Current.Config)
 		state.UpToDate = s.seen.digest == s.memo.digest
@@ -160,9 +160,7 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !state.UpToDate {
-		s.memo.kept = next.Kept
-	}
+	s.memo.kept = next.Kept
 	if next.Action == lifecycle.Create || next.Action == lifecycle.Recreate {
 		return s.create(ctx, next)
 	}

@@ -53,12 +53,9 @@ func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
 		return false
 	}
 	at, err := time.Parse(time.RFC3339, string(last.Checkpoint.Time))
-	oldest, sequence := c.LastTime, uint64(max(last.Checkpoint.Sequence, 0))
-	if c.Messages > 0 {
-		oldest = c.FirstTime
-	}
+	sequence := uint64(max(last.Checkpoint.Sequence, 0))
 	switch {
-	case c.HadMessages && oldest.Unix() > 0 && !oldest.After(at):
+	case c.predates(at):
 		return false
 	case ptr.Deref(last.Emptied, false): // new messages must not hide the loss
 		return true
@@ -68,4 +65,13 @@ func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
 		return !c.HadMessages
 	}
 	return c.LastSeq < sequence || c.Messages > 0 && c.FirstSeq <= sequence && c.FirstTime.After(at)
+}
+
+// predates reports whether the stream has a message, or the record of its last one, from before the given time.
+func (c Contents) predates(at time.Time) bool {
+	oldest := c.LastTime
+	if c.Messages > 0 {
+		oldest = c.FirstTime
+	}
+	return c.HadMessages && oldest.Unix() > 0 && !oldest.After(at)
 }

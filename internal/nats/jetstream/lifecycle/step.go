@@ -34,6 +34,8 @@ type State struct {
 	OwnerExists bool
 	// UpToDate reports that Current is the result of applying this generation, even if the server overrode a value.
 	UpToDate bool
+	// Kept is Step.Kept of the step that made Current up to date.
+	Kept string
 }
 
 // A Step is the next change to a server object. The controller performs it, and its preview describes it.

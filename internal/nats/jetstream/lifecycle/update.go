@@ -14,7 +14,7 @@ import (
 func (s State) update(next Step) (Step, error) {
 	current := s.Current.Config
 	if s.UpToDate {
-		next.Desired = current
+		next.Desired, next.Kept = current, s.Kept
 		return next, nil
 	}
 	var marker config.Marker
