@@ -100,7 +100,7 @@ type Plan struct {
 	Record Record
 	Action Action
 	Status Status
-	// Loss is what the action discards.
+	// Loss is what ForceDestroy discards.
 	Loss loss.Loss
 }
 
@@ -146,7 +146,8 @@ func (in Input) next() Plan {
 
 // stop returns the plan that stops the OSD, and false if it is already stopped.
 func (in Input) stop() (Plan, bool) {
-	plan := in.report(None, ReasonStopping, "Waiting for the OSD's Pods on %s to terminate.", in.Record.Node)
+	plan := in.report(None, ReasonStopping, "Waiting for the OSD's Pods on %s to terminate. "+
+		"If a hung disk prevents that, reboot the node.", in.Record.Node)
 	if in.OSD.Replicas > 0 {
 		plan.Action = Stop
 	}

@@ -160,8 +160,10 @@ func TestPrepareNeedsEveryPrecondition(t *testing.T) {
 
 func TestOnlyAFailedAttemptIsDestroyedAgain(t *testing.T) {
 	cases{
-		"failed":        {nil, ForceDestroy, ""},
-		"Job deleted":   {func(in *Input) { in.Job, in.Record.Attempt = Job{}, Decide(swapped()).Record.Attempt }, ForceDestroy, ""},
+		"failed": {nil, ForceDestroy, ""},
+		"Job deleted": {
+			func(in *Input) { in.Job, in.Record.Attempt = Job{}, Decide(swapped()).Record.Attempt }, ForceDestroy, "",
+		},
 		"no Job yet":    {func(in *Input) { in.Job = Job{} }, Retract, ReasonBlocked},
 		"Job came late": {func(in *Input) { in.Job.Result.SlotTaken = true }, Retract, ReasonBlocked},
 		"claimed again": {func(in *Input) { in.Job.Result.UUID = "earlier" }, Retract, ReasonBlocked},

@@ -207,9 +207,7 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 			"To cancel, remove the annotation %s.%s", rule.Pending, rookapi.AnnotationReplace, in.obstacles())
 	}
 	plan := in.stopAndDestroy(ForceDestroy)
-	if plan.Action == ForceDestroy {
-		plan.Loss = degraded.Loss(verdict)
-	}
+	plan.Loss = degraded.Loss(verdict)
 	return plan
 }
 

@@ -80,7 +80,8 @@ func TestNoRoomNamesOnlyOptionsThatWork(t *testing.T) {
 	g, in := gomega.NewWithT(t), requested()
 	g.Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("osd.rook.io/replace-allow-degraded=osd.1."))
 	in.Placement.Pools[0].MinSize = 3
-	g.Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("not possible: pool test would keep 2 of 3 replicas, and needs 3."))
+	g.Expect(Decide(in).Status.Message).To(
+		gomega.HaveSuffix("not possible: pool test would keep 2 of 3 replicas, and needs 3."))
 }
 
 func TestConsentDoesNotForceADrainThatCanFinish(t *testing.T) {
@@ -106,9 +107,11 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 		"fence unsettled":    {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
 		"cancelled":          {func(in *Input) { in.OSD.Requested = false }, MarkIn, ""},
 
-		"second OSD down":   {see(fake.SecondDown), Start, ReasonBlocked},
-		"and it is empty":   {all(see(fake.SecondDown), func(in *Input) { in.Record.Drained = true }), None, ReasonBlocked},
-		"scrub error":       {func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, Start, ReasonBlocked},
+		"second OSD down": {see(fake.SecondDown), Start, ReasonBlocked},
+		"and it is empty": {all(see(fake.SecondDown), func(in *Input) { in.Record.Drained = true }), None, ReasonBlocked},
+		"scrub error": {
+			func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, Start, ReasonBlocked,
+		},
 		"unsafe setting":    {func(in *Input) { in.Hazard = "x" }, Start, ReasonBlocked},
 		"consent withdrawn": {withdrawn, Start, ReasonNoRoom},
 		"and PGs move":      {all(withdrawn, func(in *Input) { in.Drain.Moving = true }), Start, ""},
@@ -129,7 +132,9 @@ func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {
 		"backfilling": {all(keptIn, see(fake.Backfilling)), UnsetNoOut, ""},
 		"completed":   {all(keptIn, see(fake.Healthy)), UnsetNoOut, ""},
 		"starting":    {all(keptIn, see(fake.Dead)), None, ReasonStarting},
-		"user's flag": {all(keptIn, see(fake.Healthy), func(in *Input) { in.Record.SetNoOut = false }), Forget, ReasonCompleted},
+		"user's flag": {
+			all(keptIn, see(fake.Healthy), func(in *Input) { in.Record.SetNoOut = false }), Forget, ReasonCompleted,
+		},
 	}.check(t, running)
 	cases{
 		"cancelled": {all(keptIn, func(in *Input) { in.Slot.In, in.OSD.InProgress = true, false }), UnsetNoOut, ""},

@@ -40,10 +40,14 @@ func (in Input) completed() Plan {
 func (in Input) aftermath() []string {
 	old, disk := in.Record.Disk, in.Record.NewDisk
 	erase := fmt.Sprintf("The old disk (%s) was not erased: wipe it before you reuse or dispose of it.", old.Details())
-	if disk == nil {
-		return []string{"The OSD is up and in, and Ceph moves its data back.", erase}
+	data := "Ceph moves its data back"
+	if in.Record.Degraded {
+		data = "its pools have all their replicas again"
 	}
-	notes := []string{fmt.Sprintf("The OSD is up and in on %s, and Ceph moves its data back.", disk)}
+	if disk == nil {
+		return []string{"The OSD is up and in, and " + data + ".", erase}
+	}
+	notes := []string{fmt.Sprintf("The OSD is up and in on %s, and %s.", disk, data)}
 	if disk.ID != old.ID {
 		notes = append(notes, erase)
 	}

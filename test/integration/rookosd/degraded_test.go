@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func newThreeHosts(t *testing.T) *fixture {
@@ -65,7 +66,7 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 			f.Expect(f.isFenced()).To(gomega.BeFalse())
 
 			f.ceph.Scenario = fake.Healthy
-			f.untilEvent(1, "Completed")
+			f.Expect(f.untilEvent(1, "Completed")).To(gomega.ContainSubstring("all their replicas again"))
 			f.expectRunning(1, "uuid-sdnew")
 			f.expectIdle()
 		})
@@ -120,6 +121,7 @@ func TestOSDWithAFullSiblingIsNeverMarkedOut(t *testing.T) {
 }
 
 func TestDegradedReplacementResumesAfterACrashAtEachWrite(t *testing.T) {
+	tier.FullOnly(t)
 	f := newThreeHosts(t)
 	injector := f.crashAtEachWrite(1)
 	f.request(1)
@@ -139,7 +141,8 @@ func TestHungDiskDelaysOnlyTheStop(t *testing.T) {
 	f.diskHangs = true
 	f.request(encryptedOSD)
 	f.Expect(f.untilEvent(encryptedOSD, "Draining")).To(gomega.ContainSubstring("does not respond"))
-	f.Expect(f.untilEvent(encryptedOSD, "Blocked")).To(gomega.ContainSubstring("does not respond, probably the OSD's (6 GB"))
+	f.Expect(f.untilEvent(encryptedOSD, "Blocked")).To(
+		gomega.ContainSubstring("does not respond, probably the OSD's (6 GB"))
 	f.expectNoChange()
 	f.Expect(f.ceph.OSDs[encryptedOSD].PGs).To(gomega.BeZero())
 	f.Expect(strings.Join(f.commands, "\n")).NotTo(gomega.ContainSubstring("osd destroy"))
