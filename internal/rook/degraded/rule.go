@@ -138,11 +138,11 @@ func (r Request) isOutdated(pg ceph.PG) bool {
 	switch {
 	case !osd.In && slices.Contains(pg.Up, r.OSD):
 		return true
-	case r.Stopped && pg.Epoch < osd.DownAt:
+	case r.Stopped && slices.Contains(pg.Acting, r.OSD):
+		return true
+	case r.Stopped && pg.Epoch < osd.DownAt && !pg.Is("clean"):
 		// A clean PG on other OSDs is not affected by the stop, and does not report again because of it.
-		if !pg.Is("clean") || slices.Contains(pg.Acting, r.OSD) {
-			return true
-		}
+		return true
 	}
 	return slices.ContainsFunc(pg.Acting, func(id int) bool { return pg.Epoch < r.OSDs[id].UpFrom })
 }

@@ -107,6 +107,7 @@ func TestRule(t *testing.T) {
 		"OSD was purged":     {fake.Dead, func(r *degraded.Request) { delete(r.OSDs, 1) }, "pending"},
 		"still up":           {fake.LiveOut, nil, "pending: Ceph has not marked the OSD down"},
 		"just stopped":       {fake.JustStopped, nil, "pending: PG 1.0 of pool test has not reported"},
+		"lists the OSD":      {fake.Dead, lastPG(func(pg *ceph.PG) { pg.Acting = []int{0, 1, 2} }), "pending"},
 		"before the stop":    {fake.Dead, reportedIn(18), "pending"},
 		"with the stop":      {fake.Dead, reportedIn(19), "allowed"},
 		"old, but not final": {fake.Dead, both(running, reportedIn(13)), "allowed"},
