@@ -33,7 +33,7 @@ func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (co
 	identity := a.Identity(resource)
 	relation := identity.Relation(resource, live)
 	switch {
-	case relation == owner.Unrelated:
+	case relation == owner.Unrelated, a.controlledFromOtherGroup(resource, live):
 		return false, nil
 	case relation == owner.Controlled && identity.IsMarked(live):
 		return true, nil
@@ -59,6 +59,17 @@ func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (co
 	}
 	log.FromContext(ctx).Info("Reclaimed an object", "object", live.GetName(), "type", fmt.Sprintf("%T", live))
 	return true, nil
+}
+
+// controlledFromOtherGroup reports whether live's controller is in another API group than resource. Other operators
+// have kinds with the same names as ours.
+func (a *Applier) controlledFromOtherGroup(resource, live client.Object) bool {
+	controller := metav1.GetControllerOfNoCopy(live)
+	if controller == nil || controller.UID == resource.GetUID() {
+		return false
+	}
+	gvk, _ := apiutil.GVKForObject(resource, a.Client.Scheme())
+	return schema.FromAPIVersionAndKind(controller.APIVersion, controller.Kind).Group != gvk.Group
 }
 
 func (a *Applier) editMetadata(ctx context.Context, live client.Object, change func(client.Object)) error {

@@ -85,3 +85,16 @@ func TestApplyAdoptsOnRequest(t *testing.T) {
 		t.Errorf("adopted as %+v", got.ObjectMeta)
 	}
 }
+
+func TestApplyLeavesTheObjectOfANamesakeInAnotherGroup(t *testing.T) {
+	b := newFixture(t)
+	theirs := b.configMap()
+	theirs.OwnerReferences = []metav1.OwnerReference{
+		{APIVersion: "example.com/v1", Kind: "ConfigMap", Name: b.owner.Name, UID: "living", Controller: new(true)},
+	}
+	b.must(b.user.Create(t.Context(), theirs))
+	if _, err := b.Apply(t.Context(), b.owner, b.configMap()); len(apply.Foreign(err)) != 1 {
+		t.Errorf("got %v", err)
+	}
+	b.expectUnchanged(theirs)
+}
