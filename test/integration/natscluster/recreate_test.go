@@ -3,7 +3,9 @@
 package natscluster
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -119,6 +121,45 @@ func TestWaitingDeletionIsCancelled(t *testing.T) {
 	l.apply(withJetStream("demo", 1))
 	l.untilTakenBack(before)
 	l.Expect(stream.GetMsg(t.Context(), 1)).NotTo(gomega.BeNil())
+}
+
+// A wrong manifest does not unprotect the servers that it takes back, and a refused cancellation leaves a way out.
+func TestStreamsSurviveAWrongManifestAndARefusedCancellation(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.startKubelet()
+	l.startController(controllerOptions{api: func(c client.Client, live client.Reader) (client.Client, client.Reader) {
+		return fullQuota{c}, live
+	}})
+	l.create(withJetStream("demo", 1))
+	l.untilSteady("demo")
+	fill(t, l.clientURL("demo-0"), 1)
+	before := l.processes()
+	l.orphan()
+
+	l.create(plain("demo", 1))
+	wrong := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	l.Expect(wrong.Finalizers).To(gomega.ContainElement(v1beta1.FinalizerJetStreamData))
+	l.Expect(l.client.Delete(t.Context(), wrong)).To(gomega.Succeed())
+	l.until("demo", "waiting", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
+
+	l.patch(l.cluster("demo"), `{"metadata":{"annotations":{"`+corev1.LastAppliedConfigAnnotation+`":null}}}`)
+	l.until("demo", "refused", func(c *v1beta1.NatsCluster) bool {
+		return strings.Contains(condition(c, v1beta1.ConditionReady).Message, "exceeded quota")
+	})
+	l.orphan()
+	l.create(withJetStream("demo", 1))
+	l.untilTakenBack(before)
+}
+
+// fullQuota refuses to create NatsClusters.
+type fullQuota struct{ client.Client }
+
+func (c fullQuota) Create(ctx context.Context, object client.Object, options ...client.CreateOption) error {
+	if _, is := object.(*v1beta1.NatsCluster); is {
+		return errors.New("exceeded quota")
+	}
+	return c.Client.Create(ctx, object, options...)
 }
 
 // A prune deletes the trust and the system credentials together with the cluster.

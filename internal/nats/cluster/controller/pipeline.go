@@ -68,6 +68,7 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 	if rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled; cancellation.Stops() {
 		return cancellation
 	}
+	_, rc.report.Failure.Text = cancellation.Problem()
 	if rc.report.Deletion, out = deletion.Run(ctx, rc.env, snap); out.Stops() { // before any server is created
 		return out
 	}

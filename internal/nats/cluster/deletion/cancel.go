@@ -30,6 +30,9 @@ const unapplied = "\t"
 
 // Cancel cancels a pending deletion once the manifest is applied again. Its outcome is then outcome.Wait. It needs no
 // observation, so that it can run before the slow steps.
+//
+// If the API server refuses the new NatsCluster, the outcome reports that and continues, so that the servers are still
+// maintained and the deletion can still finish.
 func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) outcome.Outcome {
 	switch {
 	case env.DryRun, cluster.DeletionTimestamp.IsZero(),
@@ -45,6 +48,13 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 	case strings.HasSuffix(cluster.Annotations[corev1.LastAppliedConfigAnnotation], unapplied):
 		return outcome.Continue()
 	}
+	// AlreadyExists shows that admission accepts it. A namespace that is being deleted accepts nothing.
+	err := env.Client.Create(ctx, successor(cluster), client.DryRunAll, client.DisableReadYourWritesConsistency)
+	if client.IgnoreAlreadyExists(err) != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return outcome.Continue().Reporting(v1beta1.ReasonReconcileFailed, fmt.Sprintf("The deletion cannot be "+
+			"cancelled. To keep the servers, run kubectl delete natscluster %s -n %s --cascade=orphan, and apply the "+
+			"manifest again. Creating the NatsCluster was refused: %v", cluster.Name, cluster.Namespace, err))
+	}
 	if err := replace(ctx, env, cluster); err != nil {
 		return step.Fail(cluster, err)
 	}
@@ -54,11 +64,6 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 // replace deletes the cluster without its objects and creates it again, because Kubernetes cannot cancel a deletion.
 func replace(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) error {
 	next := successor(cluster)
-	// AlreadyExists shows that admission accepts it. A namespace that is being deleted accepts nothing.
-	err := env.Client.Create(ctx, next.DeepCopy(), client.DryRunAll, client.DisableReadYourWritesConsistency)
-	if client.IgnoreAlreadyExists(err) != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
-		return fmt.Errorf("cannot cancel the deletion: %w", err)
-	}
 	if err := reclaim.Orphan(ctx, env, cluster); err != nil {
 		return err
 	}
@@ -71,7 +76,8 @@ func replace(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) er
 		return env.Client.Create(ctx, next)
 	}); err != nil {
 		env.Events.Warning(cluster, nil, "DeletionCancelFailed", "Create", fmt.Sprintf(
-			"The servers keep running, but the NatsCluster could not be created again. Apply its manifest: %v", err))
+			"The servers keep running, but the NatsCluster could not be created again. Apply its manifest if it is "+
+				"missing or still being deleted: %v", err))
 		return nil
 	}
 	env.Events.Action(next, nil, "DeletionCancelled", "Create",

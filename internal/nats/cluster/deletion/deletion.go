@@ -25,6 +25,7 @@ package deletion
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,6 +42,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -50,7 +52,7 @@ import (
 type Input struct {
 	// Cluster and Namespace identify the NatsCluster.
 	Cluster, Namespace string
-	// JetStream is true if the spec enables JetStream.
+	// JetStream is true if the spec enables JetStream, or a server that the cluster takes back has it.
 	JetStream bool
 	// HasFinalizer and Deleting are true if the NatsCluster has the finalizer and a deletion timestamp, respectively.
 	HasFinalizer, Deleting bool
@@ -249,8 +251,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcom
 func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 	cluster := snap.Cluster
 	in := Input{
-		Cluster: cluster.Name, Namespace: cluster.Namespace, JetStream: cluster.Spec.JetStream != nil,
-		Servers: snap.Servers, EverUp: snap.EverUp(), NeverReady: ptr.Deref(cluster.Status.NeverReady, false),
+		Cluster: cluster.Name, Namespace: cluster.Namespace,
+		JetStream: cluster.Spec.JetStream != nil || inheritsJetStream(env.Applier, snap),
+		Servers:   snap.Servers, EverUp: snap.EverUp(), NeverReady: ptr.Deref(cluster.Status.NeverReady, false),
 		HasFinalizer: controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData),
 		Deleting:     !cluster.DeletionTimestamp.IsZero(),
 		Forced:       metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationForceDelete),
@@ -264,6 +267,19 @@ func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 		}
 	}
 	return in
+}
+
+// inheritsJetStream reports whether a server of an earlier NatsCluster has JetStream. The cluster becomes its owner
+// even if the spec, which is then blocked, has none.
+func inheritsJetStream(applier *apply.Applier, snap observe.Snapshot) bool {
+	return !snap.NeverReady() && slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
+		if server.ConfigMap == nil {
+			return len(server.StatefulSet.Spec.VolumeClaimTemplates) > 0
+		}
+		var config struct{ JetStream any }
+		return applier.Inherited(snap.Cluster, server.StatefulSet) &&
+			json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) == nil && config.JetStream != nil
+	})
 }
 
 // orphaned returns Input.Orphaned.

@@ -178,9 +178,10 @@ func (v *view) unreachable() string {
 		return "waiting for it to respond with JetStream up, or for Kubernetes to report that it cannot start. " +
 			"If its Kubernetes node is lost for good, delete the Node"
 	}
-	streams := "any stream that was created there since it last responded"
+	streams := "every stream that has its only replica there" // a recreated NatsCluster has lost their names
 	if known := observe.LastSeen(v.Cluster, name).UnreplicatedStreams; len(known) > 0 {
-		streams = msgfmt.Within(known, maxStreamListBytes) + ", and of " + streams
+		streams = msgfmt.Within(known, maxStreamListBytes) +
+			", and of any stream that was created there since it last responded"
 	}
 	return fmt.Sprintf("waiting for it to respond with JetStream up, so that its streams can move. Let its Pod start, "+
 		"for example by uncordoning its Node. If its volume is lost for good, run kubectl annotate natscluster %s -n %s "+

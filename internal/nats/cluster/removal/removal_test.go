@@ -381,6 +381,15 @@ func TestStoppedServerBlocksWithoutAnAcknowledgement(t *testing.T) {
 	}
 }
 
+func TestPromptWithoutRecordsWarnsOfEveryStream(t *testing.T) {
+	in := given(requested("q-3"), silent("q-3"), stuck(3))
+	in.Cluster.Status.Servers = nil
+	v := view{Input: in, server: in.Servers[3]}
+	if got := v.unreachable(); !strings.HasSuffix(got, "every stream that has its only replica there") {
+		t.Error(got)
+	}
+}
+
 func TestAcknowledgementNamesAPendingLoss(t *testing.T) {
 	kept := func(in *Input) { in.Cluster.Spec.Replicas, in.Surplus = 4, nil }
 	for name, tc := range map[string]struct {

@@ -215,10 +215,11 @@ func checkAuthToggle(in Input, servers observe.Servers) *Blocker {
 		if wanted {
 			change = "added, but " + server.Name + " has already started without it"
 		}
-		return &Blocker{
-			v1beta1.ReasonUnsupportedSpec,
-			"spec.auth was " + change + ". Delete and recreate the NatsCluster, which keeps its PVCs.",
+		advice := "Delete and recreate the NatsCluster, which keeps its PVCs."
+		if in.Inherited {
+			advice = "Restore the setting."
 		}
+		return &Blocker{v1beta1.ReasonUnsupportedSpec, "spec.auth was " + change + ". " + advice}
 	}
 	return nil
 }

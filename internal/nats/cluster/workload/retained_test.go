@@ -30,7 +30,11 @@ func TestRecreationWithOtherSettingsIsBlocked(t *testing.T) {
 			"would not use it",
 		},
 		"auth added": {server(0), wants(`{"cluster":{},"jetstream":{},"system_account":"A"}`), "spec.auth was added"},
-		"route TLS":  {server(0), func(in *Input) { in.Routes = "other" }, "spec.routes.tls differs"},
+		"auth removed from inherited servers": {
+			server(0, config(`{"cluster":{},"jetstream":{},"system_account":"A"}`)),
+			func(in *Input) { in.Inherited = true }, "started with it. Restore the setting. If the edit is rejected",
+		},
+		"route TLS": {server(0), func(in *Input) { in.Routes = "other" }, "spec.routes.tls differs"},
 		"domain renamed": {
 			server(0, config(`{"cluster":{},"jetstream":{"domain":"a"}}`)),
 			wants(`{"cluster":{},"jetstream":{"domain":"b"}}`), "has the domain a",
