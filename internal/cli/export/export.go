@@ -16,6 +16,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // An Exporter collects manifests.
@@ -28,7 +29,8 @@ type Exporter struct {
 	// Manifests are the results, with each stream before its consumers.
 	Manifests []Manifest
 
-	taken map[string]bool
+	taken   map[string]bool
+	ownerID owner.ID
 }
 
 // A Manifest is an object without status.

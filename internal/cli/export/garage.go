@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 )
 
 var bucketKind = v1beta1.GroupVersion.WithKind(v1beta1.KindGarageBucket)
@@ -23,6 +25,7 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	e.ownerID = e.Session.OwnerID(ctx, garagecontroller.Owner, e.Session.Namespace)
 	managers, err := e.listBucketManagers(ctx)
 	ids, listErr := api.ListBucketIDs(ctx)
 	if err := cmp.Or(err, listErr); err != nil {
@@ -50,9 +53,12 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 }
 
 func (e *Exporter) addBucket(ctx context.Context, cluster, id string, observed adminapi.Bucket) error {
+	marked := marker.OfBucket(observed)
 	switch spec := bucket.SpecOf(observed); {
 	case observed.ID == "":
 		e.Skip("bucket "+id, "its settings are too large to read")
+	case marked.Holder != "" && !marked.IsFrom(e.ownerID):
+		e.Skip("bucket "+cmp.Or(spec.GlobalAlias, id), "an installation with another owner ID manages it")
 	case spec.GlobalAlias == "":
 		e.Skip("bucket "+id, "it has no global alias, and adopting it would add one")
 	case strings.HasPrefix(spec.GlobalAlias, "garage-rsv-"):

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -117,16 +118,26 @@ func writeSecret(
 func fingerprint(token string) string { return digest.Of(token)[:12] }
 
 func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
+	err := release(ctx, s, s.Live, token)
+	if apierrors.IsForbidden(err) && token.Status.SecretRef != nil { // a watched namespace is being deleted
+		return release(ctx, s, s.Client, token)
+	}
+	return err
+}
+
+func release(ctx context.Context, s *managed.Session, reader client.Reader, token *v1beta1.GarageAdminToken) error {
 	if token.Status.SecretRef == nil {
 		ref := secretRef(token)
 		live, err := s.ReadSecret(ctx, ref.Name)
-		if err != nil || s.Identity().Relation(token, live) == owner.Unrelated { // the Secret belongs to the user
+		if apierrors.IsForbidden(err) || err == nil && s.Identity().Relation(token, live) == owner.Unrelated {
+			return nil // the Secret belongs to the user, or is deleted with its namespace
+		} else if err != nil {
 			return err
 		}
 		token.Status.TokenID = fingerprint(string(live.Data[ref.Key]))
 	}
 	var clusters v1beta2.GarageClusterList
-	if err := s.Live.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
+	if err := reader.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
 		return fmt.Errorf("listing GarageClusters: %w", err)
 	}
 	clusters.Items = slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) })

@@ -49,7 +49,8 @@ func (s *syncer) removeOldAliases(ctx context.Context) error {
 		if old == s.alias() {
 			continue
 		}
-		if err := s.record(s.Garage.RemoveBucketAlias(ctx, adminapi.Alias{BucketID: s.observed.ID, Global: old})); err != nil {
+		alias := adminapi.Alias{BucketID: s.observed.ID, Global: old}
+		if err := s.record(s.Garage.RemoveBucketAlias(ctx, alias)); err != nil {
 			return err
 		}
 		s.Emit("AliasRemoved", "Removed the global alias %s", old)
@@ -67,7 +68,7 @@ func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucke
 	return &holders[0]
 }
 
-// isSwapping reports whether the bucket waits for a name in a cycle of renames, which ends only if one gives up its own.
+// isSwapping reports whether the bucket waits for a name in a cycle of renames, where one must give up its own first.
 func (s *syncer) isSwapping(ctx context.Context) bool {
 	next := s.bucket
 	for range maxSwap {

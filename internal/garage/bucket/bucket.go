@@ -139,7 +139,7 @@ func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
 		return verdict == owner.Held && s.hasIdentity(s.observed), nil
 	}
 	if verdict != owner.Held && verdict != owner.Unmarked {
-		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource holds the bucket")
+		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: the bucket has another holder")
 		return false, nil
 	}
 	return true, nil

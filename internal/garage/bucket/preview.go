@@ -120,14 +120,16 @@ func readForPreview(
 	return garage.GetBucket(ctx, id)
 }
 
-func previewChange(bucket *v1beta1.GarageBucket, identity owner.Identity, observed adminapi.Bucket) (steps preview.Steps) {
-	marked := marker.OfBucket(observed)
+func previewChange(
+	bucket *v1beta1.GarageBucket, identity owner.Identity, observed adminapi.Bucket,
+) (steps preview.Steps) {
+	marked, confirmed := marker.OfBucket(observed), bucket.Annotations[owner.AnnotationReclaim]
 	switch blocked := checkAdoption(bucket, observed); {
 	case bucket.Status.BucketID != "":
 	case marked.Identity == identity.Digest():
 		restoreJournal(bucket, observed)
 		steps.Add(preview.Adopt, "an earlier GarageBucket with this name left its bucket", bucket.Name)
-	case marked.Holder != "" && !marked.IsFrom(identity.ID) && bucket.Annotations[owner.AnnotationReclaim] != marked.Holder:
+	case marked.Holder != "" && !marked.IsFrom(identity.ID) && confirmed != marked.Holder:
 		return preview.Only(preview.Blocked, "An installation with another owner ID manages the bucket.")
 	case blocked != nil:
 		return preview.Only(preview.Blocked, blocked.Error())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	utilcache "k8s.io/apimachinery/pkg/util/cache"
@@ -23,6 +24,8 @@ import (
 const (
 	// clientLifetime is how long a token is reused before its Secret is read again.
 	clientLifetime = time.Minute
+	// lastClientLifetime is how long a token stays in use after the operator has lost the permission to read it.
+	lastClientLifetime = 10 * time.Minute
 	// failureMemory is how long other members are preferred over one that failed.
 	failureMemory = time.Hour
 )
@@ -64,7 +67,7 @@ func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Con
 			return Connection{}, fmt.Errorf("ManagementHandleReady of GarageCluster %s is not True", cluster.Name)
 		}
 		return p.open(fmt.Sprintf("%s/%d", cluster.UID, cluster.Generation), func() (*adminapi.Client, error) {
-			return Endpoint(ctx, p.live, p.transport, cluster)
+			return p.endpoint(ctx, cluster)
 		})
 	}
 	plan, err := render.Listeners(cluster)
@@ -92,6 +95,20 @@ func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Con
 	})
 	connection.HasFallback = len(serving) > 1
 	return connection, err
+}
+
+// endpoint keeps using the last token while a watched namespace is deleted, which removes the operator's Role before
+// the keys.
+func (p *Pool) endpoint(ctx context.Context, handle *v1beta2.GarageCluster) (*adminapi.Client, error) {
+	name := string(handle.UID) + handle.Spec.ConnectTo.AdminAPIEndpoint
+	api, err := Endpoint(ctx, p.live, p.transport, handle)
+	if last, known := p.clients.Get(name); known && apierrors.IsForbidden(err) {
+		return last.(*adminapi.Client), nil
+	}
+	if err == nil {
+		p.clients.Set(name, api, lastClientLifetime)
+	}
+	return api, err
 }
 
 // MarkFailed makes later connections prefer another member and read the token again.

@@ -24,7 +24,9 @@ const (
 
 // Region returns the region that S3 clients must sign for. External servers are asked for it. isVerified is true if
 // Garage answers at the target's S3 endpoint.
-func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (region string, isVerified bool, err error) {
+func (p *Pool) Region(
+	ctx context.Context, target Target, garage Connection,
+) (region string, isVerified bool, err error) {
 	declared := cmp.Or(target.DeclaredRegion(), defaultRegion)
 	if !target.IsExternal() {
 		return declared, false, nil

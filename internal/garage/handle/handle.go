@@ -1,7 +1,8 @@
 // Package handle keeps a GarageCluster with connectTo usable until its deleted GarageKeys are revoked.
 //
 // Deleting a namespace deletes the GarageCluster, the Secret with its admin token and the GarageKeys in any order.
-// While GarageKeys use the GarageCluster, it therefore has a finalizer, and so has a copy of the token.
+// While GarageKeys use the GarageCluster, it therefore has a finalizer, and so has a copy of the token. With
+// watchNamespaces, the copy has none, because the operator could not remove it after losing its Role.
 //
 // # Crash safety
 //
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -163,38 +165,52 @@ func (r reconciler) copyToken(ctx context.Context, cluster *v1beta2.GarageCluste
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
 		Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name),
 	}}
-	data := map[string][]byte{render.KeyAdminToken: []byte(token)}
 	err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret)
-	identity, isProtected := r.Applier.Identity(cluster), controllerutil.ContainsFinalizer(secret, finalizer)
-	switch {
-	case apierrors.IsNotFound(err):
-		secret.Finalizers, secret.Data = []string{finalizer}, data
+	if client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	if err == nil && !r.isCopy(secret, cluster.Name) {
+		return &apply.ForeignError{Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
+	}
+	fill := func(next *corev1.Secret) {
+		next.Data = map[string][]byte{render.KeyAdminToken: []byte(token)}
+		r.Applier.Identity(cluster).Mark(next)
+		metav1.SetMetaDataLabel(&next.ObjectMeta, "app.kubernetes.io/managed-by", r.Applier.Owner)
 		// A restored copy would keep its finalizer, even if the GarageCluster did not come back.
-		secret.Labels = map[string]string{
-			"app.kubernetes.io/managed-by": r.Applier.Owner, "velero.io/exclude-from-backup": "true",
-		}
-		identity.Mark(secret)
-		err = r.Client.Create(ctx, secret)
-	case err != nil:
-	case !isProtected && identity.Relation(cluster, secret) == owner.Unrelated:
-		err = &apply.ForeignError{Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
-	case !isProtected || !identity.IsMarked(secret) || string(secret.Data[render.KeyAdminToken]) != token:
-		_, err = apply.Patch(ctx, r.Client, secret, func(next *corev1.Secret) {
-			next.Data = data
-			identity.Mark(next)
+		metav1.SetMetaDataLabel(&next.ObjectMeta, "velero.io/exclude-from-backup", "true")
+		if r.IsNamespaced {
+			controllerutil.RemoveFinalizer(next, finalizer)
+		} else if next.DeletionTimestamp == nil {
 			controllerutil.AddFinalizer(next, finalizer)
-		})
+		}
+	}
+	want := secret.DeepCopy()
+	if fill(want); err != nil {
+		return r.Client.Create(ctx, want)
+	}
+	if !equality.Semantic.DeepEqual(want, secret) {
+		_, err = apply.Patch(ctx, r.Client, secret, fill)
 	}
 	return err
+}
+
+// isCopy reports whether the Secret is the token copy of the named GarageCluster in its namespace.
+func (r reconciler) isCopy(secret *corev1.Secret, name string) bool {
+	cluster := &metav1.ObjectMeta{Namespace: secret.Namespace, Name: name}
+	return controllerutil.ContainsFinalizer(secret, finalizer) ||
+		r.OwnerID.Of(v1beta2.KindGarageCluster, cluster).Relation(cluster, secret) != owner.Unrelated
 }
 
 func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) error {
 	secret, name := &corev1.Secret{}, client.ObjectKey{Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name)}
 	err := r.Live.Get(ctx, name, secret)
-	if err != nil || !controllerutil.ContainsFinalizer(secret, finalizer) {
+	if r.IsNamespaced && apierrors.IsForbidden(err) { // the copy is deleted with its namespace
+		return nil
+	}
+	if err != nil || !r.isCopy(secret, cluster.Name) {
 		return client.IgnoreNotFound(err)
 	}
-	// The finalizer identifies the copy, so it is removed last.
+	// The finalizer identifies the copies of earlier versions, so it is removed last.
 	if err = r.Applier.Delete(ctx, secret, apply.At(secret)); err == nil {
 		err = r.Live.Get(ctx, name, secret)
 	}

@@ -87,7 +87,7 @@ func (e editor) findOwn(ctx context.Context, inSecret string, after time.Time) (
 // takeBack makes the GarageKey the holder of a key with its identity, and rebuilds the status from the marker. It
 // returns ErrStale, so that the next reconcile starts with the revocations.
 func (e editor) takeBack(ctx context.Context, id string) error {
-	unlock := e.Inventory.TryLock(e.Identity())
+	unlock := e.Inventory.TryLock(id)
 	if unlock == nil {
 		return resource.ErrStale
 	}

@@ -102,13 +102,13 @@ func (i *Inventory) LastMarked(identity owner.Identity) time.Time {
 	return at
 }
 
-// TryLock keeps a resource from taking back a key while that key is revoked as an orphan. It returns nil if the
-// identity is already locked.
-func (i *Inventory) TryLock(identity owner.Identity) (unlock func()) {
-	if _, taken := i.locked.LoadOrStore(identity, true); taken {
+// TryLock keeps a resource from taking back a key while that key is revoked as an orphan. It returns nil if the key is
+// already locked.
+func (i *Inventory) TryLock(id string) (unlock func()) {
+	if _, taken := i.locked.LoadOrStore(id, true); taken {
 		return nil
 	}
-	return func() { i.locked.Delete(identity) }
+	return func() { i.locked.Delete(id) }
 }
 
 // WithMarkerKey calls write with the ID of the key whose local aliases mark buckets. It creates that key if necessary,

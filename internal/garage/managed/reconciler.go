@@ -29,6 +29,8 @@ import (
 type Env struct {
 	resource.Env
 	Services
+	// IsNamespaced is true if the operator has a Role in each namespace, which it loses when that namespace is deleted.
+	IsNamespaced bool
 }
 
 // Services are the dependencies that are specific to Garage.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
@@ -72,10 +74,24 @@ func (s *Session) connect(
 
 // ClusterGone returns an error if the GarageCluster will not become usable again, so that a deletion must not wait.
 func (s *Session) ClusterGone(ctx context.Context, cluster v1beta1.ObjectReference) error {
-	if _, err := connect.Find(ctx, s.Live, Locate(s.object, cluster)); errors.Is(err, connect.ErrClusterGone) {
+	_, err := connect.Find(ctx, s.Live, Locate(s.object, cluster))
+	if apierrors.IsForbidden(err) {
+		_, err = connect.Find(ctx, s.Client, Locate(s.object, cluster))
+	}
+	if errors.Is(err, connect.ErrClusterGone) {
 		return err
 	}
 	return nil
+}
+
+// CheckCurrent returns an error if the object has changed on the API server. Deleting a watched namespace removes the
+// operator's Role first, and leaves it only the permission to patch.
+func (s *Session) CheckCurrent(ctx context.Context) error {
+	err := s.Session.CheckCurrent(ctx)
+	if apierrors.IsForbidden(err) {
+		_, err = apply.Patch[client.Object](ctx, s.Client, s.object, func(client.Object) {}, client.DryRunAll)
+	}
+	return err
 }
 
 // Skippable adds the way out to an error that blocks a deletion.

@@ -92,7 +92,9 @@ func (b Bucket) Settings() (managed []string) {
 
 // Aliases returns those of the bucket's global aliases that the resource manages.
 func (b Bucket) Aliases(bucket adminapi.Bucket) []string {
-	return slices.DeleteFunc(slices.Clone(bucket.GlobalAliases), func(alias string) bool { return short(alias) != b.alias })
+	return slices.DeleteFunc(slices.Clone(bucket.GlobalAliases), func(alias string) bool {
+		return short(alias) != b.alias
+	})
 }
 
 // FindBucket returns the ID of the bucket that carries the identity, or "". If the resource has retained several, it is

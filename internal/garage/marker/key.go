@@ -52,7 +52,9 @@ func (k Key) Name(label string) string {
 			fields = append(fields, name)
 		}
 	}
-	values := map[string]string{"grants": string(k.Grants), "revision": url.QueryEscape(k.Revision), "previous": k.Previous}
+	values := map[string]string{
+		"grants": string(k.Grants), "revision": url.QueryEscape(k.Revision), "previous": k.Previous,
+	}
 	if !k.Expiration.IsZero() {
 		values["expiry"] = strconv.FormatInt(k.Expiration.Unix(), 10)
 	}

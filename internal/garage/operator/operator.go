@@ -79,7 +79,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 		return errors.Join(
 			reconciler.Setup(mgr, options.Controller()),
 			conversion.Setup(mgr, options.Controller()),
-			SetupResources(ctx, mgr, options.Controller(), reconciler, settings.driftPeriod),
+			SetupResources(ctx, mgr, options.Controller(), reconciler, settings.driftPeriod, options.WatchNamespaces...),
 		)
 	})
 }

@@ -44,9 +44,10 @@ func Cached() map[client.Object]cache.ByObject {
 // recorders as clusters. driftPeriod is the interval between requests to Garage for an unchanged bucket or key.
 func SetupResources(
 	ctx context.Context, mgr ctrlmanager.Manager, options controller.Options, clusters *garagecontroller.Reconciler,
-	driftPeriod time.Duration,
+	driftPeriod time.Duration, watchNamespaces ...string,
 ) error {
 	env := managed.Env{
+		IsNamespaced: len(watchNamespaces) > 0,
 		Env: resource.Env{
 			Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
 			Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),

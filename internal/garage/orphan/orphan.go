@@ -160,7 +160,11 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 	if err != nil {
 		return err
 	}
-	s.pending = nil
+	since := map[string]time.Time{}
+	for _, key := range all {
+		since[key.ID] = s.since[key.ID]
+	}
+	s.pending, s.since = nil, since
 	for _, key := range all {
 		if marker.OfKey(key).Identity.ID != s.OwnerID.Of("", s.target.Cluster).ID {
 			continue
@@ -193,7 +197,9 @@ func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.K
 	if client.IgnoreNotFound(err) != nil { // the namespace may belong to another installation
 		return policy.OrphanIgnore
 	}
-	isManaged := slices.Contains(managed.KeyIDs(&resource), key.ID)
+	// The holder tells whether an imported ID in the status refers to this cluster.
+	isManaged := slices.Contains(managed.KeyIDs(&resource), key.ID) &&
+		(!marked.Imported || marked.Holder == marker.Holder(&resource))
 	if isManaged {
 		delete(s.since, key.ID)
 	} else {
@@ -210,7 +216,7 @@ func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.K
 // act decides again without the cache, while no GarageKey can take the key back.
 func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 	cluster, identity := s.target.Cluster, marker.OfKey(key).Identity
-	unlock := s.Inventory.TryLock(identity)
+	unlock := s.Inventory.TryLock(key.ID)
 	if unlock == nil {
 		return fmt.Errorf("GarageKey %s/%s is taking back its key", identity.Namespace, identity.Name)
 	}

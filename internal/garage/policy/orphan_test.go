@@ -8,17 +8,17 @@ import (
 
 func TestDecideOrphan(t *testing.T) {
 	const late = OrphanGrace
-	local := marker.Key{Local: true}
+	local, retained := marker.Key{Local: true}, marker.Key{Local: true, Retained: true}
 	for name, c := range map[string]struct {
 		orphan Orphan
 		want   OrphanAction
 	}{
-		"managed":            {Orphan{Marker: local, IsLocal: true, HasResource: true, IsManaged: true, Age: late}, OrphanIgnore},
+		"managed":            {Orphan{Marker: local, IsLocal: true, IsManaged: true, Age: late}, OrphanIgnore},
 		"in grace":           {Orphan{Marker: local, IsLocal: true, Age: late - 1}, OrphanWait},
 		"after grace":        {Orphan{Marker: local, IsLocal: true, Age: late}, OrphanDisable},
 		"blocked resource":   {Orphan{Marker: local, IsLocal: true, HasResource: true, Age: late}, OrphanDisable},
 		"already disabled":   {Orphan{Marker: local, IsLocal: true, IsExpired: true, Age: late}, OrphanIgnore},
-		"retained":           {Orphan{Marker: marker.Key{Local: true, Retained: true}, IsLocal: true, Age: late}, OrphanIgnore},
+		"retained":           {Orphan{Marker: retained, IsLocal: true, Age: late}, OrphanIgnore},
 		"seen by a handle":   {Orphan{Marker: local, Age: late}, OrphanReport},
 		"issued by a handle": {Orphan{IsLocal: true, Age: late}, OrphanReport},
 		"reported":           {Orphan{IsReported: true, Age: late}, OrphanIgnore},

@@ -61,10 +61,12 @@ type fixture struct {
 	namespace string
 	// watched has the operator's namespaces. The first contains the GarageCluster.
 	watched []string
-	user    *rest.Config
-	server  *realgarage.Server
-	admin   *adminapi.Client
-	web     string
+	// namespaced is nil unless the operator knows that it has only Roles.
+	namespaced []string
+	user       *rest.Config
+	server     *realgarage.Server
+	admin      *adminapi.Client
+	web        string
 	// log receives the operator's events and actions. It is optional.
 	log   logr.Logger
 	clock *shiftedClock
@@ -78,12 +80,13 @@ func (c *shiftedClock) Now() time.Time { return time.Now().Add(time.Duration(c.o
 func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 // newFixture creates the namespaces and a user with the chart's RBAC permissions.
-func newFixture(t *testing.T, tenants int) *fixture {
+func newFixture(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule) *fixture {
 	t.Helper()
 	f := &fixture{T: t, WithT: gomega.NewWithT(t), env: env.Start(t), clock: &shiftedClock{}}
 	f.SetDefaultEventuallyTimeout(2 * time.Minute)
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
+	clusterWide = append(clusterWide, moreClusterWide...)
 	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}, &rbacv1.Role{
 		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}, // the operator's namespace
 		Rules: []rbacv1.PolicyRule{
@@ -134,7 +137,7 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 			DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "garage-operator", ResyncPeriod: time.Second,
 		}
 		return errors.Join(clusters.Setup(mgr, options),
-			operator.SetupResources(f.Context(), mgr, options, clusters, time.Hour))
+			operator.SetupResources(f.Context(), mgr, options, clusters, time.Hour, f.namespaced...))
 	})
 }
 

@@ -97,7 +97,8 @@ func TestTenantTakesBackItsBucket(t *testing.T) {
 	f.Eventually(func() int64 { return f.observed("photos").Objects }).Should(gomega.BeEquivalentTo(1))
 	alice.deleteAndWait(bucketKind, "photos")
 	alice.apply(bucketKind, "photos", "bucketId: %q, globalAlias: pictures, quotas: {maxObjects: 9}, "+rule, id, 1)
-	f.Expect(alice.await(bucketKind, "photos", v1beta1.ReasonAdoptionBlocked)).To(gomega.ContainSubstring("spec.lifecycle"))
+	f.Expect(alice.await(bucketKind, "photos", v1beta1.ReasonAdoptionBlocked)).
+		To(gomega.ContainSubstring("spec.lifecycle"))
 	f.Expect(f.observed("pictures")).To(gomega.And(
 		gomega.HaveField("GlobalAliases", gomega.HaveLen(1)), gomega.HaveField("Website.Enabled", false),
 		gomega.HaveField("Lifecycle", gomega.BeEmpty()), gomega.HaveField("Quotas.MaxObjects", gomega.Not(gomega.BeNil())),

@@ -7,10 +7,15 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -86,8 +91,10 @@ func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 	f.Eventually(create).
 		WithArguments(grantKind, "from: [{kind: GarageKey, namespace: apps}, {kind: GarageAdminToken, namespace: apps}]").
 		Should(gomega.ContainSubstring("GarageAdminToken have no effect"))
-	f.Expect(create(keyKind, cluster+"secretTemplate: {bucketNameKey: b}")).To(gomega.ContainSubstring("bucketNameKey has no"))
-	f.Expect(create(bucketKind, cluster+"website: {indexDocument: a}")).To(gomega.ContainSubstring("website.enabled is not"))
+	f.Expect(create(keyKind, cluster+"secretTemplate: {bucketNameKey: b}")).
+		To(gomega.ContainSubstring("bucketNameKey has no"))
+	f.Expect(create(bucketKind, cluster+"website: {indexDocument: a}")).
+		To(gomega.ContainSubstring("website.enabled is not"))
 	for kind, spec := range map[string]string{
 		keyKind:    cluster + "secretTemplate: {includeBucketName: true, bucketNameKey: b, hostKey: h}",
 		bucketKind: cluster + "website: {enabled: true, indexDocument: a}", grantKind: allTenants,
@@ -95,4 +102,65 @@ func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 	} {
 		f.Expect(create(kind, spec)).To(gomega.BeEmpty(), kind)
 	}
+}
+
+// With watchNamespaces, deleting a namespace removes the operator's Role before the resources.
+func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
+	t.Parallel()
+	const tokenKind = v1beta1.KindGarageAdminToken
+	remaining, _ := env.ControllerRules(t, "holdfast-garage", "garage-operator-finalizers")
+	f := newFixture(t, 1, append(remaining,
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"namespaces"}, Verbs: []string{"get"}})...)
+	f.namespaced = f.watched
+	f.startOperator(nil, nil)
+	f.startServer()
+	f.apply(grantKind, "tenants", allTenants)
+	f.apply(tokenKind, "unused", "")
+	f.await(tokenKind, "unused", v1beta1.ReasonTokenNotUsed)
+	tenant := f.tenant(1)
+	for _, in := range []*fixture{tenant, f} {
+		in.ready(bucketKind, in.namespace, "deletionPolicy: Delete")
+		in.ready(keyKind, "app", "")
+	}
+	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).Should(gomega.HaveLen(1))
+	operator, err := client.New(f.user, client.Options{})
+	f.must(err)
+
+	for _, in := range []*fixture{tenant, f} {
+		f.must(f.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: in.namespace}}))
+		f.must(f.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(in.namespace)))
+		f.Eventually(operator.Get).
+			WithArguments(t.Context(), client.ObjectKey{Namespace: in.namespace, Name: "app"}, &corev1.Secret{}).
+			Should(failWith("forbidden"))
+		f.must(f.env.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(in.namespace)))
+		in.deleteAndWait(bucketKind, in.namespace)
+		f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(in.namespace)))
+		in.deleteAndWait(keyKind, "app")
+	}
+	f.deleteAndWait(tokenKind, "unused")
+	f.awaitGone(clusterKind, "garage")
+	f.Expect(f.exists("Secret", connect.TokenCopy("garage"))).To(gomega.BeFalse())
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.BeEmpty())
+	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
+}
+
+func TestRestoredAdminTokenIsKept(t *testing.T) {
+	t.Parallel()
+	const kind = v1beta1.KindGarageAdminToken
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.apply(clusterKind, "garage", "storage: {replicas: 0}, admin: {adminTokenSecretRef: {name: admin}}")
+	f.apply(kind, "admin", "")
+	f.await(kind, "admin", v1beta1.ReasonTokenReady)
+	before := f.secret("admin")
+	stop()
+	f.restore(f.lose("Secret", "admin"))
+	f.restore(f.lose(kind, "admin"))
+	f.delete(kind, "admin") // before it has a status
+	f.startOperator(nil, nil)
+	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
+	f.patch(f.object(kind, "admin"), `{"metadata":{"finalizers":null}}`)
+	f.apply(kind, "admin", "")
+	f.await(kind, "admin", v1beta1.ReasonTokenReady)
+	f.Expect(f.secret("admin")).To(gomega.Equal(before))
 }

@@ -85,7 +85,10 @@ func TestInspectsAndExportsGarage(t *testing.T) {
 	f.plan(exported, "Adopt")
 	f.must(f.apply(exported))
 	f.await("status", 0, "GarageBucket 1/1")
-	f.Expect(f.admin().GetBucketByAlias(t.Context(), "www.example")).To(gomega.Equal(bucket))
+	adopted, err := f.admin().GetBucketByAlias(t.Context(), "www.example")
+	f.must(err)
+	adopted.Markers = nil
+	f.Expect(adopted).To(gomega.Equal(bucket))
 	f.expect("export garage/garage", 0, "skipped bucket www.example")
 }
 
@@ -123,6 +126,14 @@ func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	f.await("plan --server-side --field-manager user -f "+f.file(data("lifecycle: {rules: [{id: a, expirationDays: 1}]}")),
 		cli.ExitLoss, "up to 1 object of bucket data")
 	f.expect("plan --server-side --field-manager user -f "+f.file(data("quotas: {maxObjects: 5}")), 0, "Update")
+
+	retained := manifest("GarageKey", "kept", cluster+"deletionPolicy: Retain")
+	f.must(f.apply(retained))
+	f.await("status", 0, "GarageKey 2/2")
+	f.must(f.env.Client.Delete(t.Context(), get(f, "kept", &garagev1beta1.GarageKey{})))
+	f.must(f.env.Client.Delete(t.Context(), get(f, "other", &garagev1beta1.GarageBucket{})))
+	f.await("plan -f "+f.file(retained+manifest("GarageBucket", "other", cluster)), 0,
+		"an earlier GarageKey with this name", "an earlier GarageBucket with this name")
 	f.expect("plan -f "+f.file(manifest("GarageKey", "app", cluster+"rotation: {revision: a}")),
 		cli.ExitLoss, "key "+app.AccessKey)
 }
