@@ -55,7 +55,7 @@ func (p *Pool) Region(
 func (p *Pool) probe(ctx context.Context, endpoint string) string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/", http.NoBody)
 	if err != nil {
 		return ""
 	}

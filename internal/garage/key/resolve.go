@@ -75,6 +75,7 @@ func (e editor) declareOffline(ctx context.Context) declaration {
 func (r *resolver) declare(ctx context.Context) declaration {
 	r.access, r.undecided = policy.Access{}, policy.Access{}
 	var unresolved v1beta1.Permissions
+	arrived := r.arrivedBuckets(ctx)
 	for i, entry := range r.key.Spec.BucketPermissions {
 		id, name, err := r.resolveBucket(ctx, entry)
 		switch r.note(err); {
@@ -102,26 +103,38 @@ func (r *resolver) declare(ctx context.Context) declaration {
 		}
 	}
 	r.keepCandidates(ctx, unresolved)
-	r.keepWhileRestoring(ctx)
+	r.keepWhileRestoring(arrived)
 	return r.declaration
 }
 
 // restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
 const restorePatience = 30 * time.Second
 
+// arrivedBuckets reports which journalled buckets have a GarageBucket, or returns nil unless the key was just taken
+// back. It must run before the references are resolved, or a GarageBucket could arrive unseen in between.
+func (r *resolver) arrivedBuckets(ctx context.Context) map[string]bool {
+	if at := r.key.Status.ReclaimedAt; at == nil || r.Clock.Since(at.Time) >= restorePatience {
+		return nil
+	}
+	arrived := map[string]bool{}
+	for _, entry := range r.key.Status.ManagedGrants {
+		managers, _ := r.ListBuckets(ctx, managed.WithBucketID(entry.BucketID))
+		arrived[entry.BucketID] = slices.ContainsFunc(managers, isCreated)
+	}
+	return arrived
+}
+
 // keepWhileRestoring leaves access undecided if a GarageBucket or a grant that declares it may still arrive. A restore
 // creates objects in any order, and must not interrupt running clients.
-func (r *resolver) keepWhileRestoring(ctx context.Context) {
-	at := r.key.Status.ReclaimedAt
-	if at == nil || r.Clock.Since(at.Time) >= restorePatience {
+func (r *resolver) keepWhileRestoring(arrived map[string]bool) {
+	if arrived == nil {
 		return
 	}
 	needsGrant := isDenied(r.blocked) || r.isDeniedToBucket
 	for id, entry := range r.obsolete(r.key) {
-		managers, _ := r.ListBuckets(ctx, managed.WithBucketID(id))
-		if needsGrant || !slices.ContainsFunc(managers, isCreated) {
+		if needsGrant || !arrived[id] {
 			r.undecided.Add(id, entry.Permissions, entry.LocalAliases...)
-			r.RequeueAfter(restorePatience - r.Clock.Since(at.Time))
+			r.RequeueAfter(restorePatience - r.Clock.Since(r.key.Status.ReclaimedAt.Time))
 			r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The key has access that nothing declares yet. "+
 				"It is revoked unless its GarageBucket arrives within %s of status.reclaimedAt.", restorePatience))
 		}
