@@ -4,6 +4,8 @@ package garageresources
 
 import (
 	"bytes"
+	"errors"
+	"os"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -12,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -108,7 +111,11 @@ func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
 	t.Parallel()
 	const tokenKind = v1beta1.KindGarageAdminToken
-	remaining, _ := env.ControllerRules(t, "holdfast-garage", "garage-operator-finalizers")
+	var remaining []rbacv1.PolicyRule
+	rules, err := os.ReadFile("../../../charts/holdfast-garage/files/finalizers/garage-operator.yaml")
+	if err := errors.Join(err, yaml.UnmarshalStrict(rules, &remaining)); err != nil {
+		t.Fatal(err)
+	}
 	f := newFixture(t, 1, append(remaining,
 		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"namespaces"}, Verbs: []string{"get"}})...)
 	f.namespaced = f.watched
