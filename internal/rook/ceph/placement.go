@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -18,6 +19,8 @@ type Placement struct {
 	Buckets map[int]Bucket
 	// BackfillFull is the fraction of its size above which an OSD accepts no backfill.
 	BackfillFull float64
+	// NoDown is true if the nodown flag is set anywhere. An OSD that has failed can then still be listed as up.
+	NoDown bool
 }
 
 // An OSD is the state and utilization of one OSD. The sizes are zero if the OSD does not report them.
@@ -147,7 +150,22 @@ type osdDump struct {
 		OSD, Up, In int
 		UpFrom      int `json:"up_from"`
 		DownAt      int `json:"down_at"`
+		State       []string
 	}
+	Flags      []string        `json:"flags_set"`
+	NodeFlags  json.RawMessage `json:"crush_node_flags"`
+	ClassFlags json.RawMessage `json:"device_class_flags"`
+}
+
+// hasFlag reports whether the cluster, an OSD, a CRUSH node or a device class has the flag.
+func (d osdDump) hasFlag(flag string) bool {
+	for _, osd := range d.OSDs {
+		if slices.Contains(osd.State, flag) {
+			return true
+		}
+	}
+	return slices.Contains(d.Flags, flag) ||
+		strings.Contains(string(d.NodeFlags)+string(d.ClassFlags), strconv.Quote(flag))
 }
 
 type usageRow struct {
@@ -188,6 +206,7 @@ func (c Client) Placement(ctx context.Context) (Placement, error) {
 	pools, err := dump.pools(crush, stats.PGs)
 	return Placement{
 		OSDs: dump.osds(df.Nodes), Pools: pools, Buckets: crush.buckets(), BackfillFull: dump.BackfillFull,
+		NoDown: dump.hasFlag("nodown"),
 	}, err
 }
 

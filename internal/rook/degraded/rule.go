@@ -49,7 +49,7 @@ type Verdict struct {
 // Required returns the number of complete replicas or shards that each PG of the pool must keep.
 func Required(pool ceph.Pool) int { return max(pool.MinSize, pool.K+1) }
 
-// Conflict returns a clause that names the other OSDs that prevent a degraded replacement, or "".
+// Conflict returns a clause that names the other OSDs or the flag that prevent a degraded replacement, or "".
 func (r Request) Conflict() string {
 	var replaced, absent []string
 	for _, id := range slices.Sorted(maps.Keys(r.OSDs)) {
@@ -64,10 +64,25 @@ func (r Request) Conflict() string {
 	switch {
 	case len(replaced) > 0:
 		return "the replacement of " + msgfmt.Names(replaced) + " must be completed or cancelled first"
-	case len(absent) > 0:
-		return msgfmt.Names(absent) + " must be up and in, or purged"
+	case r.NoDown:
+		return "the nodown flag can hide a failed OSD, and must be unset"
+	case len(absent) == 0:
+		return ""
+	case r.needsAbsentOSDs():
+		return msgfmt.Names(absent) + " must be up and in"
 	}
-	return ""
+	return msgfmt.Names(absent) + " must be up and in, or purged"
+}
+
+// needsAbsentOSDs reports whether the other OSDs that are down or out may have replicas that the rule depends on.
+func (r Request) needsAbsentOSDs() bool {
+	isAbsent := func(id int) bool { return id != r.OSD && (!r.OSDs[id].Up || !r.OSDs[id].In) }
+	for _, pool := range r.Pools {
+		if slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return slices.ContainsFunc(pg.Acting, isAbsent) }) {
+			return true
+		}
+	}
+	return !r.checkPGs().Allowed
 }
 
 // Check applies the rule to every PG of the cluster.
@@ -75,6 +90,10 @@ func (r Request) Check() Verdict {
 	if conflict := r.Conflict(); conflict != "" {
 		return Verdict{Refusal: conflict}
 	}
+	return r.checkPGs()
+}
+
+func (r Request) checkPGs() Verdict {
 	pending := ""
 	if osd, exists := r.OSDs[r.OSD]; !exists || r.Stopped && osd.Up {
 		pending = "Ceph has not marked the OSD down yet"

@@ -1,6 +1,7 @@
 package degraded_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -120,6 +121,45 @@ func TestRule(t *testing.T) {
 			tc.change(&request)
 		}
 		if got := describe(request.Check()); !strings.Contains(got, tc.want) || (got == "allowed") != (tc.want == "allowed") {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestNoDownFlagRefusesWhereverItIsSet(t *testing.T) {
+	for recorded, flagged := range map[string]string{
+		`"flags_set":[`:           `"flags_set":["nodown",`,
+		`"state":["exists","up"]`: `"state":["exists","nodown","up"]`,
+		`"crush_node_flags":{}`:   `"crush_node_flags":{"b":["nodown"]}`,
+		`"device_class_flags":{}`: `"device_class_flags":{"hdd":["noout","nodown"]}`,
+	} {
+		p, err := ceph.Client(func(ctx context.Context, args ...string) ([]byte, error) {
+			out, err := fake.Dead.Run(ctx, args...)
+			return []byte(strings.Replace(string(out), recorded, flagged, 1)), err
+		}).Placement(t.Context())
+		got := degraded.Request{Placement: p, OSD: 1}.Check()
+		if err != nil || !strings.Contains(got.Refusal, "nodown") {
+			t.Errorf("%s: got %+v, %v", flagged, got, err)
+		}
+	}
+}
+
+func TestPurgeIsAdvisedOnlyForAnOSDThatNoPGNeeds(t *testing.T) {
+	down := func(o *ceph.OSD) { o.Up = false }
+	for name, tc := range map[string]struct {
+		scenario fake.Scenario
+		change   change
+		want     string
+	}{
+		"one replica left": {fake.SecondDown, running, "osd.2 must be up and in"},
+		"PGs do not know":  {fake.Dead, osd(2, down), "osd.2 must be up and in"},
+		"out, but serving": {fake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "osd.2 must be up and in"},
+		"during recovery":  {fake.SurvivorBehind, osd(7, down), "osd.7 must be up and in"},
+		"not needed":       {fake.Dead, osd(7, down), "osd.7 must be up and in, or purged"},
+	} {
+		request := degraded.Request{Placement: placement(t, tc.scenario), OSD: 1}
+		tc.change(&request)
+		if got := request.Conflict(); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

@@ -115,7 +115,9 @@ func (in Input) waitForDrain() Plan {
 // obstacles returns sentences, each with a leading space, about what would delay the steps after the drain.
 func (in Input) obstacles() (text string) {
 	if in.Record.Uninspected {
-		text += " " + HungDisk(in.Record)
+		// The scan is not repeated until the stop, and the OSD's data may still be needed.
+		text += fmt.Sprintf(" A scan of the disks on %s timed out, and is repeated before the OSD is stopped. "+
+			"Do not remove the OSD's disk yet.", in.Record.Node)
 	}
 	if in.RookJob != "" {
 		text += fmt.Sprintf(" Rook's Job %s is running, and must end before the OSD is stopped.", in.RookJob)
@@ -188,11 +190,12 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 	if in.isCommitted() {
 		verdict.Overfull = verdict.Overfull || in.Record.KeepIn
 	}
-	in.Record.Degraded, in.Record.KeepIn = false, false
+	in.Record.Degraded = false
 	switch conflict := request.Conflict(); {
 	case in.OSD.AllowDegraded && conflict != "":
-		return in.refuse(conflict)
+		return in.refuse(conflict) // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
 	case !in.OSD.AllowDegraded || degraded.Shortfall(verdict) != "":
+		in.Record.KeepIn = false
 		return Plan{Record: in.Record, Action: in.restart(), Status: NoRoom(in.Record.OSD, verdict)}
 	}
 	in.Record.Degraded, in.Record.KeepIn = true, verdict.Overfull && in.Slot.In

@@ -141,6 +141,28 @@ func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {
 	}.check(t, cancelled)
 }
 
+func TestNoOutOutlastsAConflictButNotTheConsent(t *testing.T) {
+	cases{
+		"second OSD down":   {nil, None, ReasonBlocked},
+		"consent withdrawn": {func(in *Input) { in.OSD.AllowDegraded = false }, UnsetNoOut, ""},
+	}.check(t, func() Input {
+		in := requested()
+		all(consent, marked, see(fake.SiblingDead))(&in)
+		in.Record.Degraded, in.Record.KeepIn, in.Record.SetNoOut, in.Slot.NoOut = true, true, true, true
+		in.Placement.OSDs[2] = ceph.OSD{In: true, Weight: 1}
+		return in
+	})
+}
+
+func TestSlowScanDoesNotAdvisePullingADiskWithData(t *testing.T) {
+	for _, scenario := range []fake.Scenario{fake.Healthy, fake.SurvivorBehind} {
+		in := requested()
+		all(consent, marked, see(scenario))(&in)
+		in.Record.Uninspected = true
+		gomega.NewWithT(t).Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("Do not remove the OSD's disk yet."))
+	}
+}
+
 func TestDegradedReplacementEndsWithTheBackfill(t *testing.T) {
 	cases{
 		"backfilling":     {see(fake.Backfilling), None, ReasonBackfilling},

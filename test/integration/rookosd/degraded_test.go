@@ -140,7 +140,7 @@ func TestHungDiskDelaysOnlyTheStop(t *testing.T) {
 	f := newFixture(t)
 	f.diskHangs = true
 	f.request(encryptedOSD)
-	f.Expect(f.untilEvent(encryptedOSD, "Draining")).To(gomega.ContainSubstring("does not respond"))
+	f.Expect(f.untilEvent(encryptedOSD, "Draining")).To(gomega.ContainSubstring("timed out"))
 	f.Expect(f.untilEvent(encryptedOSD, "Blocked")).To(
 		gomega.ContainSubstring("does not respond, probably the OSD's (6 GB"))
 	f.expectNoChange()
