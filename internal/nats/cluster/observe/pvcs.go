@@ -25,8 +25,6 @@ type History struct {
 	// Version is the nats-server version that the server last reported. Minors are those that it may have run since.
 	Version string   `json:"version,omitempty"`
 	Minors  []string `json:"minors,omitempty"`
-	// Gateway is the digest of the gateway settings with which the server last ran.
-	Gateway string `json:"gateway,omitempty"`
 	// Adopted is true if the PVC came with unknown content, and no server has reported a version since.
 	Adopted bool `json:"adopted,omitempty"`
 	// Removal is the server's entry in status.removals. Spare is true if it is status.spareServer.

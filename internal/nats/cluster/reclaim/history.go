@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // restoreStatus adds to the status what an earlier incarnation recorded, and writes it.
@@ -118,15 +117,12 @@ func restoreRemoval(status *v1beta1.NatsClusterStatus, server string, entry v1be
 	}
 }
 
-// nextHistory returns the server's records after the observation. edited is true if its ConfigMap cannot be trusted.
-func nextHistory(snap observe.Snapshot, server observe.Server, edited bool) observe.History {
+// nextHistory returns the server's records after the observation.
+func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
 	cluster, next := snap.Cluster, server.History()
 	process, answers := snap.Settled.Servers[server.Name]
 	if answers && server.StatefulSet != nil && !snap.NeverReady() {
 		next.Version = process.Version
-		if server.ConfigMap != nil && !edited {
-			next.Gateway = workload.GatewayDigest([]byte(server.ConfigMap.Data[render.ConfigKey]))
-		}
 	}
 	next.Minors = nextMinors(cluster, server, next)
 	if entry := removal.Find(cluster.Status.Removals, server.Name); entry != nil || !server.Removed() {

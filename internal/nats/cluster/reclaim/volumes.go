@@ -54,7 +54,7 @@ func update(
 ) error {
 	cluster, before := snap.Cluster, holder.DeepCopyObject().(client.Object)
 	adopt := requested(cluster, holder)
-	history := nextHistory(snap, server, server.Edited(env.Applier))
+	history := nextHistory(snap, server)
 	annotations := map[string]string{}
 	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
 		history.Adopted = history.Version == "" && hasUnknownContent(cluster, server)

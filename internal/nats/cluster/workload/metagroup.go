@@ -144,8 +144,7 @@ func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
 	}
 	wanted := in.wantedMode().Gateway
 	switch {
-	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }),
-		len(running) == 0 && in.rejoins(servers):
+	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }):
 		return nil // unchanged, or the rollout has begun
 	case !in.JetStream || !in.mayHaveMetaGroup(servers):
 		return in.Supercluster.checkBridge(wanted.names())

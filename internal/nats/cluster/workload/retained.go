@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -155,22 +154,4 @@ func (c modeConfig) domain() string {
 		_ = json.Unmarshal(*c.JetStream, &jetstream) // an invalid value names no domain
 	}
 	return jetstream.Domain
-}
-
-// GatewayDigest identifies the clusters to which a server with the given configuration connects. It returns "" if there
-// is no gateway.
-func GatewayDigest(config []byte) string {
-	var mode modeConfig
-	if json.Unmarshal(config, &mode) != nil || mode.Gateway == nil {
-		return ""
-	}
-	return digest.Of(mode.Gateway)[:16]
-}
-
-// rejoins reports whether a recreated cluster has the gateways with which the servers last ran on its retained PVCs.
-func (in Input) rejoins(servers observe.Servers) bool {
-	wanted := GatewayDigest(in.Rendered.Servers[0].Config)
-	return wanted != "" && slices.ContainsFunc(servers, func(s observe.Server) bool {
-		return s.History().Gateway == wanted
-	})
 }
