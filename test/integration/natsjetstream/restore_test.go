@@ -128,6 +128,8 @@ func TestDisplacedResourceChangesAndDeletesNothing(t *testing.T) {
 
 	f.setMetadata("s", v1beta1.MetadataOwner, "copy")
 	f.await(o, "Ready=False/Displaced")
+	f.setMetadata("s", v1beta1.MetadataOwner, "", v1beta1.MetadataIdentity, "") // as a client's update does
+	f.edit(o, "maxMsgs: 6", "Displaced=True/Displaced", owner.AnnotationReclaim+"="+string(o.GetUID()))
 	f.remove(o)
 	f.Expect(f.stream("s")).NotTo(gomega.BeNil())
 }

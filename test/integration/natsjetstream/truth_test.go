@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
@@ -53,6 +54,21 @@ func (f *fixture) wipe(server *realnats.Server, stream string) {
 	f.Expect(dir).To(gomega.BeADirectory())
 	f.must(os.RemoveAll(dir))
 	f.must(server.Start())
+}
+
+func TestStreamWithoutALeaderIsNotReady(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t, 1)
+	f.serve(3, nil)
+	f.connect()
+	f.run(f.user, f.intercept)
+	stream := f.createSynced("Stream", "s", "replicas: 3")
+	for _, server := range f.servers[1:] {
+		f.must(server.Stop())
+	}
+	f.await(stream, "Ready=False/NoLeader")
+	f.must(f.servers[1].Start())
+	f.await(stream, "Ready=True")
 }
 
 func TestMirrorIsReadyOnlyWhileItsOriginAnswers(t *testing.T) {

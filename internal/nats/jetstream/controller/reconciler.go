@@ -29,7 +29,7 @@ const (
 	// watchInterval replaces a longer resync period for the streams that needsWatching selects.
 	watchInterval = time.Minute
 	// connectGrace is how long a mirror or source can be disconnected before that is reported. A new leader of the
-	// stream has to connect first.
+	// stream has to connect first. It also applies to a missing leader.
 	connectGrace = 5 * time.Second
 	// catchUpWindow is how long after a change the controller polls for replicas to become current.
 	catchUpWindow = 30 * time.Second
@@ -65,6 +65,8 @@ type memo struct {
 	immutable []string
 	// disconnected is when an origin was first seen disconnected, or zero if all are connected.
 	disconnected time.Time
+	// leaderless is when the object was first seen without a leader, or zero if it has one.
+	leaderless time.Time
 	// changed is the time of the last change on the server, and due the time of the next resync.
 	changed, due time.Time
 }

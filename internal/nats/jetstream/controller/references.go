@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
@@ -82,15 +83,25 @@ func ownedKey(r managed.Resource, created v1beta1.Timestamp) string {
 	return ownedPrefix + r.Spec.ServerName() + "/" + string(created)
 }
 
-// ownerExists reports whether a resource of any kind owns the object.
+// successorKey finds a recreated resource that has not taken back its object yet. It ignores the owner ID.
+func successorKey(i owner.Identity, object string) string {
+	return "successor/" + i.Kind + "/" + i.Namespace + "/" + i.Name + "/" + object
+}
+
+// ownerExists reports whether a resource of any kind owns the object, or is about to take it back.
 func (s *session) ownerExists(ctx context.Context, seen observation) (bool, error) {
 	if seen.marker.UID == s.UID() || seen.marker.Identity == s.identity.String() {
 		return seen.marker.UID == s.UID(), nil
 	}
-	key := cmp.Or(seen.marker.UID, ownedKey(s.Resource, seen.server.Created))
-	for _, k := range managed.Kinds {
-		if found, err := s.lookup(ctx, k, key); err != nil || len(found) > 0 {
-			return len(found) > 0, err
+	keys := []string{cmp.Or(seen.marker.UID, ownedKey(s.Resource, seen.server.Created))}
+	if marked, valid := owner.Parse(seen.marker.Identity); valid && marked.ID == s.identity.ID {
+		keys = append(keys, successorKey(marked, s.Spec.ServerName()))
+	}
+	for _, key := range keys {
+		for _, k := range managed.Kinds {
+			if found, err := s.lookup(ctx, k, key); err != nil || len(found) > 0 {
+				return len(found) > 0, err
+			}
 		}
 	}
 	return false, nil

@@ -154,6 +154,8 @@ func indexKeys(object client.Object) []string {
 	keys := []string{r.UID()}
 	if r.Status.Ownership.UID == r.UID() {
 		keys = append(keys, ownedKey(r, r.Status.Server.Created))
+	} else {
+		keys = append(keys, successorKey(owner.DefaultID.Of(r.Kind(), object), r.Spec.ServerName()))
 	}
 	for prefix, ref := range map[string]natsv1beta1.ObjectReference{"connection": r.ConnectionRef, "stream": r.StreamRef} {
 		namespace := ref.NamespaceFrom(object.GetNamespace())

@@ -9,7 +9,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
@@ -38,5 +40,28 @@ func TestRecreatedBucketWakesTheConsumersThatNameItsStream(t *testing.T) {
 	r := &reconciler{access: access.Connector{Client: cached}, kind: managed.Kind{List: &v1beta1.NatsConsumerList{}}}
 	if woken := r.dependents(t.Context(), recreated); len(woken) != 1 || woken[0].Name != "watcher" {
 		t.Errorf("woke %v", woken)
+	}
+}
+
+func TestRecreatedResourceOwnsItsStreamBeforeItTakesItBack(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := v1beta1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	rival := &v1beta1.NatsStream{}
+	rival.Name, rival.Namespace, rival.UID = "s", "b", "rival"
+	// A successor that holds an object already has another one than this.
+	for holds, want := range map[string]bool{"": true, "new": false} {
+		successor := &v1beta1.NatsStream{}
+		successor.Name, successor.Namespace, successor.UID, successor.Status.Ownership.UID = "s", "a", "new", holds
+		cached := unindexed{fake.NewClientBuilder().WithScheme(scheme).WithObjects(successor).Build()}
+		s := &session{
+			reconciler: &reconciler{access: access.Connector{Client: cached}},
+			Resource:   managed.View(rival), identity: owner.DefaultID.Of(v1beta1.KindNatsStream, rival),
+		}
+		marker := config.Marker{Ownership: v1beta1.Ownership{UID: "old"}, Identity: "default/NatsStream/a/s"}
+		if got, err := s.ownerExists(t.Context(), observation{marker: marker}); got != want || err != nil {
+			t.Errorf("successor holds %q: got %t, %v", holds, got, err)
+		}
 	}
 }

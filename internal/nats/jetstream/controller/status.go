@@ -22,26 +22,27 @@ var terminalReasons = []string{
 	v1beta1.ReasonImmutableField, v1beta1.ReasonRejected,
 }
 
-// eventRules report Synced, which has the most specific reason in every state but that of an unreachable origin.
+// eventRules report Synced, which has the most specific reason in every state but an outage of a synced object.
 func eventRules(previous, next []metav1.Condition) events.Rules {
 	if len(previous) == 0 && hasReason(next, v1beta1.ReasonMatchesSpec) {
 		return events.Rules{} // the Created, Adopted or Reclaimed event is enough
 	}
 	types := []string{v1beta1.ConditionSynced}
-	if hasReason(next, v1beta1.ReasonOriginUnreachable) ||
-		hasReason(previous, v1beta1.ReasonOriginUnreachable) && meta.IsStatusConditionTrue(next, v1beta1.ConditionReady) {
+	outages := []string{v1beta1.ReasonOriginUnreachable, v1beta1.ReasonNoLeader}
+	if hasReason(next, outages...) ||
+		hasReason(previous, outages...) && meta.IsStatusConditionTrue(next, v1beta1.ConditionReady) {
 		types = append(types, v1beta1.ConditionReady)
 	}
 	return events.Rules{Types: types, Warnings: append([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonConnectionNotFound, v1beta1.ReasonConnectionFailed,
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
 		v1beta1.ReasonSyncFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard, v1beta1.ReasonDisplaced,
-		v1beta1.ReasonConflict, v1beta1.ReasonValuesKept, v1beta1.ReasonOriginUnreachable,
+		v1beta1.ReasonConflict, v1beta1.ReasonValuesKept, v1beta1.ReasonOriginUnreachable, v1beta1.ReasonNoLeader,
 	}, terminalReasons...)}
 }
 
-func hasReason(conditions []metav1.Condition, reason string) bool {
-	return slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return c.Reason == reason })
+func hasReason(conditions []metav1.Condition, reasons ...string) bool {
+	return slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return slices.Contains(reasons, c.Reason) })
 }
 
 // report completes the status and schedules the next reconcile. p is nil after a successful sync.
@@ -50,6 +51,7 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 	next.Name, next.NextCheckTime = s.Spec.Name, nil
 	if s.seen.marker.UID == s.UID() {
 		next.Ownership = s.seen.marker.Ownership
+		s.RemoveConditions(v1beta1.ConditionDisplaced)
 	}
 	if s.seen.contents.IsEmptied(next.Server) {
 		next.Server.Emptied = new(true)
@@ -87,7 +89,9 @@ func (s *session) reportSynced() {
 	} else if s.memo.overridden != "" {
 		message = "The spec is applied, but the server overrides: " + s.memo.overridden + "."
 	}
-	s.reportReady(message)
+	if !s.reportNoLeader() {
+		s.reportReady(message)
+	}
 	switch {
 	case s.drift != "":
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, s.drift)
@@ -97,6 +101,26 @@ func (s *session) reportSynced() {
 	default:
 		s.SetCondition(v1beta1.ConditionSynced, true, reason, message)
 	}
+}
+
+// reportNoLeader sets Ready and returns true if the object has had no leader for longer than a brief election. Its
+// replicas still answer the controller's requests then, but none of a client.
+func (s *session) reportNoLeader() bool {
+	if s.seen.contents.Authoritative {
+		s.memo.leaderless = time.Time{}
+		return false
+	}
+	now := s.Clock.Now()
+	if s.memo.leaderless.IsZero() {
+		s.memo.leaderless = now
+	}
+	s.RequeueAfter(retryDelay(s.Resource, v1beta1.ConditionReady, now))
+	if now.Sub(s.memo.leaderless) < connectGrace && s.Ready().Reason != v1beta1.ReasonNoLeader {
+		return false
+	}
+	s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonNoLeader, "The "+s.Title()+" has no leader, so clients "+
+		"cannot use it. A majority of its replicas must be running and connected. Check the NATS servers.")
+	return true
 }
 
 // reportReady sets Ready after a successful sync. A stream that does not receive its origin's messages is not Ready.
@@ -123,6 +147,9 @@ func (s *session) reportReady(message string) {
 
 func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 	s.SetCondition(v1beta1.ConditionSynced, false, p.Reason, p.Message)
+	if p.Reason == v1beta1.ReasonDisplaced {
+		s.SetCondition(v1beta1.ConditionDisplaced, true, p.Reason, p.Message)
+	}
 	switch {
 	case slices.Contains(terminalReasons, p.Reason):
 		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonTerminal, p.Message)

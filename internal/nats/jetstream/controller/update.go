@@ -72,15 +72,14 @@ func (s *session) releaseSubjects(ctx context.Context, current config.Config, de
 	ref := s.ConnectionRef
 	key := "connection/" + ref.NamespaceFrom(s.key.Namespace) + "/" + ref.Name
 	err := s.Client.List(ctx, &streams, client.MatchingFields{index: key})
-	var kept []any
-	for _, subject := range current.Texts("subjects") {
-		if discard.Covers(desired, []string{subject}) || !slices.ContainsFunc(streams.Items, func(o v1beta1.NatsStream) bool {
-			return managed.View(&o).Ready().Reason == v1beta1.ReasonConflict && slices.Contains(o.Spec.Subjects, subject)
-		}) {
-			kept = append(kept, subject)
+	var wanted []string
+	for _, other := range streams.Items {
+		if other.UID != s.Object.GetUID() && managed.View(&other).Ready().Reason == v1beta1.ReasonConflict {
+			wanted = append(wanted, other.Spec.Subjects...)
 		}
 	}
-	if len(kept) < len(current.Texts("subjects")) {
+	subjects := current.Texts("subjects")
+	if kept := discard.Release(subjects, desired, wanted); !slices.Equal(kept, subjects) {
 		if _, err = s.api.Update(ctx, s.Spec.ServerName(), current.With(config.Config{"subjects": kept})); err == nil {
 			s.Events.Action(s.Object, nil, "Updated", "Update",
 				fmt.Sprintf("Released the subjects of %s that another NatsStream declares.", s.Title()))

@@ -147,3 +147,30 @@ func isSubset(subject, pattern string) bool {
 	}
 	return !goesOn || isSubset(rest, patternRest)
 }
+
+func overlaps(a, b string) bool {
+	first, restA, goesOnA := strings.Cut(a, ".")
+	second, restB, goesOnB := strings.Cut(b, ".")
+	switch {
+	case first == ">" || second == ">":
+		return true
+	case first != second && first != "*" && second != "*" || goesOnA != goesOnB:
+		return false
+	}
+	return !goesOnA || overlaps(restA, restB)
+}
+
+// Release returns the current subjects of a stream without those that overlap the wanted ones. Whatever both current
+// and desired match stays.
+func Release(current, desired, wanted []string) (kept []string) {
+	for _, subject := range current {
+		shared := slices.DeleteFunc(slices.Clone(desired), func(d string) bool { return !overlaps(subject, d) })
+		if slices.ContainsFunc(wanted, func(w string) bool { return overlaps(subject, w) }) &&
+			Covers([]string{subject}, shared) {
+			kept = append(kept, shared...)
+		} else {
+			kept = append(kept, subject)
+		}
+	}
+	return kept
+}

@@ -162,11 +162,23 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	return effect
 }
 
-// Expiry returns the messages that a lower maxAge removes at any later time, which StreamUpdate counts only if that is
-// soon.
-func Expiry(stream *jsapi.Info, desired config.Config) (effect Effect) {
-	if shortensAge(stream.Config, desired) {
-		effect.add("max_age", messages(stream, bound{count: stream.State.Messages})...)
+// Later returns the stored messages that an update exposes to removal at any later time: by a lower maxAge, which
+// StreamUpdate counts only if that is soon, or by evicting old messages where new ones were rejected.
+func Later(stream *jsapi.Info, desired config.Config) (effect Effect) {
+	current := stream.Config
+	if shortensAge(current, desired) {
+		effect.Fields = []string{"max_age"}
+	}
+	if current.Text("discard") == "new" &&
+		(evicts("max_msgs")(current, desired) || evicts("max_bytes")(current, desired)) {
+		effect.Fields = append(effect.Fields, "discard")
+	}
+	const perSubject = "discard_new_per_subject"
+	if current[perSubject] == true && desired[perSubject] != true && desired.Int("max_msgs_per_subject") > 0 {
+		effect.Fields = append(effect.Fields, changed(current, desired, "discard", perSubject)...)
+	}
+	if effect.Loss = messages(stream, bound{count: stream.State.Messages}); len(effect.Fields) == 0 || effect.Loss == nil {
+		return Effect{}
 	}
 	return effect
 }

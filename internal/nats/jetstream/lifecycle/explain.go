@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -21,7 +22,7 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 		return resource.Stalled(reason, "The %s had data and %s with: %s",
 			s.Title(), describeLoss(in.Object), s.annotateCommand(v1beta1.AnnotationRecreate, string(in.lossID())))
 	case v1beta1.ReasonDisplaced:
-		return resource.Stalled(reason, "%s", s.Identity.DisplacedMessage(s.Title(), printable(in.Object.Owner)))
+		return resource.Stalled(reason, "%s", s.Identity.DisplacedMessage(s.Title(), printable(cmp.Or(in.holder(), in.UID))))
 	case v1beta1.ReasonNotFound:
 		return resource.Waiting(reason, "The %s does not exist. To create it, set spec.adoptionPolicy to AdoptOrCreate.",
 			s.Title())
@@ -33,8 +34,9 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 	case v1beta1.ReasonImmutableField:
 		immutable := config.ImmutableChanges(s.Current.Config, s.Current.Config.With(declared))
 		if s.Status.Applied.Generation == 0 {
-			return resource.Stalled(reason, "The %s existed before this resource, and differs in %s. Remove these fields or "+
-				"set the server's values. Once the resource is Ready, spec.recreateOnImmutableChange lets you change them.",
+			return resource.Stalled(reason, "The %s existed before this resource, and differs in %s. Remove these fields, or "+
+				"set the server's values together with spec.recreateOnImmutableChange. Once the resource is Ready, that "+
+				"setting lets you change them.",
 				s.Title(), s.Spec.Compare(immutable, s.Current.Config))
 		}
 		return resource.Stalled(reason, "The server cannot update %s. Revert the change, or set "+

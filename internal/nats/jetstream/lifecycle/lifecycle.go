@@ -12,6 +12,8 @@ package lifecycle
 import (
 	"cmp"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -109,6 +111,10 @@ func Decide(in Input) Plan {
 }
 
 func (in Input) verdict() owner.Verdict {
+	if in.holder() == "" && in.Reclaim != in.UID &&
+		meta.IsStatusConditionTrue(in.Status.Conditions, v1beta1.ConditionDisplaced) {
+		return owner.Displaced // the copy restores a missing marker or object, unless it deleted the object on purpose
+	}
 	if in.Object == nil {
 		return owner.Unmarked
 	}
@@ -116,6 +122,14 @@ func (in Input) verdict() owner.Verdict {
 		Identity: in.Identity.String(), Holder: in.UID, MarkedIdentity: in.Object.Identity, MarkedHolder: in.Object.Owner,
 		HasHeld: in.wasOwner(), Reclaim: in.Reclaim,
 	}.Verdict()
+}
+
+// holder returns the UID in the marker, or "" if there is no marker or no object.
+func (in Input) holder() string {
+	if in.Object == nil {
+		return ""
+	}
+	return in.Object.Owner
 }
 
 // isMarked reports whether the marker names this resource or an earlier incarnation of it.

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -23,6 +25,8 @@ func TestDecide(t *testing.T) {
 	applied, restored, checked := owned, used, used
 	applied.Applied.Generation, restored.Ownership.UID, checked.Server.Checkpoint.Time = 1, "", "t3"
 	emptied := &Object{Owner: "me", Created: "t1", Emptied: true}
+	displaced := owned
+	displaced.Conditions = []metav1.Condition{{Type: v1beta1.ConditionDisplaced, Status: metav1.ConditionTrue}}
 	changed := &Object{Owner: "me", ImmutableChange: true}
 	for name, c := range map[string]struct {
 		in   Input
@@ -76,6 +80,9 @@ func TestDecide(t *testing.T) {
 		"displaced":                  {Input{Status: used, Adoption: either, Object: earlier}, block("Displaced")},
 		"displaced again":            {Input{Status: used, Reclaim: "y", Object: earlier}, block("Displaced")},
 		"reclaimed on request":       {Input{Status: used, Reclaim: "x", Object: earlier}, do(Update)},
+		"displaced, marker removed":  {Input{Status: displaced, Object: &Object{Created: "t1"}}, block("Displaced")},
+		"displaced, object deleted":  {Input{Status: displaced}, block("Displaced")},
+		"unmarked, reclaimed":        {Input{Status: displaced, Reclaim: "me", Object: &Object{Created: "t1"}}, do(Update)},
 		"another namespace":          {Input{Object: tenant}, block("ExistsUnowned")},
 		"another owner ID":           {Input{Adoption: either, Object: remote}, block("OwnedByOther")},
 		"handed over":                {Input{Adoption: either, Reclaim: "x", Object: remote}, do(Update)},

@@ -73,7 +73,8 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 		if err != nil {
 			return nil, "", err
 		}
-		reset = slices.DeleteFunc(reset, func(f string) bool { return slices.Contains(effect.Fields, f) })
+		harmful := slices.Concat(effect.Fields, discard.Later(s.Current, merge()).Fields)
+		reset = slices.DeleteFunc(reset, func(f string) bool { return slices.Contains(harmful, f) })
 	}
 	desired = merge()
 	stay := s.Spec.NonDefault(desired, removed)
@@ -82,8 +83,20 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 		kept = fmt.Sprintf("The %s keeps %s, because a reset would discard data or replicas, or NATS does not allow it",
 			s.Title(), s.Spec.Compare(stay, current))
 	}
-	marker.Fields = slices.Sorted(slices.Values(append(s.SetByUser(declared), stay...)))
+	marker.Fields = slices.Sorted(slices.Values(append(s.resettable(current, declared), stay...)))
 	return desired.OwnedBy(marker), kept, nil
+}
+
+// resettable returns the declared fields that are reset when they are removed. A backup of an adopting resource has the
+// fields that were filled in, and a restore makes them look like the user's. After taking an object back, a field
+// therefore counts only if it was recorded before or the resource changes its value.
+func (s State) resettable(current, declared config.Config) []string {
+	marker, fields := current.Owner(), s.SetByUser(declared)
+	if !marker.Reclaimed || s.AdoptionPolicy == v1beta1.AdoptionNever && marker.Origin == v1beta1.OriginCreated {
+		return fields
+	}
+	known := slices.Concat(marker.Fields, config.Differences(current, declared))
+	return slices.DeleteFunc(fields, func(f string) bool { return !slices.Contains(known, f) })
 }
 
 // checkConsent returns a problem unless an edit of the spec causes everything that the step discards.
@@ -98,7 +111,7 @@ func (s State) checkConsent(next Step, effect discard.Effect) error {
 	if next.Reclaims || applied.Generation == 0 {
 		applied, cause = v1beta1.AppliedSpec{}, "existed before this resource"
 		if len(effect.Fields) == 0 {
-			effect = discard.Expiry(s.Current, next.Desired)
+			effect = discard.Later(s.Current, next.Desired)
 		}
 	}
 	fields := effect.Drifted(applied, s.Current.Config)

@@ -119,7 +119,7 @@ func (r Resource) IsApplied() bool {
 // WasApplied is IsApplied for whichever generation was last reconciled.
 func (r Resource) WasApplied() bool {
 	ready := r.Ready()
-	return ready.Status == metav1.ConditionTrue ||
+	return ready.Status == metav1.ConditionTrue || ready.Reason == v1beta1.ReasonNoLeader ||
 		ready.Reason == v1beta1.ReasonOriginConnecting || ready.Reason == v1beta1.ReasonOriginUnreachable
 }
 

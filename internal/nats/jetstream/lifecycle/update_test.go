@@ -1,0 +1,66 @@
+package lifecycle
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+)
+
+// recreated returns a new NatsStream whose stream an earlier one has left with the given recorded fields.
+func recreated(t *testing.T, spec, server string, messages int64, fields ...string) State {
+	t.Helper()
+	stream, info := &v1beta1.NatsStream{}, &jsapi.Info{State: jsapi.State{Messages: messages}}
+	stream.Name, stream.UID = "s", "new"
+	if err := json.Unmarshal([]byte(spec), &stream.Spec); err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal([]byte(server), &info.Config); err != nil {
+		t.Fatal(err)
+	}
+	identity := owner.DefaultID.Of(v1beta1.KindNatsStream, stream)
+	info.Config = info.Config.OwnedBy(config.Marker{
+		Ownership: v1beta1.Ownership{UID: "old", Origin: v1beta1.OriginAdopted}, Identity: identity.String(), Fields: fields,
+	})
+	return State{Resource: managed.View(stream), Identity: identity, Current: info}
+}
+
+func TestRestoredSpecDoesNotRecordFilledInFields(t *testing.T) {
+	next, err := recreated(t, `{"adoptionPolicy": "Adopt", "subjects": ["a"], "maxMsgs": 9, "description": "d"}`,
+		`{"subjects": ["a"], "max_msgs": 5, "description": "d"}`, 1, "description").Next()
+	if got := next.Desired.Owner().Fields; err != nil || !slices.Equal(got, []string{"description", "max_msgs"}) {
+		t.Errorf("recorded %v, error %v", got, err)
+	}
+}
+
+func TestEvictionNeedsAnExplicitEdit(t *testing.T) {
+	const full = `{"discard": "new", "max_msgs": 10}`
+	for name, c := range map[string]struct {
+		spec, server string
+		messages     int64
+		kept         bool
+	}{
+		"full":              {`{"maxMsgs": 10}`, full, 10, true},
+		"empty":             {`{"maxMsgs": 10}`, full, 0, false},
+		"limit removed too": {`{}`, full, 10, false},
+		"per subject": {
+			`{"maxMsgsPerSubject": 1}`,
+			`{"discard": "new", "discard_new_per_subject": true, "max_msgs_per_subject": 1}`, 1, true,
+		},
+	} {
+		next, err := recreated(t, c.spec, c.server, c.messages, "discard", "discard_new_per_subject", "max_msgs").Next()
+		if err != nil || (next.Desired.Text("discard") == "new") != c.kept || (next.Kept != "") != c.kept {
+			t.Errorf("%s: got %v, kept %q, error %v", name, next.Desired, next.Kept, err)
+		}
+	}
+	_, err := recreated(t, `{"maxMsgs": 10, "discard": "Old"}`, full, 10).Next()
+	if resource.ReasonOf(err) != v1beta1.ReasonWouldDiscard {
+		t.Errorf("taking back with discard Old: %v", err)
+	}
+}
