@@ -14,6 +14,8 @@ const (
 	// AnnotationAcknowledgeLostData on a GarageNode, set to its node ID, lets the node continue on an empty data
 	// volume. The operator removes it when the blocks are restored.
 	AnnotationAcknowledgeLostData = "garage.rajsingh.info/acknowledge-lost-data"
+	// AnnotationAcknowledgeHistoryLost on a GarageCluster, set to its UID, clears the HistoryLost condition.
+	AnnotationAcknowledgeHistoryLost = "garage.rajsingh.info/acknowledge-history-lost"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
 	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
 	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.
@@ -23,6 +25,12 @@ const (
 	// LabelCycleSibling on a GarageNode is the UID of the GarageNode that it was created to replace.
 	LabelCycleSibling = "garage.rajsingh.info/cycle-sibling"
 )
+
+// ConditionHistoryLost is True if the safety records of an earlier GarageCluster are missing. It is absent otherwise.
+const ConditionHistoryLost = "HistoryLost"
+
+// ReasonRecordsMissing means that the disks were used before, but none has AnnotationDiskSettings.
+const ReasonRecordsMissing = "RecordsMissing"
 
 // ConditionStorageRecoveryReady is False while a disk or node is lost or being replaced. It is absent otherwise.
 const ConditionStorageRecoveryReady = "StorageRecoveryReady"

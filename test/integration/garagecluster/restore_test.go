@@ -247,6 +247,7 @@ func TestRestoreFromBackup(t *testing.T) {
 			l.restore(last...)
 			l.waitTakenBack(cluster, owner.DefaultID)
 			l.Expect(l.identities()).To(gomega.Equal(identities))
+			l.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionHistoryLost)).To(gomega.BeNil())
 			l.Expect(l.admin(render.PodName(onlyNode)).ListBucketIDs(t.Context())).To(gomega.ConsistOf(bucket.ID))
 			if c.withoutSecrets {
 				l.waitForEventReason(corev1.EventTypeWarning, "RPCSecretReplaced")
@@ -278,6 +279,50 @@ func TestRestoredPVCsAreAdoptedWithOneCommand(t *testing.T) {
 		"persistentvolumeclaim/data-garage-storage-0-0", "persistentvolumeclaim/metadata-garage-storage-0-0"))
 	l.waitTakenBack(cluster, owner.DefaultID)
 	expectReadable()
+
+	l.waitForReason(cluster, v1beta2.ConditionHistoryLost, v1beta2.ReasonRecordsMissing)
+	command := strings.Fields(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionHistoryLost).Message)
+	l.Expect(l.annotate(&v1beta2.GarageCluster{}, clusterName, command[len(command)-1])).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) *metav1.Condition {
+		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		return meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionHistoryLost)
+	}).Should(gomega.BeNil())
+}
+
+func TestRecreatedClusterRefusesAnOlderImage(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster(oneNode)
+	l.waitReady(cluster)
+	l.Eventually(func() string {
+		return l.pvcs()[render.MetadataPVCName(onlyNode)].Annotations[v1beta2.AnnotationDiskSettings]
+	}).Should(gomega.ContainSubstring(`"version"`))
+	l.deleteAndWait(cluster)
+	l.waitDeleted()
+	cluster.Spec.Image = "dxflrs/garage:v2.0.0"
+	l.restore(cluster)
+	l.waitForAdvice(cluster, "was written by Garage")
+	l.Expect(l.podUIDs()).To(gomega.BeEmpty())
+}
+
+// A restored StatefulSet starts its Pod even though the operator changes nothing.
+func TestSuspendedRestoreKeepsTheNodeID(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster(oneNode)
+	l.waitReady(cluster)
+	identities, children := l.identities(), l.children()
+	l.Eventually(func() string {
+		return l.pvcs()[render.MetadataPVCName(onlyNode)].Annotations[v1beta2.AnnotationDiskSettings]
+	}).Should(gomega.ContainSubstring(identities[onlyNode]))
+	l.deleteAndWait(cluster)
+	l.waitDeleted()
+	for name := range l.pvcs() {
+		l.kubelet.EmptyClaim(name)
+	}
+	cluster.Spec.Maintenance.Suspended = new(true)
+	l.restore(append(children, cluster)...)
+	l.Eventually(l.identities).Should(gomega.Equal(identities))
 }
 
 // A restore that brings back the PVCs without their content must not look like a new, empty cluster.

@@ -91,7 +91,12 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 		return
 	}
 	holders, ok := r.restoreHistory(ctx, objects, retained)
-	if !ok || !r.observeMembers(ctx) || !r.out.proceed(disksettings.Record(ctx, r.env, r.snap.Cluster, holders)) {
+	if !ok || !r.observeMembers(ctx) {
+		return
+	}
+	incomplete := disksettings.HistoryLost(r.snap, holders)
+	r.out.report.HistoryLost = &incomplete
+	if !r.out.proceed(disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)) {
 		return
 	}
 	volumes, ok := r.expandPVCs(ctx)
@@ -133,7 +138,8 @@ func (r *reconciliation) keepServing(ctx context.Context) bool {
 		}
 		r.snap.Plan = plan
 	}
-	if r.snap.Processes == nil && !r.observeMembers(ctx) {
+	if r.snap.Processes == nil &&
+		(!r.out.proceed(workload.RestoreRunningNodes(ctx, r.env, r.snap)) || !r.observeMembers(ctx)) {
 		return false
 	}
 	return r.connectPeers(ctx) && r.out.proceed(r.syncServiceMembership(ctx))
@@ -201,7 +207,7 @@ func (r *reconciliation) checkDiskSettings(
 	if err != nil {
 		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}
-	holders = append(holders, r.pools.SettingsHolders()...)
+	holders = append(holders, r.pools.SettingsHolders(r.snap.Plan)...)
 	if err := disksettings.Foreign(holders, r.env.Applier.Identity(r.snap.Cluster)); err != nil {
 		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}

@@ -39,7 +39,7 @@ var (
 				v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
-				v1beta2.ConditionStorageRecoveryReady,
+				v1beta2.ConditionStorageRecoveryReady, v1beta2.ConditionHistoryLost,
 				v1beta2.ConditionDiskPressure,
 				v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionPublicEndpointReady,
 				v1beta2.ConditionNodeLocalPoolsReady,
@@ -47,7 +47,7 @@ var (
 			},
 			Warnings: []string{
 				v1beta2.ReasonRemotesUnreachable, v1beta2.ReasonConcurrentLayoutWriter, v1beta2.ReasonLayoutDiverged,
-				v1beta2.ReasonRetirementBlocked,
+				v1beta2.ReasonRetirementBlocked, v1beta2.ReasonRecordsMissing,
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
 				v1beta2.ReasonDataVolumeLost, v1beta2.ReasonMetadataVolumeLost, v1beta2.ReasonNodeUnreachable,

@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// imageOf returns the first that is set of the node's image or repository, the cluster's image or repository, and the
+// ImageOf returns the first that is set of the node's image or repository, the cluster's image or repository, and the
 // default image. A repository is combined with the default image's tag and digest.
-func (p *Plan) imageOf(node *v1beta1.GarageNode) string {
+func (p *Plan) ImageOf(node *v1beta1.GarageNode) string {
 	for _, from := range []struct{ image, repository string }{
 		{node.Spec.Image, node.Spec.ImageRepository}, {p.cluster.Spec.Image, p.cluster.Spec.ImageRepository},
 	} {
@@ -50,6 +50,12 @@ func versionOf(image string) (major, minor int, known bool) {
 	return major, minor, err == nil && errMinor == nil
 }
 
+// IsOlder reports whether the image's tag names an earlier minor version than ran.
+func IsOlder(image string, ran adminapi.Version) bool {
+	major, minor, known := versionOf(image)
+	return known && (major < ran.Major || major == ran.Major && minor < ran.Minor)
+}
+
 // NewestVersion returns the newest Garage version recorded in the given statuses.
 func NewestVersion(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Version] {
 	newest := fact.Unknown[adminapi.Version]("no version is on record")
@@ -77,8 +83,7 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 			Message: image + " is older than Garage 2.0 and has an unsupported Admin API; use a newer image",
 		}
 	}
-	if ran, known := NewestVersion(node.Status).Get(); known &&
-		(major < ran.Major || major == ran.Major && minor < ran.Minor) {
+	if ran, known := NewestVersion(node.Status).Get(); known && IsOlder(image, ran) {
 		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: fmt.Sprintf(
 			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor "+
 				"version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}

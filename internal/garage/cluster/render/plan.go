@@ -17,6 +17,8 @@ type Input struct {
 	RPC, Admin, Metrics SecretKey
 	// Pools are the node-local pools to render. They include removed pools that still have members.
 	Pools []v1beta2.NodeLocalPoolSpec
+	// HasMetadata is true if the metadata volume of a member exists, even if the status shows no layout.
+	HasMetadata bool
 }
 
 // SecretKey is a key of a Secret in the GarageCluster's namespace.
@@ -59,6 +61,7 @@ type Plan struct {
 	listeners    listeners
 	settings     settings
 	pools        map[string]Node
+	hasMetadata  bool
 }
 
 // NewPlan validates the input without modifying it. It returns an *UnsupportedError for an invalid field.
@@ -73,7 +76,7 @@ func NewPlan(in Input) (*Plan, error) {
 	}
 	p := &Plan{
 		cluster: in.Cluster, defaultImage: in.DefaultImage, rpc: in.RPC, admin: in.Admin, metrics: in.Metrics,
-		listeners: listeners, settings: settings,
+		listeners: listeners, settings: settings, hasMetadata: in.HasMetadata,
 	}
 	if err := p.check(); err != nil {
 		return p, err

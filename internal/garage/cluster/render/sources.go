@@ -23,7 +23,11 @@ func shapesOf(storage *v1beta1.NodeStorage) []*v1beta1.NodeVolumeShape {
 
 // resolveSources puts the ordinal into the data sources of a generated node. It removes them once the cluster has a
 // layout, because old metadata would bring back the ID of a removed node, and objects that have since been deleted.
+// The same applies to the metadata of a recreated cluster that still has that of another member.
 func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int) {
+	if p.hasMetadata {
+		storage.Metadata.DataSourceRef = nil
+	}
 	for _, shape := range shapesOf(storage) {
 		if p.cluster.Status.LayoutVersion != nil {
 			shape.DataSourceRef = nil

@@ -24,6 +24,10 @@ func TestDataSourceFillsOnlyTheFirstNodes(t *testing.T) {
 	if sibling, err := p.Sibling(node); err != nil || sibling.Spec.Storage.Metadata.DataSourceRef != nil {
 		t.Errorf("the replacement in a cycle must start empty: %v", err)
 	}
+	recreated := in
+	if recreated.HasMetadata = true; auto(t, plan(t, recreated), 2).Spec.Storage.Metadata.DataSourceRef != nil {
+		t.Error("a node that joins retained members must start empty")
+	}
 	in.Cluster.Status.LayoutVersion = new(int64(1))
 	if auto(t, plan(t, in), 2).Spec.Storage.Metadata.DataSourceRef != nil {
 		t.Error("a node that joins an existing layout must start empty")

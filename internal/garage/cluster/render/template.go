@@ -33,7 +33,7 @@ func (p *Plan) templateOf(node *v1beta1.GarageNode) template {
 	return template{
 		readinessProbe:     probe,
 		PodTemplate:        mergeTemplate(InheritedTemplate(p.cluster, node), own.PodTemplate),
-		image:              p.imageOf(node),
+		image:              p.ImageOf(node),
 		pullPolicy:         cmp.Or(own.ImagePullPolicy, cmp.Or(spec.ImagePullPolicy, corev1.PullIfNotPresent)),
 		pullSecrets:        orList(own.ImagePullSecrets, spec.ImagePullSecrets),
 		serviceAccountName: cmp.Or(own.ServiceAccountName, spec.ServiceAccountName),

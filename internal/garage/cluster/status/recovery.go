@@ -38,6 +38,21 @@ func (r Report) recoveryReady() []metav1.Condition {
 	}
 }
 
+// historyLost builds the HistoryLost condition, which is present only while True.
+func (r Report) historyLost() []metav1.Condition {
+	if r.HistoryLost == nil {
+		return previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionHistoryLost)
+	}
+	if !*r.HistoryLost {
+		return nil
+	}
+	return []metav1.Condition{condition(v1beta2.ConditionHistoryLost, metav1.ConditionTrue, v1beta2.ReasonRecordsMissing,
+		fmt.Sprintf("The disks were used before, but have no record of lost nodes, Garage versions or an unfinished "+
+			"factor migration. Check that none is from a lost node and that the image is not older, then run: "+
+			"kubectl annotate garagecluster %s -n %s --overwrite %s=%s",
+			r.Cluster.Name, r.Cluster.Namespace, v1beta2.AnnotationAcknowledgeHistoryLost, r.Cluster.UID))}
+}
+
 // withRecovery adds the state of a loss to the Ready condition. It never lets a command be truncated.
 func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
 	if name := r.recovering(); name != "" && r.Failure.Text == "" {

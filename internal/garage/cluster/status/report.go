@@ -55,6 +55,8 @@ type Report struct {
 	// Recovery and Cycles are nil if the reconcile did not reach their steps.
 	Recovery *recovery.Plan
 	Cycles   cycle.Plan
+	// HistoryLost is nil if the reconcile did not reach the records on the disks.
+	HistoryLost *bool
 	// Factor is nil if the reconcile did not reach the replication factor step.
 	Factor *factor.Plan
 	// Retirement is nil if the reconcile did not reach that step.

@@ -84,12 +84,34 @@ func SettingsHolders(
 			case err == nil && pvc.DeletionTimestamp == nil:
 				holders = append(holders, disksettings.Holder{
 					Object: pvc, Kind: "PVC", Key: v1beta2.AnnotationDiskSettings, Node: node.GarageNode,
-					Next: settingsOf(snap.Cluster, claims),
+					Next: settingsOf(snap.Cluster, claims), Image: snap.Plan.ImageOf(spec),
 				})
 			}
 		}
 	}
 	return holders, nil
+}
+
+// RestoreRunningNodes restores the statuses of the nodes that could report an ID but have none on record. A node on an
+// empty volume would otherwise be recorded as a new one while the cluster is suspended or blocked.
+func RestoreRunningNodes(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+	running := snap
+	running.Nodes = slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
+		return node.Address() == "" || node.GarageNode.Status.NodeID != ""
+	})
+	holders, err := SettingsHolders(ctx, env, running, nil)
+	if err != nil {
+		return step.Fail(snap.Cluster, err)
+	}
+	return disksettings.RestoreNodes(ctx, env, snap, holders)
+}
+
+// hasMetadata reports whether one of the PVCs has the metadata of a node that has had a role.
+func (r Retained) hasMetadata() bool {
+	return slices.ContainsFunc(r.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
+		return pvc.Name == render.MetadataPVCName(pvc.Labels[v1beta2.LabelNode]) && pvc.DeletionTimestamp == nil &&
+			metav1.HasAnnotation(pvc.ObjectMeta, v1beta2.AnnotationDiskSettings)
+	})
 }
 
 func settingsOf(cluster *v1beta2.GarageCluster, claims []render.PVC) disksettings.Settings {

@@ -91,7 +91,7 @@ func Render(
 	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
 ) (*render.Plan, Objects, step.Outcome) {
 	in := render.Input{
-		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs,
+		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs, HasMetadata: retained.hasMetadata(),
 		RPC:   render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
 		Admin: render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
 	}

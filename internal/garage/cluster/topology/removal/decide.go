@@ -186,7 +186,7 @@ func (in Input) stop(node Node) (kind Kind, claim string) {
 	}
 	for _, claim := range node.PVCs {
 		switch {
-		case !claim.Guarded:
+		case !claim.Guarded, in.staysGuarded(node, claim):
 		case node.DeletePVCs && claim.Recorded && !claim.Deleting && !in.mustRetain(node, claim):
 			return DeletePVC, claim.Name
 		default:
@@ -194,6 +194,13 @@ func (in Input) stop(node Node) (kind Kind, claim string) {
 		}
 	}
 	return "", ""
+}
+
+// staysGuarded reports whether a deleted PVC keeps its finalizer for a recreated node, which could not add it again.
+// The next restart of the orphaned Pod would otherwise release the volume.
+func (in Input) staysGuarded(node Node, claim PVC) bool {
+	return node.Orphaning && slices.Contains(node.Unconfirmed, claim.Name) &&
+		!in.empty(Action{Node: node.Name, PVC: claim.Name})
 }
 
 // mustRetain reports whether a PVC is retained regardless of the retention policy. The policy does not cover an orphan
@@ -280,7 +287,7 @@ func (in Input) blocker(node Node) string {
 // pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs,
 // or returns "". Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
 func (in Input) pvcBlocker(node Node) string {
-	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || in.Cluster.Orphaning ||
+	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || node.Orphaning || in.Cluster.Orphaning ||
 		in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
 		return ""
 	}

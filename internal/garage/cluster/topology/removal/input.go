@@ -70,8 +70,8 @@ type Node struct {
 	Ephemeral bool
 	// PVCs are the operator-created PVCs, sorted by name.
 	PVCs []PVC
-	// Unconfirmed names the PVCs that the user deleted before the GarageCluster, without accepting the loss of their
-	// data. PVCTarget is the value of the allow-missing-data annotation that does so.
+	// Unconfirmed names the PVCs that the user deleted before the GarageCluster or an orphan deletion, without accepting
+	// the loss of their data. PVCTarget is the value of the allow-missing-data annotation that does so.
 	Unconfirmed []string
 	PVCTarget   string
 	// DeletePVCs is true if the retention policy deletes the PVCs with the node.

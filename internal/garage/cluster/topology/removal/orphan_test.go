@@ -47,6 +47,11 @@ func TestOrphanDeletionKeepsPodsAndPVCs(t *testing.T) {
 		"drained node": {
 			deletingB(func(_ *Input, b *Node) { b.Proof, b.DeletePVCs, b.Orphaning = b.ID, true, true }), released,
 		},
+		"undrained node with a deleted PVC": {
+			deletingB(func(_ *Input, b *Node) {
+				b.Orphaning, b.PVCs[0].Deleting, b.Unconfirmed = true, true, []string{"data-b"}
+			}), released[1:],
+		},
 		"undrained node": {deletingB(func(_ *Input, b *Node) { b.DeletePVCs, b.Orphaning = true, true }), released},
 	} {
 		if diff := cmp.Diff(c.want, runToEnd(c.in)); diff != "" {

@@ -185,10 +185,11 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		if built.Orphaning, err = isOrphaningNode(ctx, env, nodes[i]); err != nil {
 			return observed{}, err
 		}
-		if built.Unconfirmed, err = unconfirmedPVCs(ctx, env.Live, snap.Cluster, nodes[i]); err != nil {
+		deleted := deletedPVCs(snap.Cluster, nodes[i], built.Orphaning)
+		if built.Unconfirmed, err = unconfirmedPVCs(ctx, env.Live, nodes[i], deleted); err != nil {
 			return observed{}, err
 		}
-		built.PVCTarget = nodes[i].UIDsOf(deletedPVCs(snap.Cluster, nodes[i]))
+		built.PVCTarget = nodes[i].UIDsOf(deleted)
 		built.Unreachable = snap.Processes.Unreachable(built.ID, env.Clock.Now())
 		if nodes[i].Gateway() {
 			built.Gateway, built.DeletePVCs, built.RolePending = true, true, pendingGatewayRole(snap, nodes[i])
@@ -198,11 +199,12 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 	return observed{in, Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
 }
 
-// deletedPVCs returns the node's PVCs that were deleted before the GarageCluster, and that the finalizer still keeps.
-func deletedPVCs(cluster *v1beta2.GarageCluster, node observe.Node) (names []string) {
+// deletedPVCs returns the node's PVCs that the finalizer still keeps, and that were deleted before the GarageCluster or
+// belong to an orphaned workload.
+func deletedPVCs(cluster *v1beta2.GarageCluster, node observe.Node, orphaning bool) (names []string) {
 	for _, pvc := range node.ManagedPVCs() {
-		if cluster != nil && pvc.DeletionTimestamp.Before(cluster.DeletionTimestamp) &&
-			slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
+		earlier := cluster != nil && pvc.DeletionTimestamp.Before(cluster.DeletionTimestamp)
+		if (earlier || orphaning && pvc.DeletionTimestamp != nil) && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
 			names = append(names, pvc.Name)
 		}
 	}
@@ -210,17 +212,15 @@ func deletedPVCs(cluster *v1beta2.GarageCluster, node observe.Node) (names []str
 }
 
 // unconfirmedPVCs returns Node.Unconfirmed. The deletion of a namespace is consent to delete all PVCs in it.
-func unconfirmedPVCs(
-	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, node observe.Node,
-) ([]string, error) {
-	names := slices.DeleteFunc(deletedPVCs(cluster, node), func(name string) bool {
+func unconfirmedPVCs(ctx context.Context, live client.Reader, node observe.Node, deleted []string) ([]string, error) {
+	names := slices.DeleteFunc(slices.Clone(deleted), func(name string) bool {
 		return strings.Contains(node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData], string(node.PVC(name).UID))
 	})
 	if len(names) == 0 {
 		return nil, nil
 	}
 	var namespace corev1.Namespace
-	err := live.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace)
+	err := live.Get(ctx, client.ObjectKey{Name: node.GarageNode.Namespace}, &namespace)
 	if err != nil || namespace.DeletionTimestamp != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@
 package disksettings
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -76,6 +78,14 @@ func (s Settings) mismatch(next Settings) string {
 	return ""
 }
 
+// downgrade explains why the image is too old for disks that were written with s, or returns "".
+func (s Settings) downgrade(image string) string {
+	if ran, known := adminapi.ParseVersion(s.Version).Get(); known && render.IsOlder(image, ran) {
+		return fmt.Sprintf("was written by Garage %d.%d, and the image %s is older", ran.Major, ran.Minor, image)
+	}
+	return ""
+}
+
 // A Holder is a PVC or Kubernetes Node that has, or may get, the record of one Garage node.
 type Holder struct {
 	// Object may be shared with the cache.
@@ -84,6 +94,8 @@ type Holder struct {
 	Kind, Key string
 	// Next are the settings in the spec.
 	Next Settings
+	// Image is the Garage image in the spec.
+	Image string
 	// Node is the GarageNode, or nil if it does not exist yet.
 	Node *v1beta1.GarageNode
 }
@@ -102,13 +114,19 @@ func (h Holder) records() map[string]Settings {
 	return found
 }
 
+// wrote reports whether the record is from this incarnation of the cluster and of the node, which is a member.
+// Admission and the migration then control the changes. A pool member has no settings of its own.
+func (h Holder) wrote(recorded Settings) bool {
+	return h.Node != nil && !observe.NeverInLayout(h.Node.Status) && recorded.ClusterUID == h.Next.ClusterUID &&
+		(h.Node.InPool() || cmp.Or(recorded.NodeUID, h.Node.UID) == h.Node.UID)
+}
+
 // mismatch returns the key of a record that rules out the spec, and the reason.
 func (h Holder) mismatch() (key, why string) {
-	records, joined := h.records(), h.Node != nil && !observe.NeverInLayout(h.Node.Status)
+	records := h.records()
 	for _, key := range slices.Sorted(maps.Keys(records)) {
-		// Admission and the migration control the changes to a member of this cluster.
-		if recorded := records[key]; !joined || recorded.ClusterUID != h.Next.ClusterUID {
-			if why := recorded.mismatch(h.Next); why != "" {
+		if recorded := records[key]; !h.wrote(recorded) {
+			if why := cmp.Or(recorded.mismatch(h.Next), recorded.downgrade(h.Image)); why != "" {
 				return key, why
 			}
 		}
@@ -147,6 +165,7 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 		return changes
 	}
 	h.Next.Node, h.Next.NodeID = h.Node.Name, h.Node.Status.NodeID
+	h.Next.NodeUID, h.Next.Version = h.Node.UID, h.Node.Status.NewestVersion
 	if _, requested := h.Object.GetAnnotations()[owner.AnnotationAdopt]; requested {
 		changes[owner.AnnotationAdopt] = nil
 	}
@@ -158,14 +177,17 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 }
 
 // Record writes the records that changed. It ends the reconcile if there were any, because later steps would write
-// the same objects with an outdated resourceVersion.
-func Record(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Outcome {
+// the same objects with an outdated resourceVersion. incomplete is the result of HistoryLost.
+func Record(
+	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder, incomplete bool,
+) step.Outcome {
 	var result step.Outcome
 	joined := members(holders)
 	for _, h := range holders {
 		if h.Next.OwnerID = env.Applier.Identity(cluster).ID; h.Next.Migration.Running() {
 			h.Next.Members = joined
 		}
+		h.Next.Incomplete = incomplete
 		changes := h.changes(cluster)
 		if len(changes) == 0 {
 			continue

@@ -17,7 +17,9 @@ const ownKey = v1beta2.AnnotationDiskSettings + "-own"
 
 // recreated returns a Node that a previous cluster has recorded under key, and that is about to rejoin unchanged.
 func recreated(key string) Holder {
-	text, _ := json.Marshal(Settings{"old", "lmdb", 3, "/m", []string{"/a", "/b"}, History{NodeID: "id"}})
+	text, _ := json.Marshal(Settings{"old", "lmdb", 3, "/m", []string{"/a", "/b"}, History{
+		NodeID: "id", NodeUID: "node", Version: "2.4.1",
+	}})
 	return Holder{
 		Object: &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Annotations: map[string]string{key: string(text)}}},
 		Kind:   "Node", Key: ownKey, Next: Settings{"new", "lmdb", 3, "/m", []string{"/a", "/b"}, History{}},
@@ -25,7 +27,10 @@ func recreated(key string) Holder {
 }
 
 func member() *v1beta1.GarageNode {
-	return &v1beta1.GarageNode{Status: v1beta1.GarageNodeStatus{NodeID: "id", EverInLayout: new(true)}}
+	return &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{UID: "node"},
+		Status:     v1beta1.GarageNodeStatus{NodeID: "id", EverInLayout: new(true), NewestVersion: "2.4.1"},
+	}
 }
 
 func TestCheck(t *testing.T) {
@@ -48,6 +53,12 @@ func TestCheck(t *testing.T) {
 		"surviving node":    {ownKey, func(h *Holder) { h.Node, h.Next.Factor = member(), 2 }, "factor 3"},
 		"migrating member":  {ownKey, func(h *Holder) { h.Node, h.Next.Factor, h.Next.ClusterUID = member(), 2, "old" }, ""},
 		"recreated node":    {ownKey, func(h *Holder) { h.Next.Data, h.Next.ClusterUID = nil, "old" }, "blocks on /a"},
+		"older image":       {ownKey, func(h *Holder) { h.Image = "garage:v2.3.9" }, "Garage 2.4, and the image"},
+		"older patch":       {ownKey, func(h *Holder) { h.Image = "garage:v2.4.0" }, ""},
+		"recreated node that is running": {ownKey, func(h *Holder) {
+			h.Node, h.Next.Data, h.Next.ClusterUID = member(), nil, "old"
+			h.Node.UID = "next"
+		}, "blocks on /a"},
 		"node being deleted": {ownKey, func(h *Holder) {
 			h.Node, h.Next.Factor = member(), 2
 			h.Node.DeletionTimestamp = &metav1.Time{}

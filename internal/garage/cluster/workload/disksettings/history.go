@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -30,6 +32,12 @@ type History struct {
 	// Node and NodeID identify the Garage node that wrote the disks.
 	Node   string `json:"node,omitempty"`
 	NodeID string `json:"nodeID,omitempty"`
+	// NodeUID identifies the GarageNode whose changes admission has checked.
+	NodeUID types.UID `json:"nodeUID,omitempty"`
+	// Version is the newest Garage version that the node has run.
+	Version string `json:"version,omitempty"`
+	// Incomplete is true while the loss of an earlier history is not acknowledged.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Activation is the UID from which the activation labels of the pools are derived.
 	Activation types.UID `json:"activation,omitempty"`
 	// Lost are the nodes that must never run again.
@@ -196,23 +204,37 @@ func (h Holder) formerID(snap observe.Snapshot) string {
 	return recorded.NodeID
 }
 
+// formerVersion returns the recorded Garage version if a recreated node has not run one that is as new, or "".
+func (h Holder) formerVersion() string {
+	recorded, known := adminapi.ParseVersion(h.own().Version).Get()
+	if !known || h.Node == nil || h.Node.UID == h.own().NodeUID {
+		return ""
+	}
+	if ran, known := adminapi.ParseVersion(h.Node.Status.NewestVersion).Get(); known && ran.Compare(recorded) >= 0 {
+		return ""
+	}
+	return recorded.String()
+}
+
 // RestoreNodes gives recreated GarageNodes their former IDs, so that a node on an empty or wrong volume is not taken
-// for a new one. Call it after Check, because the volumes of a node with an ID are immutable.
+// for a new one, and their newest versions. Call it after Check, because an ID makes a node's volumes immutable.
 func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, holders []Holder) step.Outcome {
 	var result step.Outcome
 	for _, h := range holders {
-		id := h.formerID(snap)
-		if id == "" {
+		id, version := h.formerID(snap), h.formerVersion()
+		if id+version == "" {
 			continue
 		}
 		next := h.Node.DeepCopy()
-		next.Status = withID(next.Status, id)
+		if next.Status.NewestVersion = cmp.Or(version, next.Status.NewestVersion); id != "" {
+			next.Status = withID(next.Status, id)
+		}
 		if err := env.Client.Status().Update(ctx, next); err != nil {
-			return step.Fail(snap.Cluster, fmt.Errorf("restoring the node ID of %s: %w", next.Name, err))
+			return step.Fail(snap.Cluster, fmt.Errorf("restoring the status of %s: %w", next.Name, err))
 		}
 		next.DeepCopyInto(h.Node)
-		env.Events.Action(h.Node, h.Object, "HistoryRestored", "Restore", "Restored node ID "+id)
-		result = step.Requeue(step.WhenActed, "node IDs were restored")
+		env.Events.Action(h.Node, h.Object, "HistoryRestored", "Restore", "Restored the node's records from its disks")
+		result = step.Requeue(step.WhenActed, "node statuses were restored")
 	}
 	return result
 }
@@ -221,4 +243,36 @@ func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, hold
 func withID(status v1beta1.GarageNodeStatus, id string) v1beta1.GarageNodeStatus {
 	status.NodeID, status.EverInLayout, status.RoleVersion = id, new(true), cmp.Or(status.RoleVersion, 1)
 	return status
+}
+
+// HistoryLost reports whether the nodes ran under an earlier GarageCluster that left no record on their disks. It stays
+// true until the user acknowledges it.
+func HistoryLost(snap observe.Snapshot, holders []Holder) bool {
+	cluster := snap.Cluster
+	switch {
+	case cluster.Annotations[v1beta2.AnnotationAcknowledgeHistoryLost] == string(cluster.UID):
+		return false
+	case meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionHistoryLost):
+		return true
+	case slices.ContainsFunc(holders, func(h Holder) bool { return h.own().Cluster != "" }):
+		return slices.ContainsFunc(holders, func(h Holder) bool { return h.own().Incomplete })
+	}
+	return slices.ContainsFunc(holders, func(h Holder) bool { return h.ranEarlier(snap) })
+}
+
+// ranEarlier reports whether the holder, or the role of its node, names another GarageCluster.
+func (h Holder) ranEarlier(snap observe.Snapshot) bool {
+	uid := string(snap.Cluster.UID)
+	if cmp.Or(h.Object.GetAnnotations()[v1beta2.AnnotationClusterUID], uid) != uid {
+		return true
+	}
+	if h.Node == nil {
+		return false
+	}
+	process, _ := snap.Processes.Of(h.Node.Name).Get()
+	return slices.ContainsFunc(process.Layout.Roles, func(role adminapi.NodeRole) bool {
+		return role.ID == process.ID && slices.ContainsFunc(role.Tags, func(tag string) bool {
+			return strings.HasPrefix(tag, v1beta2.TagClusterUID) && tag != v1beta2.TagClusterUID+uid
+		})
+	})
 }

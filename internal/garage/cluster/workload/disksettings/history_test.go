@@ -11,7 +11,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
 func holding(cluster *v1beta2.GarageCluster, recorded Settings) Holder {
@@ -83,6 +85,51 @@ func TestFormerID(t *testing.T) {
 		c.change(h, other)
 		if got := h.formerID(observe.Snapshot{Nodes: observe.Nodes{{GarageNode: other}}}); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestFormerVersion(t *testing.T) {
+	for ran, want := range map[string]string{"": "2.4.1", "2.2.0": "2.4.1", "2.4.1": "", "2.10.0": ""} {
+		h := holding(&v1beta2.GarageCluster{}, Settings{History: History{NodeUID: "old", Version: "2.4.1"}})
+		h.Node = &v1beta1.GarageNode{Status: v1beta1.GarageNodeStatus{NewestVersion: ran}}
+		if got := h.formerVersion(); got != want {
+			t.Errorf("after %q: %q, want %q", ran, got, want)
+		}
+	}
+}
+
+func TestHistoryLost(t *testing.T) {
+	complete, incomplete := History{Cluster: "g"}, History{Cluster: "g", Incomplete: true}
+	for name, c := range map[string]struct {
+		history                   History
+		writer, tag, acknowledged string
+		want                      bool
+	}{
+		"new disk":                     {},
+		"running before the records":   {writer: "new", tag: "new"},
+		"adopted PVC":                  {writer: "unknown", want: true},
+		"volume from a snapshot":       {writer: "new", tag: "old", want: true},
+		"recreated with its record":    {history: complete, writer: "old", tag: "old"},
+		"recreated again":              {history: incomplete, want: true},
+		"acknowledged":                 {history: incomplete, acknowledged: "new"},
+		"acknowledged for another UID": {writer: "unknown", acknowledged: "old", want: true},
+	} {
+		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{
+			Name: "g", UID: "new", Annotations: map[string]string{v1beta2.AnnotationAcknowledgeHistoryLost: c.acknowledged},
+		}}
+		h := holding(cluster, Settings{History: c.history})
+		h.Object.GetAnnotations()[v1beta2.AnnotationClusterUID] = c.writer
+		h.Node = &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+		process := observe.Process{ID: "id"}
+		if c.tag != "" {
+			role := adminapi.NodeRole{ID: "id"}
+			role.Tags = []string{v1beta2.TagClusterUID + c.tag}
+			process.Layout.Roles = []adminapi.NodeRole{role}
+		}
+		snap := observe.Snapshot{Cluster: cluster, Processes: observe.Processes{"a": fact.Known(process)}}
+		if got := HistoryLost(snap, []Holder{h}); got != c.want {
+			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}
 }

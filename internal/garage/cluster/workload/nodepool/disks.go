@@ -12,8 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 )
@@ -74,7 +76,7 @@ func (s *State) checkDisks(pool *poolState, disks hostpath.Disks, others neighbo
 }
 
 // SettingsHolders returns the Kubernetes Nodes that are, or are selected to become, members. s may be nil.
-func (s *State) SettingsHolders() (holders []disksettings.Holder) {
+func (s *State) SettingsHolders(plan *render.Plan) (holders []disksettings.Holder) {
 	if s == nil {
 		return nil
 	}
@@ -88,7 +90,7 @@ func (s *State) SettingsHolders() (holders []disksettings.Holder) {
 			if paths := pool.Disks.HostPaths(); slot.NodeExists && len(paths) > 0 && (member != nil || joining) {
 				holders = append(holders, disksettings.Holder{
 					Object: s.hosts[slot.Node], Kind: "Node", Key: s.keys.Settings(), Node: member,
-					Next: disksettings.Of(s.cluster, paths[0], paths[1:]),
+					Next: disksettings.Of(s.cluster, paths[0], paths[1:]), Image: plan.ImageOf(&v1beta1.GarageNode{}),
 				})
 			}
 		}
