@@ -105,6 +105,7 @@ nav:
       - how-to/monitoring.md
       - runbooks.md
       - how-to/gitops.md
+      - how-to/disaster-recovery.md
   - Reference:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md

@@ -164,8 +164,8 @@ func developerTools() []Tool {
 	}
 }
 
-// recoveryTools returns the tools that only the full e2e tier builds. Their modules select the same Kubernetes libraries
-// as Holdfast, so that those are compiled once.
+// recoveryTools returns the tools that only the full e2e tier builds. Their modules select the same Kubernetes
+// libraries as Holdfast, so that those are compiled once.
 func recoveryTools() []Tool {
 	const flux, velero = "github.com/fluxcd/", "github.com/vmware-tanzu/velero"
 	return []Tool{

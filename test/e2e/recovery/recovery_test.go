@@ -53,8 +53,8 @@ func pruneAndApply(s *site, l *load) {
 	l.copyCredentials()
 }
 
-// restoreAfterDisaster restores a backup that is older than the volumes. Applications keep their credentials, and a user
-// who was revoked after the backup stays revoked although the backup has the user's Secret.
+// restoreAfterDisaster restores a backup that is older than the volumes. Applications keep their credentials, and a
+// user who was revoked after the backup stays revoked although the backup has the user's Secret.
 func restoreAfterDisaster(s *site, l *load) {
 	s.addContractor()
 	s.backUp("nightly")
