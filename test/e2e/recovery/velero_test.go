@@ -31,6 +31,7 @@ func (s *site) installVelero() {
 		"--bucket", "backups", "--secret-file", file, "--use-volume-snapshots=false",
 		"--velero-pod-cpu-request=0", "--velero-pod-cpu-limit=0",
 		"--backup-location-config", "region=garage,s3ForcePathStyle=true,s3Url=http://"+s.offsiteAddress())
+	s.kubectl("set", "env", "-n", "velero", "deployment/velero", "TMPDIR=/scratch") // the local image has no /tmp
 	s.kubectl("wait", "-n", "velero", "--for=jsonpath={.status.phase}=Available", "--timeout=8m",
 		"backupstoragelocation/default")
 }
