@@ -24,7 +24,7 @@ func (s *site) loseObjects() {
 	s.kubectl("scale", "deployments", "-n", framework.Namespace, "--all", "--replicas=0")
 	s.untilNone("pods", "-n", framework.Namespace)
 	for _, namespace := range []string{storage, messaging} {
-		for name := range strings.FieldsSeq(s.kubectl("get", kinds+",secrets,configmaps", "-n", namespace, "-o=name")) {
+		for name := range strings.FieldsSeq(s.kubectl("get", kinds+",pvc", "-n", namespace, "-o=name")) {
 			s.kubectl("patch", "-n", namespace, name, "--type=merge", "--patch=metadata: {finalizers: null}")
 		}
 		s.kubectl("delete", "namespace", namespace, "--wait=false")
