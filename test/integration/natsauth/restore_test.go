@@ -193,7 +193,9 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 	} {
 		l.connect(0, valid)
 	}
-	l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
+	// The server's JWT could be from the same backup.
+	l.await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
+	l.await(operatorKind, "demo", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
 	l.expectNoCondition("orders", v1beta1.ConditionOrphanedKeys)
 
 	t.Log("A user that is deleted without its status and owner reference is revoked.")
@@ -450,6 +452,32 @@ func TestCopyDisplacesTheOriginal(t *testing.T) {
 	l.Expect(clone.operator().DeletedAccounts).To(gomega.BeEmpty())
 	l.Expect(storedJWT(l.servers[0], key)).To(gomega.Equal(l.account("orders").JWT))
 	l.connect(0, shop)
+}
+
+func TestDisplacedOperatorLeavesAccountsToTheCopy(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	for _, name := range []string{"data", "extra"} {
+		l.create(accountKind, name, "operatorRef: {name: demo}") // without a namespace, so that it can be copied
+		l.awaitDistributed(name)
+	}
+	data, extra, saved := l.account("data").PublicKey, l.account("extra"), l.backup()
+	l.removeAndWait(accountKind, "data")
+	l.stop()
+	clone := l.second(owner.DefaultID, saved.without("/extra"))
+	clone.await(systemKind, "sys", v1beta1.ConditionDistributed, v1beta1.ReasonAllServersCurrent)
+	clone.awaitDistributed("data")
+	clone.editStatus(operatorKind, "demo", "{deletedAccounts: [{publicKey: "+extra.PublicKey+", state: Disabled}]}")
+	l.Eventually(func() string { return storedJWT(l.servers[0], extra.PublicKey) }).ShouldNot(gomega.Equal(extra.JWT))
+	clone.stop()
+
+	l.remove(systemKind, "sys")
+	l.start()
+	l.awaitReady(accountKind, "extra", v1beta1.ReasonDisplaced)
+	l.Expect(l.account("extra").JWT).To(gomega.Equal(extra.JWT))
+	l.awaitEvent("Not removing accounts. A copy")
+	l.Expect(storedJWT(l.servers[0], data)).To(gomega.Equal(clone.account("data").JWT))
 }
 
 func TestAnotherOwnerIDTakesNothing(t *testing.T) {

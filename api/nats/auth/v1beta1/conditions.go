@@ -116,7 +116,7 @@ const (
 const (
 	// ReasonRecordsMissing means that the keys were used before, and their records Secret was not restored.
 	ReasonRecordsMissing = "RecordsMissing"
-	// ReasonRecordsRestored means that the records are from a backup, and no server has confirmed the revocations.
+	// ReasonRecordsRestored means that the records are from a backup, and lack whatever happened after it.
 	ReasonRecordsRestored = "RecordsRestored"
 	// ReasonRecordsFull means that there are more keys than the records Secret can list.
 	ReasonRecordsFull = "RecordsFull"

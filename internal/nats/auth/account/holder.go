@@ -33,6 +33,15 @@ func (s *State) foreignJWT() (newest *jwt.AccountClaims) {
 // WasSignedBefore reports whether a server has a JWT from an earlier incarnation of the account.
 func (s *State) WasSignedBefore() bool { return s.foreignJWT() != nil }
 
+// WasDisabled reports whether a NatsOperator has disabled the account on the servers since this object held it.
+func (s *State) WasDisabled() bool {
+	if s.Status.Holder.Since == nil || s.Current == nil || len(s.Others) == 0 {
+		return false
+	}
+	newest := s.Others[len(s.Others)-1]
+	return claims.IsManaged(newest) && len(newest.SigningKeys) == 0 && newest.IssuedAt > s.Current.IssuedAt
+}
+
 // CheckTenant returns a problem if the account names a public key, without having its seed, that another namespace
 // used. recorded is that namespace according to the NatsOperator, if it knows. Its own namespace can take any key.
 func (s *State) CheckTenant(key, recorded string) error {

@@ -34,6 +34,15 @@ func MarkerOf(account *jwt.AccountClaims) Marker {
 	return Marker{}
 }
 
+// IsTaken reports whether one of the servers' JWTs of an account is newer than own, and was signed for another object.
+func IsTaken(account, own string, stored []string) bool {
+	holder, issued := MarkerOf(DecodeAccount(own, account)).Holder, Header(own).IssuedAt
+	return slices.ContainsFunc(stored, func(token string) bool {
+		other := MarkerOf(DecodeAccount(token, account)).Holder
+		return other != "" && other != holder && Header(token).IssuedAt > issued
+	})
+}
+
 // Set replaces the marker of an account. It does not modify tags that the claims share with others.
 func (m Marker) Set(account *jwt.AccountClaims) {
 	isMarker := func(tag string) bool { return strings.HasPrefix(tag, markerTag) }

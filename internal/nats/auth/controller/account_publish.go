@@ -111,7 +111,11 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 // checkHolder returns a problem unless this object may change the account on the servers.
 func (a *accountRun) checkHolder(ctx context.Context) error {
 	unobserved := a.observe(ctx, a.Status.PublicKey)
-	return cmp.Or(a.hold(a.CheckHolder()), unobserved)
+	err := a.CheckHolder()
+	if err == nil && a.WasDisabled() { // a copy that lacks this account would disable it again
+		err = a.link.CheckHolder(ctx, a.operator.Status.SystemAccount)
+	}
+	return cmp.Or(a.hold(err), unobserved)
 }
 
 // observe queries the servers for the account's key, once per reconcile.

@@ -66,7 +66,9 @@ func (o operatorRun) sendRemovals(ctx context.Context) error {
 	err := o.removeAccounts(ctx, live, live.Status.DeletedAccounts...)
 	if errors.Is(err, claims.ErrSameSecond) {
 		o.RequeueAfter(time.Second)
-	} else if resource.ReasonOf(err) == v1beta1.ReasonServersBehind {
+	} else if reason := resource.ReasonOf(err); reason == v1beta1.ReasonDisplaced {
+		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", "Not removing accounts. "+err.Error())
+	} else if reason == v1beta1.ReasonServersBehind {
 		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", err.Error())
 	}
 	report.RetryIf(o.Session, err != nil) // the system account reports any other cause

@@ -130,10 +130,27 @@ func (l *Link) Push(ctx context.Context, token, issuer string) (r Result, err er
 	return r, nil
 }
 
+// CheckHolder returns a problem unless the servers show that no other installation has taken the system account. The
+// NatsSystemAccount cannot tell: it may be deleted, or not have noticed yet.
+func (l *Link) CheckHolder(ctx context.Context, system v1beta1.SystemAccount) error {
+	if l.Err != nil || system.PublicKey == "" {
+		return l.Err
+	}
+	stored, err := l.servers.Lookup(ctx, system.PublicKey)
+	if err != nil {
+		return unreachable(err)
+	} else if claims.IsTaken(system.PublicKey, system.JWT, stored.JWTs) {
+		return resource.Stalled(v1beta1.ReasonDisplaced,
+			"A copy or another installation holds the system account, and decides which accounts are deleted or disabled. "+
+				"To take it back, follow the Ready condition of NatsSystemAccount %s.", system.Name)
+	}
+	return nil
+}
+
 // Remove deletes or disables accounts. The error has the reason ServersBehind if only some servers failed.
 func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries []v1beta1.DeletedAccount) (err error) {
-	if l.Err != nil {
-		return l.Err
+	if err := l.CheckHolder(ctx, system); err != nil {
+		return err
 	}
 	signer := l.Signers.Choose(claims.Header(system.JWT).Issuer, l.Accepted)
 	failed, accounts := resolver.Failures{}, []string{}

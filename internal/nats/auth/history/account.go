@@ -155,9 +155,6 @@ func (b *Book) Admit(ctx context.Context, s *account.State, operator *v1beta1.Na
 // SaveAccount writes the account's record. operator is the identity of its NATS operator, if it has one.
 func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator string) error {
 	next, status := &b.next, s.Status
-	if b.isReturning && b.stored.IsCopy && next.Gap.Reason != v1beta1.ReasonRecordsMissing {
-		next.Gap = record.Gap{Reason: v1beta1.ReasonRecordsRestored, Holder: b.uid(), SigningKeys: next.SigningKeys}
-	}
 	next.Gap = reviewGap(next.Gap, s.WasSignedBefore(), !s.IsRecovering())
 	next.Keys, next.Operator = b.review.Keys, cmp.Or(operator, next.Operator)
 	next.Revocations, _ = revocation.Compact(s.Revocations(status.SigningKeys), revocation.Limit, b.session.Clock.Now())
@@ -166,17 +163,18 @@ func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator strin
 	}
 	if orphaned := b.review.Orphaned; len(orphaned) > 0 {
 		b.session.Events.Warning(b.object, nil, "OrphanRevoked", "Revoke", fmt.Sprintf(
-			"Revoking %d keys whose NatsUsers no longer exist or have no grant: %s.", len(orphaned), msgfmt.Names(orphaned)))
+			"Revoking %d keys whose NatsUsers no longer exist, have no grant, or changed and are not signed: %s.",
+			len(orphaned), msgfmt.Names(orphaned)))
 	}
 	return nil
 }
 
-// reviewGap applies what the servers showed. An earlier JWT has all revocations, but does not list the issued keys.
+// reviewGap decides from what the servers showed whether supplied keys were used before.
 func reviewGap(gap record.Gap, signedBefore, compared bool) record.Gap {
 	switch undecided := gap.Holder != "" && gap.Reason == ""; {
 	case undecided && signedBefore:
 		gap.Reason = v1beta1.ReasonRecordsMissing
-	case undecided && compared, gap.Reason == v1beta1.ReasonRecordsRestored && signedBefore:
+	case undecided && compared:
 		return record.Gap{}
 	}
 	return gap

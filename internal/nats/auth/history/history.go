@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -46,6 +45,8 @@ type Book struct {
 	unread error
 	next   record.Record
 	review record.Review
+	// signers are the signing keys of the spec, if this reconcile has read them.
+	signers []string
 	// isNew is true if the status had no key. isReturning is true if the record is older than the status.
 	isNew, isReturning bool
 }
@@ -86,6 +87,7 @@ type witness func(ctx context.Context, identity string) ([]string, error)
 func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (_ keys.Set, reset bool, _ error) {
 	if owner.ID = b.session.OwnerID; !b.isNew {
 		set, err := b.keeper.keys.Ensure(ctx, owner)
+		b.signers = set.Signers.Public()
 		return set, false, err
 	} else if b.unread != nil {
 		return keys.Set{}, false, b.unread
@@ -95,7 +97,7 @@ func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness)
 		return cmp.Or(b.checkLost(secret, identity, known), err)
 	}
 	set, err := b.keeper.keys.Ensure(ctx, owner)
-	if err != nil {
+	if b.signers = set.Signers.Public(); err != nil {
 		return set, false, err
 	}
 	if old := b.next.PublicKey; old != "" && old != set.Identity.Public {
@@ -104,7 +106,7 @@ func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness)
 				"An earlier object of this name had the identity %s. Restore that key, or discard its records: %s",
 				old, b.annotate(v1beta1.AnnotationReplaceKey, old))
 		}
-		b.next, b.review, reset = record.Record{}, record.Review{}, true
+		b.next, b.review, b.isReturning, reset = record.Record{}, record.Review{}, false, true
 	}
 	if b.next.PublicKey == "" && (set.IsInherited() || owner.IsAdopted()) {
 		if b.next.Gap = (record.Gap{Holder: b.uid(), SigningKeys: set.Signers.Public()}); set.IsInherited() {
@@ -139,11 +141,14 @@ func (b *Book) save(ctx context.Context, key string, signingKeys []string, subje
 		return b.unread
 	}
 	next := &b.next
+	if b.isReturning && b.stored.IsCopy {
+		next.Gap = next.Restored(b.uid())
+	}
 	if next.PublicKey, next.Holder = key, b.uid(); len(signingKeys) > 0 {
 		next.SigningKeys = signingKeys
 	}
-	rotated := len(signingKeys) > 0 && !sets.New(signingKeys...).HasAny(next.Gap.SigningKeys...)
-	if rotated || b.object.GetAnnotations()[v1beta1.AnnotationAcknowledgeHistoryLost] == next.Gap.Holder {
+	next.Gap = next.Gap.AfterRotation(b.signers, signingKeys)
+	if b.object.GetAnnotations()[v1beta1.AnnotationAcknowledgeHistoryLost] == next.Gap.Holder {
 		next.Gap = record.Gap{}
 	}
 	b.reportGap(subject)
@@ -160,8 +165,8 @@ func (b *Book) reportGap(subject string) {
 		message = fmt.Sprintf("The keys were used before, but Secret %s was not restored, so %s that no longer exist "+
 			"may be valid. %s", name, subject, way)
 	case reason == v1beta1.ReasonRecordsRestored:
-		message = fmt.Sprintf("Secret %s is from a backup, and no server has shown an earlier JWT, so users that were "+
-			"deleted after the backup may be valid. %s", name, way)
+		message = fmt.Sprintf("Secret %s is from a backup, so %s that were created or revoked after the backup may "+
+			"be valid. %s", name, subject, way)
 	case b.review.Omitted > 0:
 		reason, message = v1beta1.ReasonRecordsFull, fmt.Sprintf("Secret %s lists only %d %s. The others stay valid if "+
 			"their objects are lost. Delete the %[3]s that you do not need.", name, record.MaxKeys, subject)
@@ -180,6 +185,7 @@ func (b *Book) reportOrphans(subject string) {
 	}
 	b.session.RequeueAfter(deadline.Sub(b.session.Clock.Now()))
 	b.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, fmt.Sprintf(
-		"%d %s have no object: %s. They lose their access from %s on. To keep them, restore their objects.",
+		"%d %s have no object, or one that is not signed: %s. They lose their access from %s on. "+
+			"To keep them, restore their objects or check their Ready condition.",
 		len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)))
 }

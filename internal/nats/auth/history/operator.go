@@ -64,6 +64,9 @@ func (b *Book) SaveOperator(ctx context.Context, operator *v1beta1.NatsOperator,
 	var due []v1beta1.DeletedAccount
 	b.review, due = record.ReviewAccounts(b.next.Keys, record.Accounts{
 		Items: accounts, Removals: status.DeletedAccounts,
+		IsDenied: func(view refs.Account) bool {
+			return refs.IsDenied(refs.Authorize(ctx, b.session.Client, view.Object, refs.Of(operator)))
+		},
 		Lookup: func(key string) (*jwt.AccountClaims, bool) {
 			if lookups++; lookups > maxLookups || !active {
 				return nil, false

@@ -17,6 +17,8 @@ type Accounts struct {
 	Items []refs.Account
 	// Removals is status.deletedAccounts.
 	Removals []v1beta1.DeletedAccount
+	// IsDenied reports whether an account lacks its grant. Its status cannot tell, because a tenant can block writes.
+	IsDenied func(refs.Account) bool
 	// Lookup returns the servers' newest JWT of an account, or nil. complete is false unless every server replied.
 	Lookup func(key string) (newest *jwt.AccountClaims, complete bool)
 }
@@ -81,7 +83,7 @@ func (r *Review) addAccounts(previous map[string]Entry, accounts Accounts) (unsi
 		switch recorded := previous[key]; {
 		case view.Status.Distribution != nil && key != "", view.JWT != "" && recorded.Owner == owner:
 			r.put(key, Entry{Owner: owner, Holder: holderOf(string(view.Object.GetUID()))}, previous)
-		case view.Condition(v1beta1.ConditionReady).Reason != v1beta1.ReasonReferenceNotPermitted:
+		case !accounts.IsDenied(view):
 			unsigned[owner] = key
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -78,6 +79,31 @@ type Gap struct {
 	Holder string `json:"holder,omitempty"`
 	// SigningKeys may have signed credentials that the record lacks.
 	SigningKeys []string `json:"signingKeys,omitempty"`
+	// Open is true until SigningKeys has the keys of the restored spec, which may be newer than the backup.
+	Open bool `json:"open,omitempty"`
+}
+
+// Restored returns the gap of a record that holder found in a backup. No JWT on a server closes it: that JWT can be
+// from the same backup, and never lists the keys that were issued.
+func (r Record) Restored(holder string) Gap {
+	gap := r.Gap
+	if gap.Reason != v1beta1.ReasonRecordsMissing {
+		gap.Reason, gap.Holder = v1beta1.ReasonRecordsRestored, holder
+	}
+	gap.SigningKeys, gap.Open = sets.List(sets.New(gap.SigningKeys...).Insert(r.SigningKeys...)), true
+	return gap
+}
+
+// AfterRotation returns no gap if the owner's JWT has none of the signing keys that the gap affects. wanted are the
+// keys of the spec, and signed those of the JWT. Each is empty if it is unknown.
+func (g Gap) AfterRotation(wanted, signed []string) Gap {
+	if g.Open && len(wanted) > 0 {
+		g.SigningKeys, g.Open = sets.List(sets.New(g.SigningKeys...).Insert(wanted...)), false
+	}
+	if g.Open || len(signed) == 0 || sets.New(signed...).HasAny(g.SigningKeys...) {
+		return g
+	}
+	return Gap{}
 }
 
 // UserOwner returns the Owner of a user's entry.

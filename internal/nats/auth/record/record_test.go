@@ -29,6 +29,8 @@ func TestReviewUsers(t *testing.T) {
 	with := func(key string) []v1beta1.NatsUser {
 		return []v1beta1.NatsUser{{ObjectMeta: user.ObjectMeta, Status: v1beta1.NatsUserStatus{PublicKey: key}}}
 	}
+	changed, supplied := with(""), with("")
+	changed[0].Spec.Preset, supplied[0].Spec.PublicKey = v1beta1.PresetAuthController, "L"
 	for name, tc := range map[string]struct {
 		users         Users
 		missingSince  int64
@@ -38,6 +40,9 @@ func TestReviewUsers(t *testing.T) {
 		"the status is lost":         {Users{Items: with("")}, 900, true, false},
 		"the grant is not restored":  {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 990, true, false},
 		"it never is":                {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 900, false, true},
+		"changed, and not signed":    {Users{Items: changed}, 990, true, false},
+		"changed, and never signed":  {Users{Items: changed}, 900, false, true},
+		"supplies another key":       {Users{Items: supplied}, 900, false, true},
 		"another key":                {Users{Items: with("L")}, 0, false, true},
 		"a restored, revoked key":    {Users{Items: with("L"), Revoked: jwt.RevocationList{"L": 5}}, 0, true, false},
 		"missing":                    {Users{}, 990, true, false},
@@ -46,7 +51,9 @@ func TestReviewUsers(t *testing.T) {
 		"already revoked":            {Users{Revoked: jwt.RevocationList{"K": 20}}, 0, false, false},
 		"signed again since then":    {Users{Revoked: jwt.RevocationList{"K": 5, jwt.All: 20}}, 900, false, true},
 	} {
-		previous := map[string]Entry{"K": {Owner: UserOwner(&user), At: 10, MissingSince: tc.missingSince}}
+		previous := map[string]Entry{
+			"K": {Owner: UserOwner(&user), Access: Access(user.Spec), At: 10, MissingSince: tc.missingSince},
+		}
 		review, due := ReviewUsers(previous, tc.users, grace)
 		if _, kept := review.Keys["K"]; kept != tc.kept || len(due) > 0 != tc.revoked {
 			t.Errorf("%s: kept %t, revoked %v", name, kept, due)
@@ -67,6 +74,7 @@ func TestNewUsersDoNotDisplaceRecordedOnes(t *testing.T) {
 
 func TestReviewAccounts(t *testing.T) {
 	object := &v1beta1.NatsAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	denied := object.DeepCopy()
 	missing := Entry{Owner: AccountOwner(object), Holder: "mine", MissingSince: 900}
 	deleted := Entry{Removal: &v1beta1.DeletedAccount{PublicKey: "K"}}
 	restored := Restore(nil, []v1beta1.DeletedAccount{*deleted.Removal})["K"]
@@ -84,6 +92,7 @@ func TestReviewAccounts(t *testing.T) {
 		want     string
 	}{
 		"not signed yet":                {missing, []refs.Account{refs.View(object)}, nil, true, "kept"},
+		"not signed, without a grant":   {missing, []refs.Account{refs.View(denied)}, nil, true, "kept [Disabled]"},
 		"missing":                       {missing, nil, signed("mine", 500), true, "kept [Disabled]"},
 		"recreated after the backup":    {missing, nil, signed("later", 50), true, "kept [Disabled]"},
 		"taken by a copy":               {missing, nil, signed("copy", 500), true, ""},
@@ -94,6 +103,7 @@ func TestReviewAccounts(t *testing.T) {
 	} {
 		review, due := ReviewAccounts(map[string]Entry{"K": tc.entry}, Accounts{
 			Items: tc.items, Lookup: func(string) (*jwt.AccountClaims, bool) { return tc.stored, tc.complete },
+			IsDenied: func(view refs.Account) bool { return view.Object == denied },
 		}, grace)
 		got := strings.Repeat("kept", len(review.Keys))
 		for _, removal := range due {
@@ -103,6 +113,16 @@ func TestReviewAccounts(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
+}
+
+func TestOnlyARotationAfterTheRestoreClosesTheGap(t *testing.T) {
+	g, backup, restored := gomega.NewWithT(t), []string{"S1"}, []string{"S2"}
+	gap := Record{SigningKeys: backup}.Restored("uid")
+	for _, step := range [][2][]string{{nil, nil}, {nil, restored}, {restored, restored}, {{"S3"}, {"S2", "S3"}}} {
+		gap = gap.AfterRotation(step[0], step[1])
+		g.Expect(gap.Reason).To(gomega.Equal(v1beta1.ReasonRecordsRestored), "after %v", step)
+	}
+	g.Expect(gap.AfterRotation(nil, []string{"S3"})).To(gomega.BeZero())
 }
 
 func randomKey(prefix nkeys.PrefixByte) string {

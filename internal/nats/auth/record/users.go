@@ -40,6 +40,18 @@ func (u Users) keyOf(user *v1beta1.NatsUser) string {
 	return user.Status.PublicKey
 }
 
+// isUnclaimed reports whether a user is missing, or has yet to get a key.
+func (u Users) isUnclaimed(user *v1beta1.NatsUser) bool {
+	return user == nil || !u.hasEnded(user) && u.keyOf(user) == ""
+}
+
+// suits reports whether a user exists and asks for the recorded key and permissions. A user that changed may never be
+// signed again, so it must not keep the earlier JWT valid.
+func (e Entry) suits(key string, user *v1beta1.NatsUser) bool {
+	return user != nil && e.Access == Access(user.Spec) &&
+		(user.Spec.PublicKey == key || user.Spec.PublicKey == "" && !e.External)
+}
+
 // ReviewUsers returns the next entries of an account's record, and the revocations of the keys that it drops.
 func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Review, due []revocation.Request) {
 	review = newReview(previous)
@@ -50,14 +62,15 @@ func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Re
 	for _, key := range slices.Sorted(maps.Keys(previous)) {
 		entry := previous[key]
 		_, held := review.Keys[key]
-		switch user := byOwner[entry.Owner]; {
+		user := byOwner[entry.Owner]
+		switch unclaimed := users.isUnclaimed(user); {
 		case held || requested.Has(key) || users.Revoked[key] >= max(entry.At, 1):
-		case user == nil && review.await(key, entry, grace):
-		case user != nil && !users.hasEnded(user) && users.keyOf(user) == "": // it may still take the key back
+		case unclaimed && entry.suits(key, user): // it may still take the key back
 			entry.MissingSince = 0
 			review.Keys[key] = entry
+		case unclaimed && review.await(key, entry, grace):
 		default:
-			if user == nil {
+			if unclaimed {
 				review.Orphaned = append(review.Orphaned, key)
 			}
 			revoked := v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(grace.Now.Unix(), 0)}
