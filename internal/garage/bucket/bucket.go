@@ -127,13 +127,9 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 // checkHeld reports whether the GarageBucket holds a bucket, and observes its ID. A GarageBucket that is being deleted
 // takes nothing back.
 func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
-	all, err := s.Inventory.Buckets(ctx, s.Garage, s.Started)
-	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
-	i := slices.IndexFunc(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id })
-	if i < 0 {
-		return false, err
+	if err := s.record(s.readMarkers(ctx)); err != nil {
+		return false, adminapi.IgnoreNotFound(err)
 	}
-	s.observed = all[i]
 	verdict, _ := s.verdict(s.observed)
 	if s.bucket.Status.BucketID == "" {
 		return verdict == owner.Held && s.hasIdentity(s.observed), nil
@@ -143,6 +139,24 @@ func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	return true, nil
+}
+
+// readMarkers returns the bucket that the GarageBucket may hold. Its owner can make the reply about it too large, and
+// other tenants the list, so either is enough.
+func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
+	all, err := s.Inventory.Buckets(ctx, s.Garage, s.Started)
+	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
+	switch i := slices.IndexFunc(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id }); {
+	case i >= 0:
+		return all[i], nil
+	case adminapi.IgnoreTooLarge(err) != nil:
+		return adminapi.Bucket{}, err
+	case s.bucket.Status.BucketID != "":
+		return s.Garage.GetBucket(ctx, id)
+	case err != nil:
+		return s.Garage.GetBucketByAlias(ctx, s.alias())
+	}
+	return adminapi.Bucket{}, adminapi.ErrNoSuchBucket
 }
 
 func (s *syncer) deleteBucket(ctx context.Context, id string) error {

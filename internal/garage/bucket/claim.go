@@ -45,12 +45,13 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 	return s.hold(ctx)
 }
 
-// find reads the bucket with the GarageBucket's identity, if a list that is newer than the given time has one.
+// find reads the bucket with the GarageBucket's identity, if a list that is newer than the given time has one. A
+// tenant can make the list too large to read. create then finds the bucket by its name.
 func (s *syncer) find(ctx context.Context, after time.Time) (found bool, err error) {
 	all, err := s.Inventory.Buckets(ctx, s.Garage, after)
 	id := marker.FindBucket(all, s.Identity(), s.alias())
 	if id == "" {
-		return false, err
+		return false, adminapi.IgnoreTooLarge(err)
 	}
 	err = s.record(s.Garage.GetBucket(ctx, id))
 	return err == nil && s.hasIdentity(s.observed), adminapi.IgnoreNotFound(err)
@@ -152,7 +153,7 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 	if denied := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); denied != nil {
 		all, err := s.Inventory.Buckets(ctx, s.Garage, s.Inventory.LastMarked(s.Identity()))
 		if !slices.ContainsFunc(all, func(b adminapi.Bucket) bool { return b.ID == id && s.hasIdentity(b) }) {
-			return cmp.Or(err, denied)
+			return cmp.Or(adminapi.IgnoreTooLarge(err), denied)
 		}
 	}
 	switch err := s.record(s.Garage.GetBucket(ctx, id)); {
@@ -202,6 +203,12 @@ func (s *syncer) create(ctx context.Context) error {
 		return s.record(s.Garage.CreateBucket(ctx, s.alias(), adminapi.Alias{KeyID: key, Local: marked.String()}))
 	})
 	s.Inventory.NoteMarked(s.Identity(), err)
+	if errors.Is(err, adminapi.ErrBucketExists) { // the list may have been out of date, or incomplete
+		if named, unread := s.Garage.GetBucketByAlias(ctx, s.alias()); unread == nil && s.hasIdentity(named) {
+			s.observed, s.isFresh = named, true
+			return s.hold(ctx)
+		}
+	}
 	if err != nil {
 		return s.explainAlias(ctx, err)
 	}

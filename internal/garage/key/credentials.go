@@ -35,12 +35,15 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 			return err
 		}
 		status.AccessKeyID = cmp.Or(s.observed.ID, newAccessKeyID())
-	case len(replaced) == 0:
+	case len(replaced) == 0 && !policy.IsHalfDeleted(s.key, s.observed):
 	case status.PreviousKey != nil:
 		s.declared.note(resource.Waiting(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of "+
 			"key %s to end. To end it now, set spec.rotation.overlapSeconds to 0.", status.PreviousKey.AccessKeyID))
 	default:
-		s.Events.Discard(s.key, nil, rotationCause, replaced)
+		if s.Events.Discard(s.key, nil, rotationCause, replaced); len(replaced) == 0 {
+			s.Events.Warning(s.key, nil, "KeyReplaced", "Replace",
+				"Key "+status.AccessKeyID+" was revoked by the deletion of an earlier GarageKey and gets new credentials")
+		}
 		status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: status.AccessKeyID}
 		status.AccessKeyID, status.RotationRevision, s.observed = newAccessKeyID(), revision, adminapi.Key{}
 	}
@@ -146,7 +149,7 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 // claimExisting proves that the GarageKey may manage the observed key, whose secret key it claims to know.
 func (s *syncer) claimExisting(ctx context.Context, secret string) error {
 	id, imports := s.observed.ID, s.key.Spec.ImportKey != nil
-	label, marked := marker.SplitKey(s.observed.Name)
+	marked := marker.OfKey(s.observed)
 	_, suspended := policy.SuspensionOf(s.observed)
 	switch isOwn := marked.Identity == s.Identity(); {
 	case !imports && (suspended || marked.Imported): // a deletion or rotation would destroy the user's credentials
@@ -160,12 +163,24 @@ func (s *syncer) claimExisting(ctx context.Context, secret string) error {
 	if err := s.authorizeExisting(ctx, secret); err != nil || marked.Holder == "" {
 		return err
 	}
-	// The earlier resource's permissions stay, like those that an administrator granted.
-	s.observed.Name = marker.Key{
+	return s.takeOver(ctx)
+}
+
+// takeOver imports the observed key from another GarageKey. Permissions that were retained, or that another
+// installation declared, stay like those that an administrator granted. The others join the journal to be revoked.
+func (s *syncer) takeOver(ctx context.Context) error {
+	label, earlier := marker.SplitKey(s.observed.Name)
+	marked := marker.Key{
 		Identity: s.Identity(), Holder: s.Holder(), Imported: true,
-		Disabled: marked.Disabled, Expiration: marked.Expiration,
-	}.Name(label)
-	return s.rename(ctx, id, s.observed.Name)
+		Disabled: earlier.Disabled, Expiration: earlier.Expiration,
+	}
+	if !earlier.Retained && earlier.Identity.ID == marked.Identity.ID {
+		marked.Grants, marked.CreateBucket = earlier.Grants, earlier.CreateBucket
+	}
+	if err := s.rename(ctx, s.observed.ID, marked.Name(label)); err != nil {
+		return err
+	}
+	return s.takeBack(ctx, s.observed.ID)
 }
 
 func (s *syncer) authorizeExisting(ctx context.Context, secret string) error {

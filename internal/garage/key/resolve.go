@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -107,13 +108,17 @@ func (r *resolver) declare(ctx context.Context) declaration {
 	return r.declaration
 }
 
-// restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
-const restorePatience = 30 * time.Second
+const (
+	// restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
+	restorePatience = 30 * time.Second
+	// backlogPatience is how long it waits for GarageBuckets that exist, but that the operator has not reached yet.
+	backlogPatience = 10 * time.Minute
+)
 
 // arrivedBuckets reports which journalled buckets have a GarageBucket, or returns nil unless the key was just taken
 // back. It must run before the references are resolved, or a GarageBucket could arrive unseen in between.
 func (r *resolver) arrivedBuckets(ctx context.Context) map[string]bool {
-	if at := r.key.Status.ReclaimedAt; at == nil || r.Clock.Since(at.Time) >= restorePatience {
+	if at := r.key.Status.ReclaimedAt; at == nil || r.Clock.Since(at.Time) >= backlogPatience {
 		return nil
 	}
 	arrived := map[string]bool{}
@@ -121,7 +126,24 @@ func (r *resolver) arrivedBuckets(ctx context.Context) map[string]bool {
 		managers, _ := r.ListBuckets(ctx, managed.WithBucketID(entry.BucketID))
 		arrived[entry.BucketID] = slices.ContainsFunc(managers, isCreated)
 	}
+	if r.patience() <= 0 && (!slices.Contains(slices.Collect(maps.Values(arrived)), false) || !r.hasBacklog(ctx)) {
+		return nil
+	}
 	return arrived
+}
+
+// patience returns what is left of restorePatience.
+func (r *resolver) patience() time.Duration {
+	return restorePatience - r.Clock.Since(r.key.Status.ReclaimedAt.Time)
+}
+
+// hasBacklog reports whether a GarageBucket of the cluster has not looked for its bucket yet.
+func (r *resolver) hasBacklog(ctx context.Context) bool {
+	buckets, _ := r.ListBuckets(ctx, client.InNamespace(metav1.NamespaceAll))
+	return slices.ContainsFunc(buckets, func(bucket v1beta1.GarageBucket) bool {
+		ready := meta.FindStatusCondition(bucket.Status.Conditions, v1beta1.ConditionReady)
+		return !isCreated(bucket) && (ready == nil || ready.Reason == v1beta1.ReasonClusterNotReady)
+	})
 }
 
 // keepWhileRestoring leaves access undecided if a GarageBucket or a grant that declares it may still arrive. A restore
@@ -130,11 +152,11 @@ func (r *resolver) keepWhileRestoring(arrived map[string]bool) {
 	if arrived == nil {
 		return
 	}
-	needsGrant := isDenied(r.blocked) || r.isDeniedToBucket
+	needsGrant := r.patience() > 0 && (isDenied(r.blocked) || r.isDeniedToBucket)
 	for id, entry := range r.obsolete(r.key) {
 		if needsGrant || !arrived[id] {
 			r.undecided.Add(id, entry.Permissions, entry.LocalAliases...)
-			r.RequeueAfter(restorePatience - r.Clock.Since(r.key.Status.ReclaimedAt.Time))
+			r.RequeueAfter(cmp.Or(max(r.patience(), 0), restorePatience))
 			r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The key has access that nothing declares yet. "+
 				"It is revoked unless its GarageBucket arrives within %s of status.reclaimedAt.", restorePatience))
 		}

@@ -28,6 +28,12 @@ func RotationLoss(key *v1beta1.GarageKey) loss.Loss {
 // LongAgo is an expiry that has passed on every node, whatever its clock.
 var LongAgo = time.Unix(1, 0).UTC()
 
+// IsHalfDeleted reports whether the deletion of an earlier GarageKey expired the key, and got no further.
+func IsHalfDeleted(resource *v1beta1.GarageKey, key adminapi.Key) bool {
+	marked, declared := marker.OfKey(key), ptr.Deref(resource.Spec.ExpiresAt, metav1.Time{})
+	return marked.Holder != "" && !marked.Disabled && key.Expiration.Equal(LongAgo) && !declared.Time.Equal(LongAgo)
+}
+
 // Overdue returns the expiry to set on each key that must no longer work and may still do so. Every expiry is in the
 // past, so applying it needs no grant.
 func Overdue(key *v1beta1.GarageKey, now time.Time) map[string]time.Time {
@@ -110,9 +116,11 @@ func MayResume(key adminapi.Key, namespace string) bool {
 func Expiration(resource *v1beta1.GarageKey, key adminapi.Key) time.Time {
 	suspension, suspended := SuspensionOf(key)
 	switch marked := marker.OfKey(key); {
+	case resource.Spec.ImportKey == nil && IsHalfDeleted(resource, key): // it is replaced instead
+		return key.Expiration
 	case resource.Spec.ExpiresAt != nil:
 		return resource.Spec.ExpiresAt.UTC()
-	case resource.Spec.NeverExpires || resource.Status.ManagedExpiry:
+	case resource.Spec.NeverExpires || resource.Status.ManagedExpiry || IsHalfDeleted(resource, key):
 		return time.Time{}
 	case suspended:
 		return suspension.Expiration

@@ -5,7 +5,9 @@ package garageresources
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -192,10 +195,10 @@ func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
 	t.Parallel()
 	f := startHandle(t, 0)
 	f.ready(bucketKind, "photos", "")
-	for _, policy := range []string{"Retain", "Delete"} {
-		f.ready(keyKind, "app", readWrite+"deletionPolicy: %s", policy)
+	for _, deletion := range []string{"Retain", "Delete"} {
+		f.ready(keyKind, "app", readWrite+"deletionPolicy: %s", deletion)
 		before, saved := f.secret("app"), read(f, "app", f.object("Secret", "app"))
-		if policy == "Delete" { // the key stays because its cluster is deleted first
+		if deletion == "Delete" { // the key stays because its cluster is deleted first
 			f.deleteAndWait(bucketKind, "photos")
 			f.deleteAndWait(clusterKind, "garage")
 		}
@@ -206,7 +209,7 @@ func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
 		f.applyHandle()
 		f.ready(bucketKind, "photos", "")
 		f.await(keyKind, "app", v1beta1.ReasonKeyReady)
-		f.Expect(f.secret("app")).To(gomega.Equal(before), policy)
+		f.Expect(f.secret("app")).To(gomega.Equal(before), deletion)
 		f.must(f.s3("app", "photos").write())
 		f.Expect(metav1.IsControlledBy(read(f, "app", &corev1.Secret{}), read(f, "app", &v1beta1.GarageKey{}))).
 			To(gomega.BeTrue())
@@ -315,4 +318,83 @@ func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
 		Should(gomega.Equal(f.identity("", keyKind, "app")))
 	f.Expect(read(f, "app", &corev1.Secret{}).Annotations).To(gomega.HaveKey(owner.Annotation))
 	f.Expect(f.secret("app")).To(gomega.Equal(secret))
+}
+
+func TestBucketsDoNotDependOnTheList(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		response, err := http.DefaultTransport.RoundTrip(request)
+		if err == nil && endpointOf(request) == "ListBuckets" {
+			_ = response.Body.Close()
+			response.Body = io.NopCloser(strings.NewReader(strings.Repeat(" ", 11<<20)))
+		}
+		return response, err
+	}))
+	f.startServer()
+	f.ready(bucketKind, "photos", "")
+	id := f.bucket("photos").BucketID
+	f.deleteAndWait(bucketKind, "photos")
+	f.ready(bucketKind, "photos", "deletionPolicy: Delete")
+	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id))
+	f.deleteAndWait(bucketKind, "photos")
+	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
+}
+
+// Both deletions expired their key and got no further. The imported key comes back under another name.
+func TestKeysReturnAfterInterruptedDeletion(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	id, secret := "GK"+managed.RandomHex(12), managed.RandomHex(32)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	f.ready(keyKind, "imported", inlineKey+readWrite, id, secret)
+	revoked := f.s3("app", "photos")
+	stop()
+	for name, key := range map[string]string{"app": revoked.AccessKey, "imported": id} {
+		f.lose(keyKind, name)
+		f.Expect(f.admin.UpdateKey(t.Context(), key, adminapi.KeyUpdate{Expiration: policy.LongAgo})).
+			Error().To(gomega.Succeed())
+	}
+
+	f.startOperator(nil, nil)
+	f.ready(keyKind, "app", readWrite)
+	f.ready(keyKind, "renamed", inlineKey+readOnly, id, secret)
+	f.must(errors.Join(f.s3("app", "photos").write(), f.s3("renamed", "photos").list()))
+	f.Expect([]error{revoked.list(), f.s3("renamed", "photos").write()}).To(gomega.HaveEach(beForbidden()))
+}
+
+func TestKeyWaitsForQueuedBuckets(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	var isSlow atomic.Bool
+	proceed := make(chan struct{})
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if isSlow.Load() && endpointOf(request) == "AddBucketAlias" {
+			select {
+			case <-proceed:
+			case <-request.Context().Done():
+			}
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite+"deletionPolicy: Retain")
+	app := f.s3("app", "photos")
+	f.deleteAndWait(keyKind, "app")
+	f.deleteAndWait(bucketKind, "photos")
+
+	isSlow.Store(true)
+	f.apply(bucketKind, "photos", "")
+	f.apply(keyKind, "app", readWrite)
+	f.await(keyKind, "app", v1beta1.ReasonBucketNotReady)
+	f.clock.offset.Add(int64(time.Minute))
+	f.apply(keyKind, "app", readWrite+"name: later")
+	f.Eventually(func() string { return f.garageKey(app.AccessKey).Name }).Should(gomega.HavePrefix("later"))
+	f.must(app.write())
+	close(proceed)
+	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 }
