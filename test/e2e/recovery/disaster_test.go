@@ -42,6 +42,11 @@ func (s *site) loseObjects() {
 func (s *site) deleteNamespaces() {
 	s.Helper()
 	s.kubectl("delete", "namespaces", storage, messaging, "--wait=false")
+	for _, namespace := range []string{storage, messaging} {
+		s.untilNone("pods", "-n", namespace)
+		// Without a change, the namespace controller waits for half of the Pods' grace period.
+		_, _ = s.Kubectl(s.Context(), "annotate", "namespace", namespace, "pods=gone") // it may be gone already
+	}
 	s.untilNone("namespaces", storage, messaging)
 }
 
@@ -78,7 +83,7 @@ func (s *site) reserveVolumes() {
 	}
 }
 
-// saveSeeds returns the seed Secrets as Git would keep them. It omits the records, which change too often for that.
+// saveSeeds returns the seed Secrets without the records Secrets, which change too often to be kept in Git.
 func (s *site) saveSeeds() []corev1.Secret {
 	s.Helper()
 	var list corev1.SecretList

@@ -84,8 +84,8 @@ func rebuildFromGit(s *site, l *load) {
 	l.copyCredentials()
 }
 
-// restoreDeletedNamespaces deletes the namespaces while the operators run, so finalizers revoke credentials that the
-// backup has.
+// restoreDeletedNamespaces deletes the namespaces while the operators run, so finalizers try to revoke
+// credentials that the backup has.
 func restoreDeletedNamespaces(s *site, l *load) {
 	s.backUp("weekly")
 	l.pause()
