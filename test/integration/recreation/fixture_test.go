@@ -139,7 +139,10 @@ func (f *fixture) run(
 	chart string, rules []string, options manager.Options, setup func(ctrlmanager.Manager, controller.Options) error,
 ) {
 	if f.users[options.FieldOwner] == nil {
-		role := &rbacv1.ClusterRole{}
+		// The charts grant this rule in the operator's namespace, for the records of unrevoked credentials.
+		role := &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}},
+		}}
 		for _, name := range rules {
 			namespaced, clusterWide := env.ControllerRules(f.root, chart, name)
 			role.Rules = slices.Concat(role.Rules, namespaced, clusterWide)

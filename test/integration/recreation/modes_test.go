@@ -186,18 +186,20 @@ func describeProblem(object *unstructured.Unstructured, earlier []types.UID) str
 		return "missing"
 	}
 	conditions, _, _ := unstructured.NestedSlice(object.Object, "status", "conditions")
+	state := ""
 	if object.GetDeletionTimestamp() != nil || slices.Contains(earlier, object.GetUID()) {
-		return fmt.Sprint("terminating: ", conditions)
-	}
-	if rows[object.GetKind()].neverReady != "" {
+		state = "terminating, "
+	} else if rows[object.GetKind()].neverReady != "" {
 		return ""
 	}
 	for _, condition := range conditions {
-		if fields := condition.(map[string]any); fields["type"] == "Ready" && fields["status"] == string(corev1.ConditionTrue) {
-			return ""
-		} else if fields["type"] == "Ready" {
-			return fmt.Sprint(fields["reason"], ": ", fields["message"])
+		switch fields := condition.(map[string]any); {
+		case fields["type"] != "Ready":
+		case fields["status"] == string(corev1.ConditionTrue):
+			return state
+		default:
+			return fmt.Sprint(state, fields["reason"], ": ", fields["message"])
 		}
 	}
-	return "no Ready condition"
+	return state + "no Ready condition"
 }

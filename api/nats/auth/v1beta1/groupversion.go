@@ -34,6 +34,8 @@ const (
 	AnnotationAcknowledgeHistoryLost = "auth.nats.mikluko.io/acknowledge-history-lost"
 	// AnnotationForceDelete allows the deletion of a NatsAccount that may have streams. The streams stay on the servers.
 	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"
+	// AnnotationDeletionPending is the UID of a NatsAccount whose deletion can be cancelled by applying its manifest.
+	AnnotationDeletionPending = "auth.nats.mikluko.io/deletion-pending"
 	// FinalizerDelete keeps a NatsAccount until its NatsOperator records the deletion.
 	FinalizerDelete = "auth.nats.mikluko.io/delete"
 	// FinalizerRevoke keeps a NatsUser until its keys are revoked and its clients are disconnected.

@@ -6,6 +6,10 @@
 - apiGroups: [auth.nats.mikluko.io]
   resources: [natsaccounts, natsusers]
   verbs: [patch]
+# Creates a NatsAccount again when its waiting deletion is cancelled.
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsaccounts]
+  verbs: [create]
 - apiGroups: [auth.nats.mikluko.io]
   resources: [natsoperators/status, natssystemaccounts/status, natsaccounts/status, natsusers/status]
   verbs: [update]

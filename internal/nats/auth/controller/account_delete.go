@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
@@ -54,9 +55,37 @@ func (a *accountRun) finalize(ctx context.Context) error {
 	if err := a.sync(ctx, disable); resource.IgnoreProblem(err) != nil {
 		return err
 	}
+	if err := a.cancelDeletion(ctx, namespace); err != nil {
+		return err
+	}
 	return resource.Waiting(resource.ReasonOf(remains),
-		"%s leave the streams in a disabled account: kubectl annotate natsaccount %s -n %s %s=true",
+		"%s leave the streams in a disabled account: kubectl annotate natsaccount %s -n %s %s=true. To cancel the "+
+			"deletion, apply the manifest again.",
 		state, id.Name, id.Namespace, v1beta1.AnnotationForceDelete)
+}
+
+// cancelDeletion creates a waiting account again once its manifest is applied, and then returns a Skip. It runs after
+// sync, so the account's record has every revocation.
+func (a *accountRun) cancelDeletion(ctx context.Context, namespace *corev1.Namespace) error {
+	if isDeleting(namespace) {
+		return nil
+	}
+	canceller := undelete.Canceller{
+		Client: a.Client, Events: a.Events, Finalizer: v1beta1.FinalizerDelete,
+		Annotation: v1beta1.AnnotationDeletionPending,
+	}
+	if requested, err := canceller.IsRequested(ctx, a.Object); !requested {
+		return err
+	}
+	live := &v1beta1.NatsAccount{} // the cache has no managed fields
+	if err := a.Live.Get(ctx, a.ID().ObjectKey, live); err != nil || live.UID != a.Object.GetUID() {
+		return cmp.Or(client.IgnoreNotFound(err), resource.Skip(a.RetryPeriod, "the account is gone"))
+	}
+	if err := canceller.Check(ctx, live); err != nil {
+		a.Events.Warning(live, nil, "DeletionCancelFailed", "Create", "Cannot create the NatsAccount again: "+err.Error())
+		return nil
+	}
+	return cmp.Or(canceller.Replace(ctx, live), resource.Skip(a.RetryPeriod, "the deletion was cancelled"))
 }
 
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
