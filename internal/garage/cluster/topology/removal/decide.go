@@ -270,7 +270,7 @@ func (in Input) blocker(node Node) string {
 		return ""
 	}
 	if in.clusterDeleted(node) {
-		return in.pvcBlocker(node)
+		return cmp.Or(in.orphanBlocker(node), in.pvcBlocker(node))
 	}
 	if node.Gateway {
 		return node.RolePending
@@ -284,11 +284,23 @@ func (in Input) blocker(node Node) string {
 	return in.dataBlocker(node)
 }
 
+// orphanBlocker explains why an orphan deletion of the GarageCluster must not complete the earlier deletion of a node
+// that still runs with its data, or returns "".
+func (in Input) orphanBlocker(node Node) string {
+	stops := node.Deleting && !node.Orphaning && node.OwnsWorkload && node.HasWorkload
+	hasData := !node.Gateway && node.EverInLayout && !node.Proved() && !node.LossAccepted
+	if in.Cluster == nil || !in.Cluster.Orphaning || !stops || !hasData {
+		return ""
+	}
+	return fmt.Sprintf("GarageNode %s was deleted earlier and would stop now. To keep it running, run: "+
+		"kubectl delete garagenode %[1]s -n %s --cascade=orphan", node.Name, node.Namespace)
+}
+
 // pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs,
 // or returns "". Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
 func (in Input) pvcBlocker(node Node) string {
-	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || node.Orphaning || in.Cluster.Orphaning ||
-		in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
+	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || node.Orphaning ||
+		in.Cluster.Orphaning && !node.Deleting || in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
 		return ""
 	}
 	return fmt.Sprintf("PVC %s was deleted earlier, and its volume would be released now. To keep the data, first set "+

@@ -60,6 +60,30 @@ func TestOrphanDeletionKeepsPodsAndPVCs(t *testing.T) {
 	}
 }
 
+func TestEarlierNodeDeletionBlocksAnOrphanDeletion(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(b *Node)
+		wayOut string
+	}{
+		"running":       {func(*Node) {}, "kubectl delete garagenode b -n ns --cascade=orphan"},
+		"deleted again": {func(b *Node) { b.Orphaning = true }, ""},
+		"drained":       {func(b *Node) { b.Proof = b.ID }, ""},
+		"stopped, with a deleted PVC": {func(b *Node) {
+			b.HasWorkload, b.HasPod = false, false
+			b.PVCs[0].Deleting, b.Unconfirmed, b.PVCTarget = true, []string{"data-b"}, "uid"
+		}, "allow-missing-data=uid"},
+	} {
+		plan := Decide(twoMembers(func(in *Input) {
+			in.Cluster.Deleting, in.Cluster.Orphaning, in.Nodes = true, true, in.Nodes[1:]
+			in.Nodes[0].Deleting, in.Nodes[0].OwnsWorkload = true, true
+			c.change(&in.Nodes[0])
+		}))
+		if (plan.Action == nil) != (c.wayOut != "") || !strings.HasSuffix(plan.Waiting(), c.wayOut) {
+			t.Errorf("%s: %+v, waiting for %q", name, plan.Action, plan.Waiting())
+		}
+	}
+}
+
 func TestDiscards(t *testing.T) {
 	const pvc = "an unknown number of object replicas of PVC data-b"
 	const node = "an unknown number of object replicas of node b"
