@@ -1127,7 +1127,7 @@ spec:
                       dataSourceRef:
                         description: |-
                           dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
-                          by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                          by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
                         properties:
                           apiGroup:
                             description: apiGroup is the group of the source. Omit
@@ -2802,7 +2802,7 @@ spec:
                       dataSourceRef:
                         description: |-
                           dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
-                          by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                          by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
                         properties:
                           apiGroup:
                             description: apiGroup is the group of the source. Omit
@@ -2894,7 +2894,7 @@ spec:
                                 dataSourceRef:
                                   description: |-
                                     dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
-                                    by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                                    by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
                                   properties:
                                     apiGroup:
                                       description: apiGroup is the group of the source.
@@ -3336,7 +3336,7 @@ spec:
                       dataSourceRef:
                         description: |-
                           dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
-                          by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+                          by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
                         properties:
                           apiGroup:
                             description: apiGroup is the group of the source. Omit

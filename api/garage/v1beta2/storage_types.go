@@ -142,7 +142,7 @@ type VolumeShape struct {
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
 	// dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
-	// by the node's ordinal. It applies only until the cluster has a layout, so nodes that join later start empty.
+	// by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
 	// +optional
 	DataSourceRef *DataSourceRef `json:"dataSourceRef,omitempty"`
 	// labels are added to the PVC. A change applies to new PVCs.

@@ -56,7 +56,7 @@ func (p *Plan) Gateways() []*v1beta1.GarageNode {
 				Storage:    &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: nodeShape(volume)}},
 			},
 		}
-		p.resolveSources(node.Spec.Storage, ordinal)
+		p.resolveSources(node.Spec.Storage, ordinal, nil)
 		node.Labels = gatewayLabels(p.cluster.Name, name)
 		node.Spec.Network.RPCPublicAddr = strings.ReplaceAll(spec.RPCPublicAddr, ordinalMark, strconv.Itoa(ordinal))
 		nodes = append(nodes, node)

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
@@ -19,6 +20,8 @@ type Input struct {
 	Pools []v1beta2.NodeLocalPoolSpec
 	// HasMetadata is true if the metadata volume of a member exists, even if the status shows no layout.
 	HasMetadata bool
+	// Unstarted are the existing GarageNodes that have never started. They keep the data sources of a restore.
+	Unstarted []*v1beta1.GarageNode
 }
 
 // SecretKey is a key of a Secret in the GarageCluster's namespace.
@@ -62,6 +65,7 @@ type Plan struct {
 	settings     settings
 	pools        map[string]Node
 	hasMetadata  bool
+	restoring    map[int][]bool
 }
 
 // NewPlan validates the input without modifying it. It returns an *UnsupportedError for an invalid field.
@@ -76,7 +80,7 @@ func NewPlan(in Input) (*Plan, error) {
 	}
 	p := &Plan{
 		cluster: in.Cluster, defaultImage: in.DefaultImage, rpc: in.RPC, admin: in.Admin, metrics: in.Metrics,
-		listeners: listeners, settings: settings, hasMetadata: in.HasMetadata,
+		listeners: listeners, settings: settings, hasMetadata: in.HasMetadata, restoring: restoringVolumes(in.Unstarted),
 	}
 	if err := p.check(); err != nil {
 		return p, err

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,15 +22,34 @@ func shapesOf(storage *v1beta1.NodeStorage) []*v1beta1.NodeVolumeShape {
 	return shapes
 }
 
+// restoringVolumes returns, by ordinal, which volumes of the generated nodes have a data source, in the order of
+// shapesOf. It omits nodes that have none.
+func restoringVolumes(nodes []*v1beta1.GarageNode) map[int][]bool {
+	found := map[int][]bool{}
+	for _, node := range nodes {
+		ordinal, generated := Ordinal(node)
+		if !generated || node.Spec.Storage == nil {
+			continue
+		}
+		var volumes []bool
+		for _, shape := range shapesOf(node.Spec.Storage) {
+			volumes = append(volumes, shape.DataSourceRef != nil)
+		}
+		if slices.Contains(volumes, true) {
+			found[ordinal] = volumes
+		}
+	}
+	return found
+}
+
 // resolveSources puts the ordinal into the data sources of a generated node. It removes them once the cluster has a
 // layout, because old metadata would bring back the ID of a removed node, and objects that have since been deleted.
-// The same applies to the metadata of a recreated cluster that still has that of another member.
-func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int) {
-	if p.hasMetadata {
-		storage.Metadata.DataSourceRef = nil
-	}
-	for _, shape := range shapesOf(storage) {
-		if p.cluster.Status.LayoutVersion != nil {
+// The same applies to the metadata of a recreated cluster that still has that of another member. A volume that is
+// still restoring keeps its source.
+func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int, restoring []bool) {
+	for i, shape := range shapesOf(storage) {
+		outdated := p.cluster.Status.LayoutVersion != nil || p.hasMetadata && shape == &storage.Metadata.NodeVolumeShape
+		if outdated && (i >= len(restoring) || !restoring[i]) {
 			shape.DataSourceRef = nil
 		} else if source := shape.DataSourceRef; source != nil {
 			source.Name = strings.ReplaceAll(source.Name, ordinalMark, strconv.Itoa(ordinal))
@@ -39,7 +59,7 @@ func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int) {
 
 // checkSources rejects one volume as the source of several nodes. A populator may choose the content by PVC name.
 func (p *Plan) checkSources(storage *v1beta1.NodeStorage) error {
-	if Replicas(p.cluster) < 2 || p.cluster.Status.LayoutVersion != nil {
+	if Replicas(p.cluster) < 2 || p.cluster.Status.LayoutVersion != nil && len(p.restoring) == 0 {
 		return nil
 	}
 	for _, shape := range shapesOf(storage) {

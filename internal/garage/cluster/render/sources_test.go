@@ -40,3 +40,27 @@ func TestDataSourceFillsOnlyTheFirstNodes(t *testing.T) {
 		t.Errorf("one snapshot for all nodes: %v", err)
 	}
 }
+
+func TestUnstartedNodeKeepsItsDataSources(t *testing.T) {
+	in := with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
+		spec.Storage.Metadata.DataSourceRef = &v1beta2.DataSourceRef{Kind: "VolumeSnapshot", Name: "metadata-{ordinal}"}
+		spec.Storage.Data.DataSourceRef = &v1beta2.DataSourceRef{Kind: "VolumeSnapshot", Name: "typo-{ordinal}"}
+	})
+	in.Unstarted = append(in.Unstarted, auto(t, plan(t, in), 2))
+	in.HasMetadata = true
+	in.Unstarted = append(in.Unstarted, auto(t, plan(t, in), 1)) // created without a metadata source
+	in.Cluster.Status.LayoutVersion = new(int64(1))
+	in.Cluster.Spec.Storage.Data.DataSourceRef.Name = "data-{ordinal}"
+	for ordinal, want := range []string{"", "data-1", "metadata-2 data-2"} {
+		storage := auto(t, plan(t, in), ordinal).Spec.Storage
+		var names []string
+		for _, source := range []*v1beta2.DataSourceRef{storage.Metadata.DataSourceRef, storage.Data.DataSourceRef} {
+			if source != nil {
+				names = append(names, source.Name)
+			}
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("node %d has the sources %q, want %q", ordinal, got, want)
+		}
+	}
+}

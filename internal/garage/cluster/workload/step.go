@@ -98,6 +98,11 @@ func Render(
 	if secrets.Metrics {
 		in.Metrics = render.SecretKey{Name: secrets.Static, Key: render.KeyMetricsToken}
 	}
+	for _, node := range snap.Nodes {
+		if neverStarted(snap, node) {
+			in.Unstarted = append(in.Unstarted, node.GarageNode)
+		}
+	}
 	var objects Objects
 	plan, err := render.NewPlan(in)
 	if err == nil {
