@@ -67,11 +67,14 @@ func TestRestoredStatus(t *testing.T) {
 
 func TestDescribeInfersWhatThePVCHolds(t *testing.T) {
 	only := observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}}
+	labelled := observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}}
+	labelled.PVC.Labels = map[string]string{v1beta1.LabelCluster: "demo"}
 	for name, tc := range map[string]struct {
 		servers observe.Servers
 		want    map[string]string
 	}{
 		"the only PVC": {observe.Servers{only}, map[string]string{v1beta1.AnnotationStandalone: "true"}},
+		"labels only":  {observe.Servers{labelled}, map[string]string{v1beta1.AnnotationStandalone: "true"}},
 		"one of two":   {observe.Servers{only, {Ordinal: 1, OtherPVC: only.PVC}}, map[string]string{}},
 		"downgraded": {
 			observe.Servers{retained(`{"version":"2.16.1"}`)}, map[string]string{v1beta1.AnnotationDowngradedFrom: "2.16"},

@@ -110,7 +110,7 @@ func describe(servers observe.Servers, server observe.Server, version string) ma
 				add[key] = value
 			}
 		}
-	case server.PVC.Labels[v1beta1.LabelCluster] == "" && !observe.Described(server.PVC) && hasOnePVC(servers):
+	case !observe.Described(server.PVC) && hasOnePVC(servers):
 		add[v1beta1.AnnotationStandalone] = "true" // whatever spec.replicas is now
 	}
 	return add
