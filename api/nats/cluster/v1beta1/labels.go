@@ -52,8 +52,8 @@ const (
 	// PVC, or on its StatefulSet if it has none.
 	AnnotationHistory = "cluster.nats.mikluko.io/history"
 	// AnnotationAllowMetaGroupChange on a NatsCluster overrides a check that protects the meta group of a supercluster.
-	// Its value is a comma-separated list of join:MEMBER, leave:MEMBER and start:UID, which the Progressing message
-	// provides. If two meta groups meet, the streams of one are deleted.
+	// Its value is a comma-separated list of join:MEMBER, join:UID, leave:MEMBER and start:UID, which the Progressing
+	// message provides. If two meta groups meet, the streams of one are deleted.
 	AnnotationAllowMetaGroupChange = "cluster.nats.mikluko.io/allow-meta-group-change"
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.

@@ -173,6 +173,9 @@ func orAny(members []string) []string {
 
 // checkJoin blocks connecting servers that have a meta group to members that may have another.
 func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wanted *gatewayConfig) *Blocker {
+	if len(running) == 0 && slices.ContainsFunc(servers, in.retained) && !in.sharesMetaGroup(servers) {
+		return in.Supercluster.checkRejoin()
+	}
 	strangers := orAny(wanted.names())
 	if in.sharesMetaGroup(servers) {
 		strangers = in.strangers(running, wanted)
@@ -184,6 +187,18 @@ func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wan
 	return &Blocker{v1beta1.ReasonOwnMetaGroup, "The servers or their retained PVCs may have their own JetStream " +
 		"meta group, and meeting another one deletes the streams of one side. Revert spec.gateway. If the added " +
 		"members have never run JetStream, or already share this meta group, set the annotation " + consent}
+}
+
+// checkRejoin blocks a member that starts on retained PVCs. The consent names the UID, because one that names the other
+// members may be left over from before they were rebuilt.
+func (s Supercluster) checkRejoin() *Blocker {
+	consent := s.missingConsent("join", s.UID)
+	if consent == "" {
+		return nil
+	}
+	return &Blocker{v1beta1.ReasonOwnMetaGroup, "The retained PVCs may have a JetStream meta group, and meeting " +
+		"another one deletes the streams of one side. If every other member shares this meta group and was not " +
+		"rebuilt without its data, or has never run JetStream, set the annotation " + consent}
 }
 
 // strangers returns the members that the change adds to a supercluster and that may have another meta group.

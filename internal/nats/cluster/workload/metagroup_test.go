@@ -52,6 +52,9 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		"new PVC":                    {Input{NeverReady: true}, pvcOnly, west, ""},
 		"retained PVC":               {Input{NeverReady: true, Created: time.Unix(1, 0)}, pvcOnly, west, joins},
 		"recreated member":           {Input{NeverReady: true}, member, west, joins},
+		"recreated, earlier consent": {consenting(Input{NeverReady: true}, "join:west"), member, west, joins},
+		"recreated, with consent":    {consenting(Input{NeverReady: true}, "join:uid"), member, west, ""},
+		"member without ConfigMaps":  {shared, member, west, ""},
 		"first remote":               {Input{}, running(none), west, joins},
 		"gossip without a remote":    {own, running(closed), gossip, joins},
 		"gateway that admits no one": {Input{}, running(none), closed, ""},
@@ -83,7 +86,7 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		in := tc.in
 		in.Rendered, in.JetStream, in.Servers = rendered(2), true, fact.Known(tc.servers)
 		in.Rendered.Servers[0].Config = []byte(text(tc.wanted))
-		in.Supercluster.Name = "demo"
+		in.Supercluster.Name, in.Supercluster.UID = "demo", "uid"
 		var got Blocker
 		if blocker := Decide(in).Blocker; blocker != nil {
 			got = *blocker
