@@ -57,6 +57,10 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 		osd.Mode = "lvm"
 	}
 	inspected, rejection, err := o.inspect(ctx, in.Record, osd)
+	if _, hung := errors.AsType[hungDiskError](err); hung && !in.Slot.Destroyed {
+		in.Hung = true // Decide advises removing the disk only while its data is not needed
+		return nil
+	}
 	switch {
 	case err != nil:
 	case rejection != "":

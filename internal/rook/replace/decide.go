@@ -25,6 +25,8 @@ type Input struct {
 	RookJob string
 	// Hazard is the result of rookapi.Cluster.Hazard.
 	Hazard string
+	// Hung is true if the inspection that precedes the stop has just timed out.
+	Hung bool
 	// Drain is set if NeedsDrain returns true.
 	Drain Drain
 	// Placement is set if NeedsPlacement returns true. If ReportsRedundancy returns true, it is set if Ceph answered.

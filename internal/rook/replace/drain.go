@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -73,6 +74,15 @@ func (in Input) retire() Plan {
 	if verdict.Problem() != "" || in.isCommitted() {
 		return in.degrade(verdict)
 	}
+	return in.drainIfMeasured(verdict)
+}
+
+// drainIfMeasured keeps the OSD in, with its noout flag, while the forecast is unreliable.
+func (in Input) drainIfMeasured(verdict room.Verdict) Plan {
+	if in.Slot.In && len(verdict.Down) > 0 {
+		return in.report(in.restart(), ReasonBlocked, "The free space cannot be estimated while other OSDs are down "+
+			"but in: %s. The replacement continues once they are up or out.", msgfmt.Names(verdict.Down))
+	}
 	in.Record.Degraded, in.Record.KeepIn = false, false
 	return in.drain()
 }
@@ -136,6 +146,8 @@ func (in Input) stopAndDestroy(destroy Action) Plan {
 	switch {
 	case !in.isSettled():
 		return in.waitForRook()
+	case in.Hung:
+		return in.report(None, ReasonBlocked, "%s", HungDisk(in.Record))
 	case in.Record.Uninspected:
 		return in.do(None)
 	}

@@ -175,3 +175,29 @@ func TestDegradedReplacementEndsWithTheBackfill(t *testing.T) {
 		return in
 	})
 }
+
+func TestOSDStaysInWhileAnotherIsDownButIn(t *testing.T) {
+	keptIn := func(in *Input) {
+		in.Record.Degraded, in.Record.KeepIn, in.Record.SetNoOut, in.Slot.NoOut = true, true, true, true
+	}
+	cases{
+		"down but in": {nil, None, ReasonBlocked},
+		"with noout":  {all(consent, keptIn), None, ReasonBlocked},
+		"out":         {func(in *Input) { in.Placement.OSDs[2] = ceph.OSD{Weight: 1} }, MarkOut, ReasonDraining},
+	}.check(t, func() Input {
+		in := requested()
+		marked(&in)
+		in.Placement.Pools[0].Size, in.Placement.Pools[0].MinSize = 1, 1
+		in.Placement.OSDs[2] = ceph.OSD{In: true, Weight: 1}
+		return in
+	})
+}
+
+func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
+	for scenario, want := range map[fake.Scenario]string{fake.LiveOut: "reboot the node", fake.SecondDown: "not safe"} {
+		in := stoppedWithData()
+		all(started, see(scenario))(&in)
+		in.Record.Uninspected, in.Hung = true, true
+		gomega.NewWithT(t).Expect(Decide(in).Status.Message).To(gomega.ContainSubstring(want))
+	}
+}

@@ -20,6 +20,9 @@ type Verdict struct {
 	Pools []Pool
 	// Overfull is true if marking the OSD out would fill another OSD, or has already done so.
 	Overfull bool
+	// Down names the other OSDs of those pools that are down but in. The gaps that they leave in the PGs look like this
+	// OSD's, so the forecast can be too low.
+	Down []string
 
 	causes []string
 	// absent names the other OSDs of those pools that are down or out.
@@ -67,12 +70,19 @@ func Check(p ceph.Placement, id int) Verdict {
 	for _, osd := range all {
 		isUsed := slices.ContainsFunc(rules, func(r rule) bool { return r.uses(osd) })
 		if isUsed && osd != id && !slices.Contains(targets, osd) {
-			v.absent = append(v.absent, ceph.Name(osd))
+			v.addAbsent(osd, p.OSDs[osd])
 		}
 	}
 	overfull := f.overfull()
 	v.causes, v.Overfull = append(v.causes, overfull...), v.Overfull || len(overfull) > 0
 	return v
+}
+
+func (v *Verdict) addAbsent(id int, osd ceph.OSD) {
+	v.absent = append(v.absent, ceph.Name(id))
+	if osd.In {
+		v.Down = append(v.Down, ceph.Name(id))
+	}
 }
 
 func (v *Verdict) addPool(pool Pool, r rule) {
