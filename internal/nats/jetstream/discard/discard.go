@@ -162,13 +162,12 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	return effect
 }
 
-// Later returns the stored messages that an update exposes to removal at any later time: by a lower maxAge, which
-// StreamUpdate counts only if that is soon, or by evicting old messages where new ones were rejected.
+// Later returns the stored messages that an update exposes to removal at any later time: by a lower limit, which
+// StreamUpdate counts only if the stream has reached it, or by evicting old messages where new ones were rejected.
+// Fewer subjects count too, because the stream then misses new messages.
 func Later(stream *jsapi.Info, desired config.Config) (effect Effect) {
 	current := stream.Config
-	if shortensAge(current, desired) {
-		effect.Fields = []string{"max_age"}
-	}
+	effect.Fields = narrowed(current, desired)
 	if current.Text("discard") == "new" &&
 		(evicts("max_msgs")(current, desired) || evicts("max_bytes")(current, desired)) {
 		effect.Fields = append(effect.Fields, "discard")
@@ -181,6 +180,25 @@ func Later(stream *jsapi.Info, desired config.Config) (effect Effect) {
 		return Effect{}
 	}
 	return effect
+}
+
+// narrowed returns the fields with which a stream keeps fewer messages than before.
+func narrowed(current, desired config.Config) (fields []string) {
+	if shortensAge(current, desired) {
+		fields = append(fields, "max_age")
+	}
+	for _, field := range []string{"max_msgs", "max_bytes"} {
+		if lowers(field)(current, desired) && evicts(field)(current, desired) {
+			fields = append(fields, field)
+		}
+	}
+	if lowers("max_msgs_per_subject")(current, desired) && desired["discard_new_per_subject"] != true {
+		fields = append(fields, "max_msgs_per_subject")
+	}
+	if desired["subjects"] != nil && !Covers(desired.Texts("subjects"), current.Texts("subjects")) {
+		fields = append(fields, "subjects")
+	}
+	return fields
 }
 
 // StreamDeletion returns what deleting a stream discards. origins is as in StreamUpdate.

@@ -24,7 +24,8 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 	case v1beta1.ReasonDisplaced:
 		return resource.Stalled(reason, "%s", s.Identity.DisplacedMessage(s.Title(), printable(cmp.Or(in.holder(), in.UID))))
 	case v1beta1.ReasonNotFound:
-		return resource.Waiting(reason, "The %s does not exist. To create it, set spec.adoptionPolicy to AdoptOrCreate.",
+		return resource.Waiting(reason, "The %s does not exist. Create it with a NATS client, or declare its whole "+
+			"configuration and set spec.adoptionPolicy to AdoptOrCreate. Omitted fields then get their defaults.",
 			s.Title())
 	case v1beta1.ReasonOwnedByOther:
 		return s.explainOwner(in.Object)

@@ -18,7 +18,7 @@ func (s State) update(next Step) (Step, error) {
 		return next, nil
 	}
 	var marker config.Marker
-	if marker, next.Adopts = s.marker(next.Reclaims); !next.Adopts && discard.PurgesAtRestart(s.Current) {
+	if marker, next.Adopts = s.marker(next); !next.Adopts && discard.PurgesAtRestart(s.Current) {
 		current = current.With(config.Config{"first_seq": nil})
 	}
 	current = current.OwnedBy(marker)
@@ -47,11 +47,15 @@ func (s State) update(next Step) (Step, error) {
 }
 
 // marker returns the marker that makes the resource the owner, with the fields that were recorded so far.
-func (s State) marker(reclaims bool) (marker config.Marker, adopts bool) {
+func (s State) marker(next Step) (marker config.Marker, adopts bool) {
 	switch marker = s.Current.Config.Owner(); {
 	case marker.UID == s.UID():
-	case reclaims:
+	case next.Reclaims:
 		marker.UID, marker.Reclaimed = s.UID(), true
+		if s.AdoptionPolicy == v1beta1.AdoptionAdopt || s.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate {
+			// An omitted field may have been filled in, and recorded as the user's after a restore. It is not reset.
+			marker.Fields = slices.DeleteFunc(marker.Fields, func(f string) bool { return next.Declared[f] == nil })
+		}
 	case marker.UID == "" && s.Status.Ownership.UID == s.UID() && s.Status.Server.Created == s.Current.CreatedAt():
 		marker = config.Marker{Ownership: s.Status.Ownership}
 	default:

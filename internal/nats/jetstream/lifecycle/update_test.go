@@ -64,3 +64,29 @@ func TestEvictionNeedsAnExplicitEdit(t *testing.T) {
 		t.Errorf("taking back with discard Old: %v", err)
 	}
 }
+
+func TestTakingBackDoesNotNarrowAStream(t *testing.T) {
+	for spec, want := range map[string]bool{
+		`{"maxMsgs": 6}`:                   true,
+		`{"maxBytes": 1000}`:               true,
+		`{"maxMsgsPerSubject": 6}`:         true,
+		`{"subjects": ["a"]}`:              true,
+		`{"maxMsgs": 200}`:                 false,
+		`{"maxMsgs": 6, "discard": "New"}`: false,
+		`{"subjects": ["*"]}`:              false,
+	} {
+		_, err := recreated(t, spec, `{"subjects": ["a", "b"], "max_msgs": 100}`, 5).Next()
+		if (err != nil) != want || want && resource.ReasonOf(err) != v1beta1.ReasonWouldDiscard {
+			t.Errorf("%s: got %v", spec, err)
+		}
+	}
+}
+
+func TestTakingBackWithAdoptionResetsNothing(t *testing.T) {
+	for policy, want := range map[string]string{"Adopt": "d", "AdoptOrCreate": "d", "Never": ""} {
+		next, err := recreated(t, `{"adoptionPolicy": "`+policy+`"}`, `{"description": "d"}`, 1, "description").Next()
+		if err != nil || next.Desired.Text("description") != want || len(next.Desired.Owner().Fields) > 0 {
+			t.Errorf("%s: got %v, error %v", policy, next.Desired, err)
+		}
+	}
+}
