@@ -144,7 +144,7 @@ type VolumeShape struct {
 	// dataSourceRef fills the PVCs from a snapshot, another PVC or a volume populator. {ordinal} in its name is replaced
 	// by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
 	// +optional
-	DataSourceRef *DataSourceRef `json:"dataSourceRef,omitempty"`
+	DataSourceRef *DataSourceRef `json:"dataSourceRef,omitempty"` //nolint:kubeapilinter // optional, as in a PVC
 	// labels are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64

@@ -154,13 +154,13 @@ func GrantsOf(journal []v1beta1.BucketAccess) Grants {
 }
 
 func encodeGrant(bucket string, p v1beta1.Permissions, aliases []string) string {
-	letters := ""
+	var letters []byte
 	for i, has := range []bool{p.Read, p.Write, p.Owner} {
 		if has {
-			letters += "rwo"[i : i+1]
+			letters = append(letters, "rwo"[i])
 		}
 	}
-	return strings.Join(append([]string{bucket, letters}, aliases...), ":")
+	return strings.Join(append([]string{bucket, string(letters)}, aliases...), ":")
 }
 
 // Journal returns the part of the key's access that the grants describe. The entry for all buckets does not cover

@@ -43,8 +43,8 @@ func OverlapEnd(key *v1beta1.GarageKey) (time.Time, bool) {
 	return end, true
 }
 
-// OverlapStart derives the start of an overlap from the expiry of the key that the rotation replaces. It returns zero if
-// the overlap has not set that expiry.
+// OverlapStart derives the start of an overlap from the expiry of the key that the rotation replaces. It returns zero
+// if the overlap has not set that expiry.
 func OverlapStart(spec v1beta1.GarageKeySpec, expiration, now time.Time) time.Time {
 	start := expiration.Add(-time.Duration(ptr.Deref(spec.Rotation.OverlapSeconds, defaultOverlapSeconds)) * time.Second)
 	if !expiration.After(LongAgo) || start.After(now) || spec.ExpiresAt != nil && spec.ExpiresAt.Time.Equal(expiration) {

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -37,7 +38,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	}
 	switch {
 	case err != nil:
-		return preview.Only(preview.Unknown, "Cannot query Ceph: "+err.Error()), nil
+		return preview.Only(preview.Unknown, fmt.Sprint("Cannot query Ceph: ", err)), nil
 	case rejection != "":
 		return previewRejection(o, record, rejection), nil
 	}

@@ -38,14 +38,13 @@ func (f *fixture) lose(kind, name string) *unstructured.Unstructured {
 }
 
 // restore creates an object from a backup, with a new UID and without owner references or a status.
-func (f *fixture) restore(saved *unstructured.Unstructured) *unstructured.Unstructured {
+func (f *fixture) restore(saved *unstructured.Unstructured) {
 	f.Helper()
 	object := saved.DeepCopy()
 	for _, field := range []string{"uid", "resourceVersion", "ownerReferences", "managedFields"} {
 		unstructured.RemoveNestedField(object.Object, "metadata", field)
 	}
 	f.must(f.env.Client.Create(f.Context(), object))
-	return object
 }
 
 func (f *fixture) garageKey(id string) adminapi.Key {

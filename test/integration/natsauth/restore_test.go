@@ -107,6 +107,8 @@ func (l *lab) stored(name string, object client.Object) record.Record {
 }
 
 // awaitRecorded waits until an account's record has the keys of the given users.
+//
+//nolint:unparam // callers name the object, which keeps the tests readable
 func (l *lab) awaitRecorded(account string, users ...string) {
 	l.Helper()
 	for _, user := range users {
@@ -136,6 +138,7 @@ func (l *lab) follow(conditions []metav1.Condition, conditionType, kind, name st
 	l.annotate(kind, name, key, value)
 }
 
+//nolint:unparam // callers name the object, which keeps the tests readable
 func (l *lab) expectNoCondition(account, conditionType string) {
 	l.Helper()
 	l.Eventually(func() *metav1.Condition {

@@ -205,7 +205,8 @@ func (f *fixture) startControllers() {
 // manifest returns an object as kubectl applies it.
 func (f *fixture) manifest(kind, name, spec string) *unstructured.Unstructured {
 	spec = strings.ReplaceAll(spec, "SERVER", fmt.Sprintf("%q", f.natsURL))
-	object := env.Decode(f.T, fmt.Appendf(nil, "{apiVersion: %s, kind: %s, metadata: {namespace: %s, name: %s}, spec: {%s}}",
+	object := env.Decode(f.T, fmt.Appendf(nil,
+		"{apiVersion: %s, kind: %s, metadata: {namespace: %s, name: %s}, spec: {%s}}",
 		f.apiVersions[kind], kind, f.namespace, name, spec))[0]
 	text, err := object.MarshalJSON()
 	f.must(err)

@@ -105,12 +105,9 @@ func (f *fixture) restore(kinds []string, keepCredentials bool) {
 			return metav1.IsControlledBy(object, owner)
 		})
 	}
-	var nodes []*unstructured.Unstructured
-	for _, child := range f.children() {
-		if child.GetKind() == "GarageNode" && ownedByLost(child) {
-			nodes = append(nodes, child)
-		}
-	}
+	nodes := slices.DeleteFunc(f.children(), func(child *unstructured.Unstructured) bool {
+		return child.GetKind() != "GarageNode" || !ownedByLost(child)
+	})
 	lost = append(lost, nodes...)
 	for _, child := range f.children() {
 		if !ownedByLost(child) {

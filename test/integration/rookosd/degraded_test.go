@@ -25,10 +25,12 @@ func newThreeHosts(t *testing.T) *fixture {
 	return f
 }
 
+//nolint:unparam // callers name the object, which keeps the tests readable
 func (f *fixture) allowDegraded(id int) {
 	f.annotate(id, "osd.rook.io/replace-allow-degraded", fmt.Sprintf(`"osd.%d"`, id))
 }
 
+//nolint:unparam // callers name the object, which keeps the tests readable
 func (f *fixture) status(id int) string {
 	return f.deployment(id).Annotations[rookapi.AnnotationStatus]
 }
@@ -57,7 +59,8 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 
 			f.allowDegraded(1)
 			f.Expect(f.untilEvent(1, "ReadyForSwap")).To(gomega.HavePrefix(two))
-			f.Expect(f.events).To(gomega.ContainElement(gomega.HavePrefix("Deployment Discarding Discarding 1 replica of")))
+			f.Expect(f.events).To(gomega.ContainElement(gomega.HavePrefix(
+				"Deployment Discarding " + "Discarding 1 replica of")))
 			f.ceph.Scenario = fake.Backfilling
 			f.swap(1, "sdnew")
 			f.untilEvent(1, "Backfilling")

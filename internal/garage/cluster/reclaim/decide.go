@@ -66,7 +66,8 @@ func (p *Plan) take(identity owner.Identity, resource, object client.Object) boo
 	relation := identity.Relation(resource, object)
 	needed := relation == owner.Orphaned || relation == owner.Controlled && !identity.IsMarked(object)
 	// An orphan deletion of the resource is what removes the reference.
-	if needed && object.GetDeletionTimestamp() == nil && resource.GetDeletionTimestamp() == nil && resource.GetUID() != "" {
+	if needed && object.GetDeletionTimestamp() == nil && resource.GetDeletionTimestamp() == nil &&
+		resource.GetUID() != "" {
 		p.Actions = append(p.Actions, Action{Owner: resource, Object: object, MarkOnly: relation == owner.Controlled})
 	}
 	return relation != owner.Unrelated
@@ -85,6 +86,12 @@ func Decide(in Input) Plan {
 			plan.reject(child)
 		}
 	}
+	in.planNodes(&plan)
+	slices.SortFunc(plan.Foreign, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return plan
+}
+
+func (in Input) planNodes(plan *Plan) {
 	restored := len(plan.Foreign) > 0
 	for _, node := range in.Nodes {
 		// Without a marker, it looks like a node that was handed over to the user.
@@ -93,8 +100,6 @@ func Decide(in Input) Plan {
 			plan.reject(node)
 		}
 	}
-	slices.SortFunc(plan.Foreign, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	return plan
 }
 
 func (in Input) identity() owner.Identity {

@@ -151,7 +151,7 @@ func (c *Checker) check(
 	}
 	// The limits must also fit next to the streams of the accounts that the server loads earlier.
 	total := storage{server.Config.Memory, server.Config.Disk}
-	streams := storage{}.plus(storage{int64(server.Stats.Memory), int64(server.Stats.Disk)}) //nolint:gosec // plus checks
+	streams := storage{}.plus(storage{int64(server.Stats.Memory), int64(server.Stats.Disk)})
 	if streams.plus(wanted).exceeds(total) {
 		own, _ := servers.Streams(ctx, s.Status.PublicKey, false) // a server that lacks the account has none
 		streams = without(streams, own)

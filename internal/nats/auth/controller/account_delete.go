@@ -39,6 +39,11 @@ func (a *accountRun) finalize(ctx context.Context) error {
 	} else if resource.ReasonOf(remains) == "" {
 		return remains
 	}
+	return a.awaitStreams(ctx, remains)
+}
+
+// awaitStreams keeps an account in service while its deletion waits, and returns the reason.
+func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	// In a terminating namespace, a tenant that issues its own users could otherwise keep them by keeping a stream.
 	id, namespace := a.ID(), &corev1.Namespace{}
 	err := a.Live.Get(ctx, client.ObjectKey{Name: id.Namespace}, namespace)
@@ -82,7 +87,7 @@ func (a *accountRun) cancelDeletion(ctx context.Context, namespace *corev1.Names
 		return cmp.Or(client.IgnoreNotFound(err), resource.Skip(a.RetryPeriod, "the account is gone"))
 	}
 	if err := canceller.Check(ctx, live); err != nil {
-		a.Events.Warning(live, nil, "DeletionCancelFailed", "Create", "Cannot create the NatsAccount again: "+err.Error())
+		a.Events.Warning(live, nil, "DeletionCancelFailed", "Create", fmt.Sprint("Cannot create it again: ", err))
 		return nil
 	}
 	return cmp.Or(canceller.Replace(ctx, live), resource.Skip(a.RetryPeriod, "the deletion was cancelled"))
@@ -159,6 +164,11 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	} else if err := cmp.Or(err, a.checkKey(ctx, entry.PublicKey)); err != nil {
 		return resource.IgnoreProblem(err)
 	}
+	return a.sendRemoval(ctx, entry)
+}
+
+// sendRemoval records the removal, unless an earlier one is recorded, and sends it to the servers.
+func (a *accountRun) sendRemoval(ctx context.Context, entry v1beta1.DeletedAccount) error {
 	var unrecorded error
 	if i := a.removalIndex(); i >= 0 {
 		entry = a.operator.Status.DeletedAccounts[i]
@@ -171,7 +181,7 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	case err == nil || resource.ReasonOf(err) == v1beta1.ReasonServersBehind:
 		return nil
 	default:
-		return a.reportValid(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", id, err))
+		return a.reportValid(ctx, fmt.Sprintf("No server confirmed the removal, which %s retries. %v", a.Operator(), err))
 	}
 }
 

@@ -69,6 +69,8 @@ func (a *accountRun) isLatest(ctx context.Context, hash string) bool {
 
 // publish signs wanted if necessary, and pushes the JWT after storing it. retained is the reason why the previous
 // JetStream limits stay, if they do.
+//
+//nolint:gocyclo // the order of these steps is what keeps a recovery safe, so they stay in one place
 func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (retained, err error) {
 	if err := a.checkHolder(ctx); err != nil {
 		return nil, err

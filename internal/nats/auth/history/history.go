@@ -157,7 +157,8 @@ func (b *Book) save(ctx context.Context, key string, signingKeys []string, subje
 }
 
 func (b *Book) reportGap(subject string) {
-	name, reason, message := keys.OwnerOf(b.object).Generated().Records, b.next.Gap.Reason, ""
+	var message string
+	name, reason := keys.OwnerOf(b.object).Generated().Records, b.next.Gap.Reason
 	way := "Rotate the signing key, or accept that: " +
 		b.annotate(v1beta1.AnnotationAcknowledgeHistoryLost, msgfmt.Truncate(b.next.Gap.Holder, 64))
 	switch {
