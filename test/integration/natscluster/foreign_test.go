@@ -67,10 +67,9 @@ func TestForeignObjects(t *testing.T) {
 	cluster := l.until("demo", "refused", reason(v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed))
 	for _, kind := range []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing} {
 		message := condition(cluster, kind).Message
-		_, names, _ := strings.Cut(message, "do not belong to this NatsCluster: ")
-		names, _, _ = strings.Cut(names, ". If they")
+		_, command, _ := strings.Cut(message, "kubectl annotate ")
 		for called := range objects {
-			if !slices.Contains(strings.Split(names, ", "), called) {
+			if !slices.Contains(strings.Fields(command), strings.ToLower(strings.ReplaceAll(called, " ", "/"))) {
 				t.Errorf("%s does not name %s: %s", kind, called, message)
 			}
 		}
