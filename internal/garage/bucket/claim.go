@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
 // ensureBucket reads, takes back, adopts or creates the bucket.
@@ -195,8 +196,27 @@ func (s *syncer) checkUnmanaged(ctx context.Context) error {
 	return nil
 }
 
+// recheckRejectedAlias keeps a GarageBucket whose name Garage has rejected from sending a write on every retry.
+func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
+	reported := func(reason string) string {
+		return kitstatus.CurrentMessage(s.bucket.Status.Conditions, s.bucket.Generation, v1beta1.ConditionReady, reason)
+	}
+	if message := reported(v1beta1.ReasonInvalidSpec); message != "" {
+		return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", message)
+	}
+	if reported(v1beta1.ReasonBucketConflict) != "" {
+		if err := s.checkAliasIsFree(ctx); resource.ReasonOf(err) != "" {
+			return err
+		}
+	}
+	return nil
+}
+
 // create creates the bucket together with its name and its marker.
 func (s *syncer) create(ctx context.Context) error {
+	if err := s.recheckRejectedAlias(ctx); err != nil {
+		return err
+	}
 	marked := s.newMarker(s.alias(), declaredSettings(s.bucket.Spec))
 	marked.Serial = s.Clock.Now().Unix()
 	err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {

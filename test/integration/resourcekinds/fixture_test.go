@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
@@ -113,6 +114,13 @@ func (f *fixture) startGarage() {
 	f.must(err)
 	server := realgarage.StartSingle(f.T, program, nil)
 	f.createSecret("token", map[string]string{"admin-token": realgarage.Token})
+	// A GarageAdminToken is Ready only if the server accepts its token, so it adopts the one that the server has.
+	f.must(f.env.Client.Create(f.Context(), &corev1.Secret{
+		StringData: map[string]string{"admin-token": realgarage.Token}, ObjectMeta: metav1.ObjectMeta{
+			Namespace: f.namespace, Name: "generated-token",
+			Annotations: map[string]string{owner.AnnotationAdopt: "GarageAdminToken/valid"},
+		},
+	}))
 	const handle = "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: %s}}"
 	f.must(f.create("GarageCluster", "demo", fmt.Sprintf(handle, server.Admin, "token")))
 	f.must(f.create("GarageCluster", "with-token", fmt.Sprintf(handle, server.Admin, "generated-token")))
