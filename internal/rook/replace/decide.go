@@ -209,7 +209,7 @@ func (in Input) starting(action Action) Plan {
 func (in Input) awaitNewOSD() Plan {
 	switch {
 	case in.Record.Degraded && in.OSD.Requested && !in.OSD.InProgress && !in.Slot.New:
-		return in.do(Forget) // the new disk is to be replaced too, before its backfill has ended
+		return in.do(Forget) // a new request arrived before the backfill of the last one ended
 	case !in.Slot.Up || !in.Slot.In:
 		return in.starting(None)
 	case in.Record.Degraded:

@@ -71,7 +71,7 @@ func edgeCopy(
 	return nil
 }
 
-// Existing returns the Secrets that have the names of the cluster's own, whoever they belong to.
+// Existing returns the Secrets with the names that the cluster uses, regardless of their owner.
 func Existing(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster) (found []client.Object) {
 	Decide(observe(ctx, live, cluster, func(secret *corev1.Secret) error {
 		found = append(found, secret.DeepCopy())
