@@ -33,14 +33,15 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return each(ctx, jsapi.Client{Transport: jsapi.Over(conn)}, func(stream *jsapi.Info) error {
+	transport := jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain)
+	return each(ctx, jsapi.Client{Transport: transport}, func(stream *jsapi.Info) error {
 		if strings.HasPrefix(stream.Name(), "$MQTT_") {
 			return nil // internal to the server
 		}
 		if !e.addManaged("stream "+stream.Name(), stream, owners) {
 			e.addStream(ref, stream.Name(), stream.Config)
 		}
-		consumers := jsapi.Client{Transport: jsapi.Over(conn), Stream: stream.Name()}
+		consumers := jsapi.Client{Transport: transport, Stream: stream.Name()}
 		return each(ctx, consumers, func(consumer *jsapi.Info) error {
 			what := "consumer " + stream.Name() + "/" + consumer.Name()
 			if consumer.Config.Text("durable_name") == "" {

@@ -3,8 +3,6 @@ package connect
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -167,9 +165,13 @@ func (p *Pool) attempt(key types.NamespacedName, e *entry, settings Settings) {
 }
 
 func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, error) {
-	options := []nats.Option{
+	options, err := settings.loginOptions()
+	if err != nil {
+		return nil, err
+	}
+	options = append(options,
 		nats.Name(fmt.Sprintf("nats-%s %s", p.Preset, key)),
-		nats.CustomInboxPrefix("_INBOX." + p.Preset),
+		nats.CustomInboxPrefix("_INBOX."+p.Preset),
 		nats.Timeout(dialTimeout),
 		nats.FlusherTimeout(dialTimeout),
 		nats.PingInterval(pingInterval),
@@ -179,19 +181,11 @@ func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, er
 		nats.ClosedHandler(func(*nats.Conn) { p.notify(key) }),
 		// The default handler prints to standard error. Conn.LastError still returns these errors.
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
-	}
+	)
 	var dialer nats.CustomDialer = &net.Dialer{Timeout: dialTimeout}
 	if p.Dialer != nil {
 		dialer = p.Dialer(key.Namespace)
 		options = append(options, nats.SetCustomDialer(dialer), nats.SkipHostLookup())
-	}
-	if settings.Credentials != nil {
-		options = append(options, nats.UserCredentialBytes(settings.Credentials))
-	}
-	if settings.CA != nil {
-		roots := x509.NewCertPool()
-		roots.AppendCertsFromPEM(settings.CA)
-		options = append(options, nats.Secure(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
 	}
 	urls := strings.Join(settings.Servers, ",")
 	conn, err := nats.Connect(urls, options...)
@@ -220,7 +214,7 @@ func dialError(err error, wasConnected bool) error {
 			"The URL is a leaf node port, which only leafRemotes can use. Other resources need the client port.")
 	}
 	return resource.Waiting(natsv1beta1.ReasonConnectFailed,
-		"Cannot connect: %v. Check the servers, the CA and the credentials.", err)
+		"Cannot connect: %v. Check the servers, the TLS settings and the credentials.", err)
 }
 
 func (p *Pool) notify(key types.NamespacedName) {

@@ -22,9 +22,10 @@ func (noSuchHost) Dial(_, address string) (net.Conn, error) {
 func TestErrorsDoNotQuoteURLs(t *testing.T) {
 	const invalid, valid = natsv1beta1.ReasonInvalidURL, natsv1beta1.ReasonConnectFailed
 	for servers, want := range map[string]string{
-		"nats://app:CANARY@q:4222": valid, "app:CANARY@q": valid, "tls://CANARY@q": valid, "app:a%2FCANARY@[::1]:1": valid,
-		"nats://app:CANARY@CANARY@q:4222": valid, "wss://app:CANARY@q/path": valid, "nats://CANARY|CANARY@q": valid,
+		"nats://CANARY:4222": valid, "CANARY": valid, "[::1]:1": valid, "wss://q/CANARY": valid,
 
+		"nats://app:CANARY@q:4222": invalid, "app:CANARY@q": invalid, "tls://CANARY@q": invalid,
+		"nats://app:CANARY@CANARY@q:4222": invalid, "wss://app:CANARY@q/path": invalid, "nats://CANARY|CANARY@q": invalid,
 		"nats://app:ab/CANARY@q:4222": invalid, "nats://app:CANARY/ab@q": invalid, "nats://CANARY:12/CANARY@q": invalid,
 		"nats://CANARY/ab@q": invalid, "nats://CANARY#ab@q": invalid, "nats://CANARY?ab@q": invalid,
 		"nats://app:CANARY#a@q": invalid, "nats://app:CANARY?a@q": invalid, "nats://app:%xCANARY@q": invalid,

@@ -3,17 +3,24 @@
 package connect
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -21,69 +28,134 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// Settings are the servers of a NatsConnection and the contents of its Secrets.
+// Settings are the servers of a NatsConnection and the contents of its Secrets. All but Servers are optional.
 type Settings struct {
 	Servers []string
-	// CA is a PEM bundle, and Credentials a credentials file. Both are optional.
-	CA, Credentials []byte
+	// TLS requires TLS, and HandshakeFirst starts it before the server's INFO message.
+	TLS, HandshakeFirst bool
+	// CA, Certificate and PrivateKey are in PEM format.
+	CA, Certificate, PrivateKey []byte
+	// Credentials is a credentials file.
+	Credentials []byte
+	// Seed is the seed of a user NKey, possibly with the markers of a credentials file.
+	Seed                      []byte
+	Username, Password, Token string
 }
 
 // Resolve reads the Secrets of connection, always from its own namespace. It returns a problem if one is missing or
 // invalid. secrets must be an uncached reader.
 func Resolve(ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection) (Settings, error) {
-	read := func(name, key string, validate func([]byte) error) ([]byte, error) {
-		if name == "" {
-			return nil, nil
+	r := &reader{client: secrets, namespace: connection.Namespace, secrets: map[string]*corev1.Secret{}}
+	spec := connection.Spec
+	ca, pair, user := spec.TLS.CA.SecretKeyRef, spec.TLS.ClientCertificate, spec.Credentials.SecretKeyRef
+	password, token, seed := spec.Password.SecretKeyRef, spec.Token.SecretKeyRef, spec.NKey.SecretKeyRef
+	s := Settings{
+		Servers: spec.Servers, TLS: spec.TLS != natsv1beta1.ConnectionTLS{},
+		HandshakeFirst: ptr.Deref(spec.TLS.HandshakeFirst, false),
+
+		CA:          r.read(ctx, ca.Name, cmp.Or(ca.Key, "ca.crt"), checkCertificates),
+		Certificate: r.read(ctx, pair.SecretName, cmp.Or(pair.CertificateKey, corev1.TLSCertKey), checkCertificates),
+		Credentials: r.read(ctx, user.Name, cmp.Or(user.Key, "user.creds"), sysapi.CheckCredentials),
+		Seed:        r.read(ctx, seed.Name, cmp.Or(seed.Key, "seed"), checkSeed),
+		Token:       r.readDisclosed(ctx, token.Name, cmp.Or(token.Key, "token")),
+		Password:    r.readDisclosed(ctx, password.Name, cmp.Or(password.Key, "password")),
+		Username:    spec.Password.Username,
+	}
+	if s.Username == "" {
+		s.Username = r.readDisclosed(ctx, password.Name, cmp.Or(spec.Password.UsernameKey, "username"))
+	}
+	s.PrivateKey = r.read(ctx, pair.SecretName, cmp.Or(pair.PrivateKeyKey, corev1.TLSPrivateKeyKey),
+		func(key []byte) error {
+			if _, err := tls.X509KeyPair(s.Certificate, key); err != nil {
+				return errors.New("not the PEM private key of the certificate")
+			}
+			return nil
+		})
+	if r.err != nil {
+		return Settings{}, r.err
+	}
+	return s, nil
+}
+
+// A reader reads each Secret once, so that values that belong together come from one version. It keeps the first error.
+type reader struct {
+	client    client.Reader
+	namespace string
+	secrets   map[string]*corev1.Secret
+	err       error
+}
+
+// read returns a validated value. It returns nil if name is empty, and after an error.
+func (r *reader) read(ctx context.Context, name, key string, validate func([]byte) error) []byte {
+	if name == "" || r.err != nil {
+		return nil
+	}
+	id := client.ObjectKey{Namespace: r.namespace, Name: name}
+	if r.secrets[name] == nil {
+		r.secrets[name] = &corev1.Secret{}
+		if err := r.client.Get(ctx, id, r.secrets[name]); apierrors.IsNotFound(err) {
+			r.err = resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", id)
+			return nil
+		} else if err != nil {
+			r.err = fmt.Errorf("read Secret %s: %w", id, err)
+			return nil
 		}
-		return readKey(ctx, secrets, client.ObjectKey{Namespace: connection.Namespace, Name: name}, key, validate)
 	}
-	ca, user := connection.Spec.TLS.CA.SecretKeyRef, connection.Spec.Credentials.SecretKeyRef
-	settings := Settings{Servers: connection.Spec.Servers}
-	var err error
-	if settings.CA, err = read(ca.Name, cmp.Or(ca.Key, "ca.crt"), checkCA); err != nil {
-		return Settings{}, err
-	}
-	settings.Credentials, err = read(user.Name, cmp.Or(user.Key, "user.creds"), sysapi.CheckCredentials)
-	return settings, err
-}
-
-func readKey(
-	ctx context.Context, secrets client.Reader, name client.ObjectKey, key string, validate func([]byte) error,
-) ([]byte, error) {
-	var secret corev1.Secret
-	switch err := secrets.Get(ctx, name, &secret); {
-	case apierrors.IsNotFound(err):
-		return nil, resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", name)
-	case err != nil:
-		return nil, fmt.Errorf("read Secret %s: %w", name, err)
-	}
-	value, found := secret.Data[key]
+	value, found := r.secrets[name].Data[key]
 	if !found {
-		return nil, resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Secret %s has no key %s.", name, key)
+		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Secret %s has no key %s.", id, key)
+	} else if err := validate(value); err != nil {
+		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Key %s of Secret %s: %v.", key, id, err)
 	}
-	if err := validate(value); err != nil {
-		return nil, resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Key %s of Secret %s: %v.", key, name, err)
-	}
-	return value, nil
+	return value
 }
 
-func checkCA(bundle []byte) error {
+// readDisclosed returns a value that is sent to the server as it is, without a final line break. The author of the
+// NatsConnection chooses that server, so it refuses what is recognizably another kind of secret.
+func (r *reader) readDisclosed(ctx context.Context, name, key string) string {
+	trim := func(value []byte) string { return strings.TrimRight(string(value), "\r\n") }
+	return trim(r.read(ctx, name, key, func(value []byte) error {
+		_, notSeed := nkeys.FromSeed(bytes.TrimSpace(value))
+		switch text, kind := trim(value), r.secrets[name].Type; {
+		case kind != corev1.SecretTypeBasicAuth && strings.Contains(string(kind), "kubernetes.io/"):
+			return fmt.Errorf("a Secret of type %s is never sent to a server; use the type Opaque", kind)
+		case notSeed == nil:
+			return errors.New("an NKey seed is never sent to a server; use spec.nkey")
+		case text == "" || strings.Contains(text, "\n") || !utf8.ValidString(text):
+			return errors.New("the value must be one line of text")
+		}
+		return nil
+	}))
+}
+
+func checkSeed(seed []byte) error {
+	if _, err := nkeys.ParseDecoratedUserNKey(seed); err != nil {
+		return errors.New("not the seed of a user NKey, which starts with SU")
+	}
+	return nil
+}
+
+func checkCertificates(bundle []byte) error {
 	if !x509.NewCertPool().AppendCertsFromPEM(bundle) {
 		return errors.New("no PEM certificate found")
 	}
 	return nil
 }
 
-// checkURLs returns a problem for the first URL that nats.go would reject or misread. The errors of nats.go quote the
-// URL, or the part of a password that it took for the host and port.
+// checkURLs returns a problem for the first URL that contains credentials, or that nats.go would reject or misread. The
+// errors of nats.go quote the URL, or the part of a password that it took for the host and port.
 func checkURLs(servers []string) error {
+	if i := slices.IndexFunc(servers, func(server string) bool { return strings.Contains(server, "@") }); i >= 0 {
+		return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] contains credentials. Put them in a "+
+			"Secret, and set spec.password or spec.token.", i)
+	}
 	for i, server := range servers {
 		if !strings.Contains(server, "://") {
 			server = "nats://" + server
 		}
 		if u, err := url.Parse(server); err != nil || strings.Contains(server, ",") || !isWellFormed(u) {
-			return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] is not a valid URL. Use the form "+
-				"nats://host:port, and percent-encode special characters in a password, such as %%2F for a slash.", i)
+			return resource.Stalled(natsv1beta1.ReasonInvalidURL,
+				"spec.servers[%d] is not a valid URL. Use the form nats://host:port.", i)
 		}
 	}
 	return nil
@@ -92,6 +164,40 @@ func checkURLs(servers []string) error {
 func isWellFormed(u *url.URL) bool {
 	_, err := strconv.ParseUint(cmp.Or(u.Port(), "0"), 10, 16)
 	host := u.Hostname()
-	return err == nil && host != "" && (!strings.Contains(host, ":") || strings.HasPrefix(u.Host, "[")) &&
-		!strings.Contains(u.Path+u.RawQuery+u.Fragment, "@")
+	return err == nil && host != "" && (!strings.Contains(host, ":") || strings.HasPrefix(u.Host, "["))
+}
+
+// loginOptions returns the options for TLS and authentication.
+func (s Settings) loginOptions() ([]nats.Option, error) {
+	options := []nats.Option{nats.UserInfo(s.Username, s.Password), nats.Token(s.Token)}
+	if s.Credentials != nil {
+		options = append(options, nats.UserCredentialBytes(s.Credentials))
+	}
+	if s.Seed != nil {
+		pair, err := nkeys.ParseDecoratedUserNKey(s.Seed)
+		if err != nil {
+			return nil, err
+		}
+		public, _ := pair.PublicKey() // a parsed seed has one
+		options = append(options, nats.Nkey(public, pair.Sign))
+	}
+	if !s.TLS {
+		return options, nil
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if s.CA != nil {
+		config.RootCAs = x509.NewCertPool()
+		config.RootCAs.AppendCertsFromPEM(s.CA)
+	}
+	if s.Certificate != nil {
+		certificate, err := tls.X509KeyPair(s.Certificate, s.PrivateKey)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{certificate}
+	}
+	if s.HandshakeFirst {
+		options = append(options, nats.TLSHandshakeFirst())
+	}
+	return append(options, nats.Secure(config)), nil
 }

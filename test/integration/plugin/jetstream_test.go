@@ -15,6 +15,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -112,13 +114,22 @@ func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {
 	f := newFixture(t)
 	f.runJetStreamController()
 	var printed strings.Builder
+	f.must(f.env.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "login"},
+		StringData: map[string]string{"username": "CANARY", "password": "CANARY"},
+	}))
 	for i, servers := range []string{
 		"nats://app:ab/CANARY@q.invalid:4222", "app:CANARY#a@q.invalid", `nats://app:CANARY", "CANARY@q.invalid`,
 		"nats://app:CANARY@127.0.0.1:1",
 	} {
 		name := fmt.Sprint("c", i)
 		stream := manifest("NatsStream", name, "connectionRef: {name: "+name+"}")
-		f.must(f.apply(manifest("NatsConnection", name, `servers: ["`+servers+`"]`) + stream))
+		refused := manifest("NatsConnection", name, `servers: ["`+servers+`"]`)
+		f.Expect(f.apply(refused)).To(gomega.MatchError(gomega.ContainSubstring("set spec.password or spec.token")))
+		fmt.Fprintln(&printed, f.run("plan -f "+f.file(refused)))
+		accepted := []string{"nats://q:99999", "nats://127.0.0.1:1"}[i%2]
+		f.must(f.apply(stream +
+			manifest("NatsConnection", name, `servers: ["`+accepted+`"], password: {secretKeyRef: {name: login}}`)))
 		f.Eventually(func() any { return get(f, name, &natsjetstream.NatsStream{}).Status.Conditions }).
 			ShouldNot(gomega.BeEmpty())
 		fmt.Fprintln(&printed, f.run("export natsconnection/"+name), f.run("plan -f "+f.file(stream+

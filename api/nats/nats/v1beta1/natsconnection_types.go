@@ -12,7 +12,7 @@ const (
 	ReasonDisconnected = "Disconnected"
 	// ReasonConnectFailed means that no server has accepted a connection with the current settings.
 	ReasonConnectFailed = "ConnectFailed"
-	// ReasonInvalidURL means that an entry of spec.servers is malformed.
+	// ReasonInvalidURL means that an entry of spec.servers is malformed or contains credentials.
 	ReasonInvalidURL = "InvalidURL"
 	// ReasonSecretNotFound means that a referenced Secret does not exist.
 	ReasonSecretNotFound = "SecretNotFound"
@@ -52,10 +52,11 @@ type NatsConnectionList struct {
 }
 
 // NatsConnectionSpec contains the client settings. Every field is mutable.
+// +kubebuilder:validation:AtMostOneOf=credentials;password;token;nkey
 type NatsConnectionSpec struct {
 	// servers lists client URLs of one NATS cluster, such as nats://demo.default.svc:4222. The controllers resolve the
-	// host from their own namespace, and do not use the addresses that servers advertise. A password or token in a URL
-	// must be percent-encoded, and is visible to everyone who can read this object.
+	// host from their own namespace, and do not use the addresses that servers advertise. A URL cannot contain a user
+	// name, password or token.
 	// +required
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
@@ -63,20 +64,104 @@ type NatsConnectionSpec struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=1024
 	// +kubebuilder:validation:items:Pattern=`^[^,/\s][^,\s]*$`
+	// +kubebuilder:validation:XValidation:rule="self.all(s, !s.contains('@'))",message="a URL cannot contain credentials: put them in a Secret and set spec.password or spec.token"
 	Servers []string `json:"servers,omitempty"`
-	// tls requires TLS and selects the CA. If omitted, TLS connections are verified against public root certificates.
+	// tls requires TLS. If omitted, TLS is used if the URL or the server asks for it.
 	// +optional
 	TLS ConnectionTLS `json:"tls,omitzero"`
-	// credentials selects the NATS user. If omitted, the controllers connect anonymously.
+	// credentials logs in with a user JWT and its seed. Set at most one of credentials, password, token and nkey.
+	// Without any, the controllers connect anonymously, or as the user of tls.clientCertificate.
 	// +optional
 	Credentials Credentials `json:"credentials,omitzero"`
+	// password logs in with a user name and a password.
+	// +optional
+	Password PasswordLogin `json:"password,omitzero"`
+	// token logs in with a token. The key in the Secret defaults to token.
+	// +optional
+	Token SecretLogin `json:"token,omitzero"`
+	// nkey logs in with the seed of a user NKey, which starts with SU. The key in the Secret defaults to seed.
+	// +optional
+	NKey SecretLogin `json:"nkey,omitzero"`
+	// jetStreamDomain selects the JetStream domain of streams, consumers and buckets, such as that of a leaf node.
+	// Defaults to the domain of the server that the controller connects to. leafRemotes ignore it.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	// +kubebuilder:validation:Pattern=`^[^.*>\s]+$`
+	JetStreamDomain string `json:"jetStreamDomain,omitempty"`
 }
 
-// ConnectionTLS configures the verification of server certificates.
-type ConnectionTLS struct {
-	// ca selects the trusted CA certificates.
+// PasswordLogin selects a user name and a password.
+// +kubebuilder:validation:AtMostOneOf=username;usernameKey
+type PasswordLogin struct {
+	// username is the user's name. If omitted, it is read from the Secret.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	Username string `json:"username,omitempty"`
+	// usernameKey is the key in the Secret that contains the user's name. Defaults to username.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	UsernameKey string `json:"usernameKey,omitempty"`
+	// secretKeyRef selects the password from a Secret in the same namespace. The key defaults to password.
 	// +required
+	SecretKeyRef SecretKey `json:"secretKeyRef,omitzero"`
+}
+
+// SecretLogin selects a token or a seed.
+type SecretLogin struct {
+	// secretKeyRef selects the value from a Secret in the same namespace.
+	// +required
+	SecretKeyRef SecretKey `json:"secretKeyRef,omitzero"`
+}
+
+// SecretKey selects a key of a Secret.
+type SecretKey struct {
+	// name is the Secret's name.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name,omitempty"`
+	// key is the key in the Secret. The referring field documents its default.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Key string `json:"key,omitempty"`
+}
+
+// ConnectionTLS configures the TLS handshake.
+// +kubebuilder:validation:MinProperties=1
+type ConnectionTLS struct {
+	// ca selects the trusted CA certificates. Defaults to the public root certificates.
+	// +optional
 	CA CA `json:"ca,omitzero"`
+	// clientCertificate is presented to servers that verify their clients.
+	// +optional
+	ClientCertificate ClientCertificate `json:"clientCertificate,omitzero"`
+	// handshakeFirst starts TLS before the server sends its INFO message. Servers with handshake_first require it, and
+	// others reject it. Defaults to false.
+	// +optional
+	HandshakeFirst *bool `json:"handshakeFirst,omitempty"`
+}
+
+// ClientCertificate selects a PEM certificate chain and its private key.
+type ClientCertificate struct {
+	// secretName is the name of a Secret in the same namespace.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	SecretName string `json:"secretName,omitempty"`
+	// certificateKey is the key in the Secret that contains the certificate. Defaults to tls.crt.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	CertificateKey string `json:"certificateKey,omitempty"`
+	// privateKeyKey is the key in the Secret that contains the private key. Defaults to tls.key.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	PrivateKeyKey string `json:"privateKeyKey,omitempty"`
 }
 
 // CA selects a bundle of CA certificates.

@@ -55,8 +55,9 @@ spec:
             description: spec lists the servers and how to authenticate.
             properties:
               credentials:
-                description: credentials selects the NATS user. If omitted, the controllers
-                  connect anonymously.
+                description: |-
+                  credentials logs in with a user JWT and its seed. Set at most one of credentials, password, token and nkey.
+                  Without any, the controllers connect anonymously, or as the user of tls.clientCertificate.
                 properties:
                   secretKeyRef:
                     description: secretKeyRef selects a NATS credentials file, as
@@ -79,11 +80,84 @@ spec:
                 required:
                 - secretKeyRef
                 type: object
+              jetStreamDomain:
+                description: |-
+                  jetStreamDomain selects the JetStream domain of streams, consumers and buckets, such as that of a leaf node.
+                  Defaults to the domain of the server that the controller connects to. leafRemotes ignore it.
+                maxLength: 255
+                minLength: 1
+                pattern: ^[^.*>\s]+$
+                type: string
+              nkey:
+                description: nkey logs in with the seed of a user NKey, which starts
+                  with SU. The key in the Secret defaults to seed.
+                properties:
+                  secretKeyRef:
+                    description: secretKeyRef selects the value from a Secret in the
+                      same namespace.
+                    properties:
+                      key:
+                        description: key is the key in the Secret. The referring field
+                          documents its default.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                required:
+                - secretKeyRef
+                type: object
+              password:
+                description: password logs in with a user name and a password.
+                properties:
+                  secretKeyRef:
+                    description: secretKeyRef selects the password from a Secret in
+                      the same namespace. The key defaults to password.
+                    properties:
+                      key:
+                        description: key is the key in the Secret. The referring field
+                          documents its default.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  username:
+                    description: username is the user's name. If omitted, it is read
+                      from the Secret.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  usernameKey:
+                    description: usernameKey is the key in the Secret that contains
+                      the user's name. Defaults to username.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - secretKeyRef
+                type: object
+                x-kubernetes-validations:
+                - message: at most one of the fields in [username usernameKey] may
+                    be set
+                  rule: (has(self.username)?1:0)+(has(self.usernameKey)?1:0) <= 1
               servers:
                 description: |-
                   servers lists client URLs of one NATS cluster, such as nats://demo.default.svc:4222. The controllers resolve the
-                  host from their own namespace, and do not use the addresses that servers advertise. A password or token in a URL
-                  must be percent-encoded, and is visible to everyone who can read this object.
+                  host from their own namespace, and do not use the addresses that servers advertise. A URL cannot contain a user
+                  name, password or token.
                 items:
                   maxLength: 1024
                   minLength: 1
@@ -93,12 +167,18 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: 'a URL cannot contain credentials: put them in a Secret
+                    and set spec.password or spec.token'
+                  rule: self.all(s, !s.contains('@'))
               tls:
-                description: tls requires TLS and selects the CA. If omitted, TLS
-                  connections are verified against public root certificates.
+                description: tls requires TLS. If omitted, TLS is used if the URL
+                  or the server asks for it.
+                minProperties: 1
                 properties:
                   ca:
-                    description: ca selects the trusted CA certificates.
+                    description: ca selects the trusted CA certificates. Defaults
+                      to the public root certificates.
                     properties:
                       secretKeyRef:
                         description: secretKeyRef selects PEM certificates from a
@@ -122,12 +202,70 @@ spec:
                     required:
                     - secretKeyRef
                     type: object
+                  clientCertificate:
+                    description: clientCertificate is presented to servers that verify
+                      their clients.
+                    properties:
+                      certificateKey:
+                        description: certificateKey is the key in the Secret that
+                          contains the certificate. Defaults to tls.crt.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      privateKeyKey:
+                        description: privateKeyKey is the key in the Secret that contains
+                          the private key. Defaults to tls.key.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      secretName:
+                        description: secretName is the name of a Secret in the same
+                          namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - secretName
+                    type: object
+                  handshakeFirst:
+                    description: |-
+                      handshakeFirst starts TLS before the server sends its INFO message. Servers with handshake_first require it, and
+                      others reject it. Defaults to false.
+                    type: boolean
+                type: object
+              token:
+                description: token logs in with a token. The key in the Secret defaults
+                  to token.
+                properties:
+                  secretKeyRef:
+                    description: secretKeyRef selects the value from a Secret in the
+                      same namespace.
+                    properties:
+                      key:
+                        description: key is the key in the Secret. The referring field
+                          documents its default.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
                 required:
-                - ca
+                - secretKeyRef
                 type: object
             required:
             - servers
             type: object
+            x-kubernetes-validations:
+            - message: at most one of the fields in [credentials password token nkey]
+                may be set
+              rule: (has(self.credentials)?1:0)+(has(self.password)?1:0)+(has(self.token)?1:0)+(has(self.nkey)?1:0)
+                <= 1
           status:
             description: status reports whether the JetStream controller can connect.
               It stays empty if that controller is disabled.

@@ -66,6 +66,7 @@ func TestResolveBlocksUnusableReferences(t *testing.T) {
 		"auth without account":   {func(l *leaf) { l.remote.LocalAccountTrustRef.Name = "" }, v1beta1.ReasonUnsupportedSpec},
 		"preload without a JWT":  {preloading(""), v1beta1.ReasonAccountTrustNotReady},
 		"unreadable preload":     {preloading("x"), v1beta1.ReasonAccountTrustInvalid},
+		"token":                  {func(l *leaf) { l.connection.Spec.Token.SecretKeyRef.Name = "token" }, invalid},
 		"same connection twice": {
 			func(l *leaf) { l.Cluster.Spec.LeafRemotes = []v1beta1.LeafRemote{*l.remote, *l.remote} },
 			v1beta1.ReasonUnsupportedSpec,
@@ -73,7 +74,9 @@ func TestResolveBlocksUnusableReferences(t *testing.T) {
 	} {
 		l := newLeaf(operator)
 		tc.change(l)
-		l.Client = fake.NewClientBuilder().WithScheme(scheme).WithObjects(&l.connection, &l.account).Build()
+		token := &corev1.Secret{Data: map[string][]byte{"token": []byte("s3cret")}}
+		token.Namespace, token.Name = l.connection.Namespace, "token"
+		l.Client = fake.NewClientBuilder().WithScheme(scheme).WithObjects(&l.connection, &l.account, token).Build()
 		l.Secrets = l.Client
 		_, got := l.Resolve(t.Context())
 		if got == nil && tc.want != "" || got != nil && (got.Reason != tc.want || strings.Contains(got.Message, "s3cret")) {

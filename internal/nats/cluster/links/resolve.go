@@ -158,13 +158,19 @@ func (r Resolver) connection(
 	} else if err != nil {
 		return remote, block(ofRemote.notReady, "NatsConnection %s: %v", remote.Connection, err)
 	}
-	for i, server := range settings.Servers {
-		if !hubURL.MatchString(server) || strings.HasPrefix(server, "ws") != strings.HasPrefix(settings.Servers[0], "ws") {
-			return remote, block(ofRemote.invalid, "NatsConnection %s: servers[%d] must have the form scheme://host:port. "+
-				"WebSocket URLs cannot be mixed with others.", remote.Connection, i)
-		}
+	if i := slices.IndexFunc(settings.Servers, func(server string) bool {
+		return !hubURL.MatchString(server) || strings.HasPrefix(server, "ws") != strings.HasPrefix(settings.Servers[0], "ws")
+	}); i >= 0 {
+		return remote, block(ofRemote.invalid, "NatsConnection %s: servers[%d] must have the form scheme://host:port. "+
+			"WebSocket URLs cannot be mixed with others.", remote.Connection, i)
+	}
+	if settings.Password+settings.Token+string(settings.Seed) != "" {
+		return remote, block(ofRemote.invalid, "NatsConnection %s: a leaf remote cannot use a password, token or NKey, "+
+			"which would be stored in a ConfigMap. Use credentials or tls.clientCertificate.", remote.Connection)
 	}
 	remote.URLs, remote.CA, remote.Credentials = settings.Servers, settings.CA, settings.Credentials
+	remote.Certificate, remote.PrivateKey = settings.Certificate, settings.PrivateKey
+	remote.TLS, remote.HandshakeFirst = settings.TLS, settings.HandshakeFirst
 	return remote, nil
 }
 

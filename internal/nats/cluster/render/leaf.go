@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,6 +25,10 @@ type LeafRemote struct {
 	// URLs are the hub's addresses. CA and Credentials are optional file contents.
 	URLs            []string
 	CA, Credentials []byte
+	// Certificate and PrivateKey are the optional client certificate, in PEM format.
+	Certificate, PrivateKey []byte
+	// TLS requires TLS, and HandshakeFirst starts it before the hub's INFO message.
+	TLS, HandshakeFirst bool
 	// LocalAccount is a public key, or "" for the global account.
 	LocalAccount string
 }
@@ -40,6 +45,31 @@ func (r LeafRemote) key() string { return r.Connection.Namespace + "_" + r.Conne
 // them for each connection.
 func (r LeafRemote) caKey() string {
 	return r.key() + "." + digest.Of(r.CA)[:digestLength] + "." + KeyCA
+}
+
+// clientCertificateSuffix ends each key of the leaf remotes Secret that holds a certificate and its private key.
+const clientCertificateSuffix = ".client.pem"
+
+// HoldsLogin reports whether a key of the leaf remotes Secret lets a server log in to a hub.
+func HoldsLogin(key string) bool {
+	return strings.HasSuffix(key, CredentialsSuffix) || strings.HasSuffix(key, clientCertificateSuffix)
+}
+
+// tlsSettings returns the tls block of the remote, which can be empty, and adds the files that it names.
+func (r LeafRemote) tlsSettings(files map[string][]byte) object {
+	settings := object{}
+	if key := r.caKey(); r.CA != nil {
+		settings["ca_file"], files[key] = dirConfig+"/"+key, r.CA
+	}
+	if r.Certificate != nil {
+		key := r.key() + "." + digest.Of(r.Certificate)[:digestLength] + clientCertificateSuffix
+		settings["cert_file"], settings["key_file"] = dirConfig+"/"+key, dirConfig+"/"+key
+		files[key] = slices.Concat(r.Certificate, []byte("\n"), r.PrivateKey)
+	}
+	if r.HandshakeFirst || r.TLS && len(settings) == 0 { // any tls block requires TLS
+		settings["handshake_first"] = r.HandshakeFirst
+	}
+	return settings
 }
 
 // CredentialsKey returns the key of the remote's credentials in the leaf remotes Secret.
@@ -62,8 +92,8 @@ func leafRemotes(remotes []LeafRemote) (entries []object, names []string, files 
 		if key := remote.CredentialsKey(); remote.Credentials != nil {
 			entry["credentials"], files[key] = dirConfig+"/"+key, remote.Credentials
 		}
-		if key := remote.caKey(); remote.CA != nil {
-			entry["tls"], files[key] = object{"ca_file": dirConfig + "/" + key}, remote.CA
+		if settings := remote.tlsSettings(files); len(settings) > 0 {
+			entry["tls"] = settings
 		}
 		entries, names = append(entries, entry), append(names, remote.Connection.String())
 	}
@@ -71,7 +101,7 @@ func leafRemotes(remotes []LeafRemote) (entries []object, names []string, files 
 }
 
 // leafFile matches the keys of the leaf remotes Secret, and captures the NatsConnection's namespace and name.
-var leafFile = regexp.MustCompile(`^([^_]+)_(.+)(\.creds|\.[0-9a-f]+\.ca\.crt)$`)
+var leafFile = regexp.MustCompile(`^([^_]+)_(.+)(\.creds|\.[0-9a-f]+\.(?:ca\.crt|client\.pem))$`)
 
 // ConnectionOfFile returns the NatsConnection that a key of the leaf remotes Secret was copied from, if any.
 func ConnectionOfFile(key string) client.ObjectKey {
@@ -121,7 +151,7 @@ func connectionOfEntry(entry any) client.ObjectKey {
 		TLS         tlsConfig `json:"tls"`
 	}
 	_ = kjson.Unmarshal(encodeJSON(entry), &files) // a manually edited field stays empty
-	return ConnectionOfFile(path.Base(cmp.Or(files.Credentials, files.TLS.CAFile)))
+	return ConnectionOfFile(path.Base(cmp.Or(files.Credentials, files.TLS.CAFile, files.TLS.CertFile)))
 }
 
 // configVolume returns the volume with nats.conf. A leaf node's credentials share it, so that the kubelet updates both

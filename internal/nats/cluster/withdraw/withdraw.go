@@ -141,7 +141,7 @@ func (s Step) deleteCredentials(ctx context.Context) error {
 	}
 	for _, file := range slices.Sorted(maps.Keys(secret.Data)) {
 		connection := render.ConnectionOfFile(file)
-		if !strings.HasSuffix(file, render.CredentialsSuffix) || connection.Name == "" || s.refusal(ctx, connection) == "" {
+		if !render.HoldsLogin(file) || connection.Name == "" || s.refusal(ctx, connection) == "" {
 			continue
 		}
 		remove := func(secret *corev1.Secret) { delete(secret.Data, file) }

@@ -30,6 +30,8 @@ type Connector struct {
 	Transport func(*nats.Conn) jsapi.Transport
 	// Dial makes Connect establish the connection, instead of relying on the NatsConnection's reconciler.
 	Dial bool
+	// LocalOnly refuses a JetStream domain other than that of the connected server.
+	LocalOnly bool
 }
 
 // From identifies the resources of one kind in a namespace.
@@ -71,7 +73,16 @@ func (c Connector) Connect(
 	if err != nil {
 		return nil, nil, err
 	}
-	return conn, c.Transport(conn).Guarded(func(ctx context.Context) error {
+	domain := connection.Spec.JetStreamDomain
+	if c.LocalOnly && domain != "" {
+		if domain != conn.ConnectedDomain() {
+			return nil, nil, resource.Waiting(v1beta1.ReasonConnectionFailed, "NatsConnection %s selects JetStream domain "+
+				"%s, but its server is in another one. Use a NatsConnection to the servers of that domain.",
+				client.ObjectKeyFromObject(connection), domain)
+		}
+		domain = ""
+	}
+	return conn, c.Transport(conn).InDomain(domain).Guarded(func(ctx context.Context) error {
 		return explainDenial(cmp.Or(grants.Check(ctx, c.Live, c.Client.Scheme(), from, ref, connection),
 			grants.Check(ctx, c.Live, c.Client.Scheme(), from, stream, &v1beta1.NatsStream{})))
 	}), nil

@@ -48,6 +48,24 @@ func Over(conn *nats.Conn) Transport {
 	}
 }
 
+// InDomain returns a Transport that sends JetStream API requests to a domain. It returns t if domain is empty.
+func (t Transport) InDomain(domain string) Transport {
+	if domain == "" {
+		return t
+	}
+	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
+		if rest, found := strings.CutPrefix(subject, "$JS.API."); found {
+			subject = "$JS." + domain + ".API." + rest
+		}
+		reply, err := t(ctx, subject, body)
+		if errors.Is(err, nats.ErrNoResponders) {
+			err = fmt.Errorf("JetStream domain %s is unknown, disconnected or disabled for this account: %w",
+				domain, nats.ErrNoResponders)
+		}
+		return reply, err
+	}
+}
+
 var readOnly = regexp.MustCompile(`^\$SYS\.|^\$JS\.API\.(STREAM|CONSUMER)\.(INFO|LIST)(\.|$)`)
 
 // Guarded returns a Transport that sends a request that can change something only if allow returns nil.

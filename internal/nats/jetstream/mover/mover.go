@@ -225,7 +225,9 @@ func (r *reconciler) historyOf(object client.Object) *history {
 
 func (p *pass) connect(ctx context.Context) (err error) {
 	from, ref := access.From(p.kind.Name, p.key.Namespace), connectionRef(p.object)
-	if p.conn, p.send, err = p.options.Access.Connect(ctx, from, ref, natsv1beta1.ObjectReference{}); err != nil {
+	connector := p.options.Access
+	connector.LocalOnly = true // moves are planned for the cluster of the connected server
+	if p.conn, p.send, err = connector.Connect(ctx, from, ref, natsv1beta1.ObjectReference{}); err != nil {
 		return err
 	}
 	if p.conn.ConnectedClusterName() == "" && !p.conn.IsClosed() {
