@@ -76,17 +76,16 @@ func (s *syncer) hold(ctx context.Context) error {
 	if err != nil || isCurrent || verdict == owner.Unmarked {
 		return err
 	}
-	if verdict == owner.Reclaimable {
-		marked := marker.OfBucket(s.observed)
-		marked.Holder = s.Holder()
-		if err := s.CheckCurrent(ctx); err != nil {
-			return err
-		}
-		if err := s.mark(ctx, marked); err != nil {
-			return err
-		}
-		s.Emit(managed.EventReclaimed, "Took back bucket %s", s.observed.ID)
+	// The marker may already name this holder, but only on the nodes that a failed write reached.
+	marked := marker.OfBucket(s.observed)
+	marked.Holder = s.Holder()
+	if err := s.CheckCurrent(ctx); err != nil {
+		return err
 	}
+	if err := s.addMarker(ctx, &marked); err != nil {
+		return err
+	}
+	s.Emit(managed.EventReclaimed, "Took back bucket %s", s.observed.ID)
 	restoreJournal(s.bucket, s.observed)
 	return nil
 }
@@ -106,16 +105,22 @@ func (s *syncer) newMarker(alias string, settings []string) marker.Bucket {
 	return marker.NewBucket(s.Identity(), s.Holder(), alias, settings)
 }
 
+// addMarker gives the marker a serial that supersedes the bucket's others, and writes it.
+func (s *syncer) addMarker(ctx context.Context, marked *marker.Bucket) error {
+	marked.Serial = max(marker.OfBucket(s.observed).Serial+1, s.Clock.Now().Unix())
+	err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {
+		alias := adminapi.Alias{BucketID: s.observed.ID, KeyID: key, Local: marked.String()}
+		return s.record(s.Garage.AddBucketAlias(ctx, alias))
+	})
+	s.Inventory.NoteMarked(s.Identity(), err)
+	return err
+}
+
 // mark makes the given marker the bucket's only one.
 func (s *syncer) mark(ctx context.Context, want marker.Bucket) error {
 	has := marker.OfBucket(s.observed)
 	if want.Serial = has.Serial; want != has {
-		want.Serial = max(has.Serial+1, s.Clock.Now().Unix())
-		err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {
-			alias := adminapi.Alias{BucketID: s.observed.ID, KeyID: key, Local: want.String()}
-			return s.record(s.Garage.AddBucketAlias(ctx, alias))
-		})
-		if s.Inventory.NoteMarked(s.Identity(), err); err != nil {
+		if err := s.addMarker(ctx, &want); err != nil {
 			return err
 		}
 	}
@@ -129,11 +134,18 @@ func (s *syncer) mark(ctx context.Context, want marker.Bucket) error {
 	return nil
 }
 
+// isLeftover reports whether the observed bucket was retained before the GarageBucket existed and chose another.
+func (s *syncer) isLeftover() bool {
+	marked := marker.OfBucket(s.observed)
+	return s.bucket.Status.Holder == s.Holder() && marked.Holder != s.Holder() &&
+		marked.Serial < s.bucket.CreationTimestamp.Unix()
+}
+
 func (s *syncer) replaceMissing(ctx context.Context, id string) error {
 	if s.bucket.Spec.BucketID == "" { // the status may be older than the bucket that replaced this one
 		if found, err := s.find(ctx, s.Inventory.LastMarked(s.Identity())); err != nil {
 			return err
-		} else if found {
+		} else if found && !s.isLeftover() {
 			return s.hold(ctx)
 		}
 	}

@@ -140,6 +140,9 @@ func (r reconciler) edit(ctx context.Context, object client.Object, change func(
 }
 
 func (r reconciler) protect(ctx context.Context, cluster *v1beta2.GarageCluster) error {
+	if cluster.Spec.ConnectTo == nil { // its manifest has the finalizer
+		return nil
+	}
 	if !controllerutil.ContainsFinalizer(cluster, finalizer) {
 		if err := r.edit(ctx, cluster, controllerutil.AddFinalizer); err != nil {
 			return err

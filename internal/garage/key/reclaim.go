@@ -108,13 +108,12 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if marked.Holder != e.Holder() {
-		marked.Holder = e.Holder()
-		if err := e.rename(ctx, id, marked.Name(label)); err != nil {
-			return err
-		}
-		e.Emit(managed.EventReclaimed, "Took back key %s", id)
+	// The marker may already name this holder, but only on the nodes that a failed write reached.
+	marked.Holder = e.Holder()
+	if err := e.rename(ctx, id, marked.Name(label)); err != nil {
+		return err
 	}
+	e.Emit(managed.EventReclaimed, "Took back key %s", id)
 	e.key.Status = v1beta1.GarageKeyStatus{
 		ResourceStatus: e.key.Status.ResourceStatus, SecretRef: e.key.Status.SecretRef,
 		AccessKeyID: id, Holder: e.Holder(), ReclaimedAt: managed.Timestamp(e.Clock.Now()),
@@ -155,6 +154,16 @@ func (s *syncer) reclaim(ctx context.Context) error {
 	return s.takeBack(ctx, own.ID)
 }
 
+// findSuccessor returns the key with which a copy has replaced the missing one, or the zero value.
+func (s *syncer) findSuccessor(ctx context.Context) (adminapi.Key, error) {
+	key, err := s.findOwn(ctx, "", s.Started)
+	isOlder := s.key.Status.CreatedAt != nil && key.Created.Before(s.key.Status.CreatedAt.Time)
+	if err != nil || isOlder || slices.Contains(managed.KeyIDs(s.key), key.ID) || marker.OfKey(key).Disabled {
+		return adminapi.Key{}, err
+	}
+	return key, nil
+}
+
 // verify checks that the GarageKey still holds the observed key.
 func (s *syncer) verify(ctx context.Context) error {
 	status := &s.key.Status
@@ -162,11 +171,8 @@ func (s *syncer) verify(ctx context.Context) error {
 		return nil
 	}
 	key, err := s.observed, error(nil)
-	if key.ID == "" && s.key.Spec.ImportKey == nil { // a copy may have rotated the key
-		key, err = s.findOwn(ctx, "", s.Started)
-		if err != nil || slices.Contains(managed.KeyIDs(s.key), key.ID) || marker.OfKey(key).Disabled {
-			key = adminapi.Key{}
-		}
+	if key.ID == "" && s.key.Spec.ImportKey == nil {
+		key, err = s.findSuccessor(ctx)
 	}
 	verdict, displaced := s.verdict(key)
 	if err := cmp.Or(err, displaced); err != nil {

@@ -1,7 +1,7 @@
 // Package orphan revokes the keys that carry this installation's marker, but that no GarageKey manages.
 //
-// It lists a cluster's keys when the operator first reaches the cluster and after a GarageKey is deleted, and sends no
-// request to Garage otherwise. policy.DecideOrphan decides about each key.
+// It lists a cluster's keys when the operator first reaches the cluster and after a GarageKey is deleted or moved, and
+// sends no request to Garage otherwise. policy.DecideOrphan decides about each key.
 //
 // # Crash safety
 //
@@ -54,15 +54,22 @@ const (
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	r := &reconciler{Env: env}
-	deletions := handler.Funcs{DeleteFunc: func(
-		ctx context.Context, deleted event.DeleteEvent, queue workqueue.TypedRateLimitingInterface[reconcile.Request],
-	) {
+	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+	requestLists := func(ctx context.Context, namespace string, into queue) {
+		for _, request := range env.Requests(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(namespace)) {
+			r.requested.LoadOrStore(request.NamespacedName, time.Now())
+			into.Add(request)
+		}
+	}
+	deletions := handler.Funcs{DeleteFunc: func(ctx context.Context, deleted event.DeleteEvent, into queue) {
 		if key, ok := deleted.Object.(*v1beta1.GarageKey); ok {
-			namespace := client.InNamespace(managed.Locate(key, key.Spec.ClusterRef).Namespace)
-			for _, request := range env.Requests(ctx, &v1beta2.GarageClusterList{}, namespace) {
-				r.requested.LoadOrStore(request.NamespacedName, time.Now())
-				queue.Add(request)
-			}
+			requestLists(ctx, managed.Locate(key, key.Spec.ClusterRef).Namespace, into)
+		}
+	}}
+	// A GarageCluster that is created again with another connectTo.clusterRef moves its GarageKeys.
+	aliases := handler.Funcs{CreateFunc: func(ctx context.Context, created event.CreateEvent, into queue) {
+		if cluster, ok := created.Object.(*v1beta2.GarageCluster); ok && isAlias(cluster) {
+			requestLists(ctx, cluster.Namespace, into)
 		}
 	}}
 	gone := func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
@@ -71,8 +78,12 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		return reconcile.Result{}, nil
 	}
 	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(options).
-		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).
+		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).Watches(&v1beta2.GarageCluster{}, aliases).
 		Complete(manager.ByName(env.Client, r, gone))
+}
+
+func isAlias(cluster *v1beta2.GarageCluster) bool {
+	return cluster.Spec.ConnectTo != nil && cluster.Spec.ConnectTo.ClusterRef.Name != ""
 }
 
 type reconciler struct {
@@ -94,8 +105,7 @@ type memory struct {
 // Reconcile revokes the orphans of one GarageCluster.
 func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	name := client.ObjectKeyFromObject(cluster)
-	isAlias := cluster.Spec.ConnectTo != nil && cluster.Spec.ConnectTo.ClusterRef.Name != ""
-	if isAlias || cluster.DeletionTimestamp != nil {
+	if isAlias(cluster) || cluster.DeletionTimestamp != nil {
 		return reconcile.Result{}, nil
 	}
 	s := sweep{Env: r.Env, memory: r.remember(cluster), target: connect.Target{Cluster: cluster}}
@@ -181,11 +191,12 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 }
 
 // recordsOf returns the key's records. Those of other namespaces' GarageClusters do not count, because a tenant's
-// server can report any key.
+// server can report any key. A key that is newer than a record has only been imported here with the same ID.
 func (s *sweep) recordsOf(key adminapi.Key) []unrevoked.Credential {
-	identity := marker.OfKey(key).Identity
+	marked := marker.OfKey(key)
 	return slices.DeleteFunc(slices.Clone(s.records), func(record unrevoked.Credential) bool {
-		return record.ID != key.ID || record.Namespace != identity.Namespace || record.Name != identity.Name ||
+		return record.ID != key.ID || record.Namespace != marked.Identity.Namespace || record.Name != marked.Identity.Name ||
+			record.Holder != marked.Holder && !key.Created.Before(record.Recorded.Time) ||
 			!strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
 	})
 }
@@ -197,9 +208,8 @@ func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.K
 	if client.IgnoreNotFound(err) != nil { // the namespace may belong to another installation
 		return policy.OrphanIgnore
 	}
-	// The holder tells whether an imported ID in the status refers to this cluster.
 	isManaged := slices.Contains(managed.KeyIDs(&resource), key.ID) &&
-		(!marked.Imported || marked.Holder == marker.Holder(&resource))
+		policy.Manages(marked, marker.Holder(&resource), s.locate(ctx, &resource))
 	if isManaged {
 		delete(s.since, key.ID)
 	} else {
@@ -211,6 +221,19 @@ func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.K
 		IsDeleted: slices.ContainsFunc(records, func(r unrevoked.Credential) bool { return r.Holder == marked.Holder }),
 		IsExpired: !key.Expiration.IsZero() && !key.Expiration.After(now), Age: now.Sub(s.since[key.ID]),
 	})
+}
+
+// locate compares the GarageKey's cluster with the one that is swept.
+func (s *sweep) locate(ctx context.Context, key *v1beta1.GarageKey) policy.Location {
+	switch target, err := connect.Find(ctx, s.Client, managed.Locate(key, key.Spec.ClusterRef)); {
+	case err != nil:
+		return policy.LocationUnknown
+	case target.Cluster.UID == s.target.Cluster.UID:
+		return policy.LocationHere
+	case target.IsLocal() && s.target.IsLocal():
+		return policy.LocationElsewhere
+	}
+	return policy.LocationUnknown
 }
 
 // act decides again without the cache, while no GarageKey can take the key back.

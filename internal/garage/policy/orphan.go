@@ -9,10 +9,26 @@ import (
 // OrphanGrace is how long a key may be without a GarageKey, so that a restore can bring back both in any order.
 const OrphanGrace = 10 * time.Minute
 
+// A Location is where a GarageKey's clusterRef leads, compared with the cluster that has a key.
+type Location int
+
+// The locations. Two GarageClusters can lead to the same servers unless this installation runs both.
+const (
+	LocationUnknown Location = iota
+	LocationHere
+	LocationElsewhere
+)
+
+// Manages reports whether the GarageKey with the given holder manages a key whose ID is in its status. The ID is not
+// enough, because a GarageKey that moves to another cluster imports the credentials in its Secret there.
+func Manages(marked marker.Key, holder string, at Location) bool {
+	return marked.Holder == holder && at != LocationElsewhere || at == LocationHere && !marked.Imported
+}
+
 // An Orphan is a key with this installation's marker, which may have lost its GarageKey.
 type Orphan struct {
 	Marker marker.Key
-	// HasResource is true if a GarageKey with the marker's name exists, and IsManaged if its status names the key.
+	// HasResource is true if a GarageKey with the marker's name exists, and IsManaged if it manages the key.
 	HasResource, IsManaged bool
 	// IsLocal is true if this installation runs the whole Garage cluster.
 	IsLocal bool

@@ -41,3 +41,23 @@ func TestDecideOrphan(t *testing.T) {
 		}
 	}
 }
+
+func TestManages(t *testing.T) {
+	own, earlier := marker.Key{Holder: "own"}, marker.Key{Holder: "earlier"}
+	for name, c := range map[string]struct {
+		marked marker.Key
+		at     Location
+		want   bool
+	}{
+		"held":                         {own, LocationHere, true},
+		"held through another handle":  {own, LocationUnknown, true},
+		"replaced before a take-back":  {earlier, LocationHere, true},
+		"imported by an earlier one":   {marker.Key{Holder: "earlier", Imported: true}, LocationHere, false},
+		"recreated in another cluster": {earlier, LocationUnknown, false},
+		"moved by its GarageCluster":   {own, LocationElsewhere, false},
+	} {
+		if got := Manages(c.marked, "own", c.at); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

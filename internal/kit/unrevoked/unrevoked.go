@@ -54,6 +54,8 @@ type Credential struct {
 	Server string
 	// Cause is a clause that explains why the credential was not revoked.
 	Cause string
+	// Recorded is when the record was created. Only List sets it.
+	Recorded metav1.Time
 }
 
 // A Recorder writes the records.
@@ -111,7 +113,7 @@ func (r Recorder) List(ctx context.Context, live client.Reader, kind string) ([]
 		data := record.Data
 		c := Credential{
 			Kind: data["kind"], Namespace: data["namespace"], Name: data["name"], ID: data["id"], Holder: data["holder"],
-			Server: data["server"], Cause: data["cause"],
+			Server: data["server"], Cause: data["cause"], Recorded: record.CreationTimestamp,
 		}
 		if c.Kind == kind && c.recordName() == record.Name {
 			found = append(found, c)

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -82,4 +83,25 @@ func TestKeyWithoutResourceIsDisabled(t *testing.T) {
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 	f.must(app.list())
 	f.Expect(f.garageKey(app.AccessKey).Expiration.Year()).To(gomega.Equal(2099))
+}
+
+// The Secret survives, so the other cluster gets a key with the same ID.
+func TestMovedKeyIsRevokedInItsFormerCluster(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readOnly)
+	app := f.s3("app", "photos")
+	program, err := realgarage.ShortDelay()
+	f.must(err)
+	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}",
+		realgarage.StartSingle(t, program, nil).Admin)
+	f.deleteAndWait(clusterKind, "garage")
+	f.deleteAndWait(keyKind, "app")
+	f.ready(keyKind, "app", "clusterRef: {name: other}")
+	f.Expect(f.key("app").AccessKeyID).To(gomega.Equal(app.AccessKey))
+
+	f.applyHandle()
+	f.afterGrace(func(g gomega.Gomega) { g.Expect(f.unrevoked()).To(gomega.BeEmpty()) })
+	f.Expect(app.list()).To(beForbidden())
 }

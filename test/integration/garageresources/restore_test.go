@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
@@ -396,4 +397,96 @@ func TestKeyWaitsForQueuedBuckets(t *testing.T) {
 	f.must(app.write())
 	close(proceed)
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+}
+
+// A write without a quorum is visible on one node. Another reports the earlier holder, as if a copy had taken over.
+func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
+	t.Parallel()
+	for kind, endpoint := range map[string]string{keyKind: "UpdateKey", bucketKind: "AddBucketAlias"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, 0)
+			var hasNoQuorum atomic.Bool
+			var writes atomic.Int32
+			f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+				response, err := http.DefaultTransport.RoundTrip(request)
+				if err == nil && hasNoQuorum.Load() && endpointOf(request) == endpoint {
+					writes.Add(1)
+					return nil, errors.Join(io.ErrUnexpectedEOF, response.Body.Close())
+				}
+				return response, err
+			}))
+			f.startServer()
+			f.ready(kind, "app", "deletionPolicy: Retain")
+			f.deleteAndWait(kind, "app")
+			holder := func() string {
+				value, _, _ := unstructured.NestedString(read(f, "app", f.object(kind, "app")).Object, "status", "holder")
+				return value
+			}
+
+			hasNoQuorum.Store(true)
+			f.apply(kind, "app", "deletionPolicy: Retain")
+			f.Eventually(func() bool { return writes.Load() > 1 || holder() != "" }).Should(gomega.BeTrue())
+			f.Expect(holder()).To(gomega.BeEmpty())
+			hasNoQuorum.Store(false)
+			f.ready(kind, "app", "")
+			f.awaitEvent(managed.EventReclaimed, "Took back")
+		})
+	}
+}
+
+func TestLeftoversDoNotDisplace(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	oldKey, err := f.admin.ImportKey(t.Context(), "GK"+managed.RandomHex(12), managed.RandomHex(32), "old")
+	f.must(err)
+	f.Eventually(time.Since).WithArguments(oldKey.Created).Should(gomega.BeNumerically(">", time.Second))
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", "")
+	stop()
+
+	bucketID, keyID := f.bucket("photos").BucketID, f.key("app").AccessKeyID
+	marked := marker.NewBucket(f.identity("", bucketKind, "photos"), "00000000", "old", nil)
+	marked.Serial = 1
+	f.Expect(f.admin.CreateBucket(t.Context(), "old", adminapi.Alias{
+		KeyID: adminapi.MarkerKeyID(0), Local: marked.String(),
+	})).Error().To(gomega.Succeed())
+	f.Expect(f.admin.UpdateKey(t.Context(), oldKey.ID, adminapi.KeyUpdate{
+		Name: marker.Key{Identity: f.identity("", keyKind, "app"), Holder: "00000000"}.Name("app"),
+	})).Error().To(gomega.Succeed())
+	f.must(errors.Join(f.admin.DeleteBucket(t.Context(), bucketID), f.admin.DeleteKey(t.Context(), keyID)))
+	f.apply(bucketKind, "photos", "globalAlias: photos")
+	f.apply(keyKind, "app", "name: app")
+
+	f.startOperator(nil, nil)
+	for kind, name := range map[string]string{bucketKind: "photos", keyKind: "app"} {
+		f.Eventually(func() string { return f.condition(kind, name, v1beta1.ConditionReady).Reason }).
+			ShouldNot(gomega.BeEmpty())
+		f.Expect(f.condition(kind, name, v1beta1.ConditionReady).Reason).NotTo(gomega.Equal(v1beta1.ReasonDisplaced))
+		f.await(kind, name, kind[len("Garage"):]+"Ready")
+	}
+}
+
+func TestRecreatedHandleRemembersLostNodes(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	stop()
+	cluster := read(f, "garage", &v1beta2.GarageCluster{})
+	lost := []v1beta2.LostNode{{NodeID: managed.RandomHex(32), GarageNodeName: "dead", Step: v1beta2.RecoveryCompleted}}
+	cluster.Status.LostNodes = lost
+	f.must(f.env.Client.Status().Update(t.Context(), cluster))
+	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
+	f.startOperator(nil, nil)
+	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
+
+	for range 2 {
+		f.deleteAndWait(clusterKind, "garage")
+		f.applyHandle()
+		f.Expect(read(f, "garage", &v1beta2.GarageCluster{}).Status.LostNodes).To(gomega.Equal(lost))
+	}
+	f.Expect(read(f, "garage-lost-nodes", &corev1.ConfigMap{}).OwnerReferences).To(gomega.BeEmpty())
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 )
 
@@ -32,6 +33,7 @@ func (r *reconciliation) runHandle(ctx context.Context) {
 	switch {
 	case err != nil:
 		r.out.proceed(step.Block(err.Error()))
+	case !r.out.proceed(disksettings.SyncHandle(ctx, r.env, r.snap.Cluster)):
 	case hasNodes && !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
 		r.convergeExternalNodes(ctx)
 	default:

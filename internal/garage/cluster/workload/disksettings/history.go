@@ -131,18 +131,23 @@ func latestMigration(holders []Holder) (latest Settings) {
 
 const maxLostNodes = 128
 
+// addLost adds the recorded nodes that the cluster's status lacks.
+func addLost(cluster *v1beta2.GarageCluster, recorded []v1beta2.LostNode) {
+	for _, lost := range recorded {
+		if _, known := observe.Lost(cluster, adminapi.NodeID(lost.NodeID)); !known &&
+			len(cluster.Status.LostNodes) < maxLostNodes {
+			cluster.Status.LostNodes = append(cluster.Status.LostNodes, lost)
+		}
+	}
+}
+
 // Inherit returns the cluster's status, completed with the history that an earlier GarageCluster left on its disks.
 func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClusterStatus {
 	next := cluster.DeepCopy()
 	holders = inherited(cluster, holders)
 	for _, h := range holders {
 		recorded := h.own()
-		for _, lost := range recorded.Lost {
-			if _, known := observe.Lost(next, adminapi.NodeID(lost.NodeID)); !known &&
-				len(next.Status.LostNodes) < maxLostNodes {
-				next.Status.LostNodes = append(next.Status.LostNodes, lost)
-			}
-		}
+		addLost(next, recorded.Lost)
 		if next.Status.PoolActivationUID == "" && hostpath.IsActivated(h.Object, cluster, recorded.Activation) {
 			next.Status.PoolActivationUID = recorded.Activation
 		}
