@@ -2,6 +2,10 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+// AnnotationDeletionPending is the UID of a GarageBucket or GarageAdminToken whose deletion can be cancelled by
+// applying its manifest.
+const AnnotationDeletionPending = "garage.rajsingh.info/deletion-pending"
+
 // Finalizers.
 const (
 	// FinalizerBucket blocks deletion of a GarageBucket until its deletion policy is applied.

@@ -143,8 +143,9 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 	clusters.Items = slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) })
 	for _, cluster := range clusters.Items {
 		if !cluster.MayTearDown() {
-			return resource.Waiting(v1beta1.ReasonTokenInUse,
-				"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef.", cluster.Name)
+			return cmp.Or[error](cancelDeletion(ctx, s, token), resource.Waiting(v1beta1.ReasonTokenInUse,
+				"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef. To cancel the deletion, "+
+					"apply the manifest again.", cluster.Name))
 		}
 	}
 	// The token of a cluster with Pods stops working with them.
@@ -155,4 +156,15 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 		}
 	}
 	return nil
+}
+
+// cancelDeletion keeps the Secret, so that the cluster's token does not change.
+func cancelDeletion(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
+	secret, err := s.ReadSecret(ctx, secretRef(token).Name)
+	if apierrors.IsForbidden(err) { // a watched namespace is being deleted
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending, secret)
 }

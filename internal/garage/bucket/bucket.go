@@ -174,7 +174,11 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	if err := s.record(s.Garage.GetBucket(ctx, id)); err != nil {
 		return err
 	}
+	if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+		return err
+	}
 	s.fillStatus()
 	return resource.Waiting(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty (objects: %d, size: %s). "+
-		"Delete its contents, or set spec.deletionPolicy to Retain.", s.observed.Objects, s.bucket.Status.Size)
+		"Delete its contents, or set spec.deletionPolicy to Retain. To cancel the deletion, apply the manifest again.",
+		s.observed.Objects, s.bucket.Status.Size)
 }

@@ -1,9 +1,11 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -15,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 )
 
 // A Session gives a Handler the loop's services for one reconcile of one object.
@@ -44,6 +47,37 @@ func (s *Session) RemoveFinalizer(ctx context.Context) error {
 	return client.IgnoreNotFound(apply.Edit(ctx, s.Client, s.object, func(next client.Object) {
 		controllerutil.RemoveFinalizer(next, s.finalizer)
 	}))
+}
+
+// CancelDeletion creates the object again if its manifest was applied after the first call, and then returns a Skip.
+// Call it from a Finalize that must wait for the user. annotation records the first call. The garbage collector does
+// not delete the dependents, which the successor takes back.
+func (s *Session) CancelDeletion(ctx context.Context, annotation string, dependents ...client.Object) error {
+	canceller := undelete.Canceller{Client: s.Client, Events: s.Events, Finalizer: s.finalizer, Annotation: annotation}
+	if requested, err := canceller.IsRequested(ctx, s.object); !requested {
+		return err
+	}
+	live := reflect.New(reflect.TypeOf(s.object).Elem()).Interface().(client.Object) // the cache has no managed fields
+	err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live)
+	if err != nil || live.GetUID() != s.object.GetUID() {
+		return cmp.Or(client.IgnoreNotFound(err), ErrStale)
+	}
+	if err := canceller.Check(ctx, live); err != nil {
+		s.Events.Warning(live, nil, "DeletionCancelFailed", "Create", fmt.Sprint("Cannot create it again: ", err))
+		return nil
+	}
+	for _, dependent := range dependents {
+		if !metav1.IsControlledBy(dependent, live) {
+			continue
+		}
+		if err := apply.Edit(ctx, s.Client, dependent, func(next client.Object) {
+			next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(),
+				func(reference metav1.OwnerReference) bool { return reference.UID == live.GetUID() }))
+		}); err != nil {
+			return fmt.Errorf("releasing %s: %w", dependent.GetName(), err)
+		}
+	}
+	return cmp.Or(canceller.Replace(ctx, live), Skip(s.RetryPeriod, "the deletion was cancelled"))
 }
 
 // CheckCurrent returns ErrStale if the object has changed on the API server. Call it before destroying anything,

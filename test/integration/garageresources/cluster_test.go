@@ -60,6 +60,13 @@ func TestAdminToken(t *testing.T) {
 	f.must(err)
 	f.Expect(api.ListKeys(t.Context())).To(gomega.BeEmpty())
 
+	before := f.secret("token")
+	f.delete(kind, "admin")
+	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
+	f.cancelDeletion(kind, "admin")
+	f.await(kind, "admin", v1beta1.ReasonTokenReady)
+	f.Expect(f.secret("token")).To(gomega.Equal(before))
+
 	f.delete(kind, "admin")
 	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
 	f.delete(clusterKind, "garage")

@@ -152,6 +152,11 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketReady)
 
 	f.delete(bucketKind, "twin")
+	f.await(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty)
+	f.cancelDeletion(bucketKind, "twin")
+	f.await(bucketKind, "twin", v1beta1.ReasonBucketReady)
+
+	f.delete(bucketKind, "twin")
 	f.Eventually(f.await).WithArguments(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty).
 		Should(gomega.ContainSubstring("objects: 1,"))
 	f.Expect(manual.Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))

@@ -284,6 +284,17 @@ func (f *fixture) annotate(kind, name, key, value string) {
 	f.must(f.env.Client.Patch(f.Context(), f.object(kind, name), client.RawPatch(types.MergePatchType, patch)))
 }
 
+// cancelDeletion does to a waiting object what kubectl apply does, and waits for its successor.
+func (f *fixture) cancelDeletion(kind, name string) {
+	f.Helper()
+	f.annotate(kind, name, corev1.LastAppliedConfigAnnotation, "{}")
+	f.Eventually(func() (*metav1.Time, error) {
+		object := f.object(kind, name)
+		err := f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)
+		return object.GetDeletionTimestamp(), err
+	}).Should(gomega.BeNil())
+}
+
 func (f *fixture) requestDriftCheck(kind, name string) { f.annotate(kind, name, "check", rand.Text()) }
 
 func (f *fixture) createSecret(name string, data map[string]string) {

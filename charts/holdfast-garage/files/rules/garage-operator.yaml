@@ -18,6 +18,10 @@
 - apiGroups: [garage.rajsingh.info]
   resources: [garagebuckets, garagekeys, garageadmintokens]
   verbs: [get, list, watch, patch]
+# Cancels a waiting deletion when the manifest is applied again.
+- apiGroups: [garage.rajsingh.info]
+  resources: [garagebuckets, garageadmintokens]
+  verbs: [create]
 - apiGroups: [garage.rajsingh.info]
   resources: [garagereferencegrants]
   verbs: [list, watch]
