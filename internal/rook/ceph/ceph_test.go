@@ -2,6 +2,7 @@ package ceph_test
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +63,19 @@ func TestPlacementCountsOnlyCompleteReplicas(t *testing.T) {
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		g.Expect(placement.Pools[len(placement.Pools)-1].PGs).To(
 			gomega.HaveEach(gomega.HaveField("Complete", want)), string(scenario))
+	}
+}
+
+func TestErasureProfileNeedsNoK(t *testing.T) {
+	g := gomega.NewWithT(t)
+	for entry, want := range map[string]int{`"k":"5"`: 5, `"mapping":"__DD__DD"`: 4, `"other":""`: 7} {
+		placement, err := ceph.Client(func(ctx context.Context, args ...string) ([]byte, error) {
+			out, err := fake.Erasure.Run(ctx, args...)
+			out = regexp.MustCompile(`"k":"\d+"`).ReplaceAll(out, []byte(entry))
+			return regexp.MustCompile(`"min_size":\d+`).ReplaceAll(out, []byte(`"min_size":7`)), err
+		}).Placement(t.Context())
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		g.Expect(placement.Pools[len(placement.Pools)-1].K).To(gomega.Equal(want), entry)
 	}
 }
 

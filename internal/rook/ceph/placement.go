@@ -1,6 +1,7 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -253,12 +254,19 @@ func (d osdDump) pools(crush crushDump, stats []pgStat) (pools []Pool, err error
 			Rule: rules[row.Rule], PGCount: row.PGs, PGs: pgs[strconv.Itoa(row.ID)],
 		}
 		if pool.Erasure {
-			pool.K, _ = strconv.Atoi(d.Profiles[row.Profile]["k"]) // zero is refused below
+			pool.K = dataShards(d.Profiles[row.Profile], row.MinSize)
 		}
 		if pool.K < 1 || pool.Rule == nil {
-			return nil, fmt.Errorf("the CRUSH rule or erasure code profile of pool %s is unknown", pool.Name)
+			return nil, fmt.Errorf("the CRUSH rule or min_size of pool %s is unknown", pool.Name)
 		}
 		pools = append(pools, pool)
 	}
 	return pools, nil
+}
+
+// dataShards returns k. An LRC profile that is defined by layers has a mapping instead. Ceph keeps min_size at or above
+// k, so that fallback never overstates the number of spare shards.
+func dataShards(profile map[string]string, minSize int) int {
+	k, _ := strconv.Atoi(profile["k"])
+	return cmp.Or(max(k, 0), strings.Count(profile["mapping"], "D"), minSize)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
 var (
@@ -35,6 +36,9 @@ type Request struct {
 	Others []int
 	// Stopped is true once the OSD has no Pod.
 	Stopped bool
+
+	// places is set only by Forecast. It maps a pool to the number of replicas that it has once the data has moved.
+	places map[string]int
 }
 
 // A Verdict is the result of the rule. The zero value allows nothing.
@@ -93,6 +97,17 @@ func (r Request) Check() Verdict {
 	return r.checkPGs()
 }
 
+// Forecast predicts Check for the time when the data that has another place has moved there. It never allows a step.
+func (r Request) Forecast(v room.Verdict) Verdict {
+	r.places = map[string]int{}
+	for _, pool := range v.Pools {
+		r.places[pool.Name] = kept(v, pool)
+	}
+	verdict := r.Check()
+	verdict.Allowed = false
+	return verdict
+}
+
 func (r Request) checkPGs() Verdict {
 	pending := ""
 	if osd, exists := r.OSDs[r.OSD]; !exists || r.Stopped && osd.Up {
@@ -116,7 +131,7 @@ func (r Request) checkPGs() Verdict {
 func (r Request) checkPG(pool ceph.Pool, pg ceph.PG) Verdict {
 	name := fmt.Sprintf("PG %s of pool %s", pg.ID, pool.Name)
 	passing, other := classify(pg)
-	left := len(slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool { return id == r.OSD }))
+	left := r.countOthers(pg.Complete) + max(0, r.places[pool.Name]-r.countOthers(pg.Acting))
 	switch {
 	case pg.Unfound > 0:
 		return Verdict{Refusal: name + " has unfound objects"}
@@ -133,6 +148,10 @@ func (r Request) checkPG(pool ceph.Pool, pg ceph.PG) Verdict {
 			name, left, pool.Size, pool.Unit(), Required(pool))}
 	}
 	return Verdict{}
+}
+
+func (r Request) countOthers(osds []int) int {
+	return len(slices.DeleteFunc(slices.Clone(osds), func(id int) bool { return id == r.OSD }))
 }
 
 // classify returns one of the PG's passing states, and one that is neither passing nor steady.

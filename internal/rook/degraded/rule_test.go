@@ -126,6 +126,41 @@ func TestRule(t *testing.T) {
 	}
 }
 
+func TestForecastCountsTheReplicasThatWillMove(t *testing.T) {
+	// second adds a pool with one PG. Without a rule, it cannot move.
+	second := func(movable bool, osds ...int) change {
+		return func(r *degraded.Request) {
+			added := ceph.Pool{Name: "second", Size: len(osds), MinSize: 1, K: 1, PGCount: 1, PGs: []ceph.PG{{
+				ID: "2.0", States: []string{"active", "clean"}, Epoch: 99, Up: osds, Acting: osds, Complete: osds,
+			}}}
+			if movable {
+				added.Rule = r.Pools[0].Rule
+			}
+			r.Pools = append(r.Pools, added)
+		}
+	}
+	for name, tc := range map[string]struct {
+		change change
+		want   string
+	}{
+		"moves":                 {second(true, 0, 1), ""},
+		"one replica elsewhere": {second(false, 0), "refused: PG 2.0 of pool second would keep 1 of 1 replicas, and needs 2"},
+		"incomplete survivor": {
+			lastPG(func(pg *ceph.PG) { pg.Complete = []int{0, 1} }),
+			"refused: PG 1.7 of pool test would keep 1 of 3 replicas, and needs 2",
+		},
+	} {
+		request := degraded.Request{Placement: placement(t, fake.Healthy), OSD: 1}
+		tc.change(&request)
+		if got := describe(request.Forecast(room.Check(request.Placement, 1))); got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+		if request.Check().Allowed {
+			t.Errorf("%s: the rule counts a replica that has not moved", name)
+		}
+	}
+}
+
 func TestNoDownFlagRefusesWhereverItIsSet(t *testing.T) {
 	for recorded, flagged := range map[string]string{
 		`"flags_set":[`:           `"flags_set":["nodown",`,

@@ -99,6 +99,8 @@ func TestPreview(t *testing.T) {
 		"unsafe setting":  {fake.Healthy, func(in *Input) { in.Hazard = "x" }, blocked},
 		"another request": {fake.Healthy, func(in *Input) { in.Others = []int{0} }, blocked},
 		"second OSD down": {fake.SecondDown, func(*Input) {}, blocked},
+		"scrub error":     {fake.Dead, func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, blocked},
+		"recovering":      {fake.SurvivorBehind, func(*Input) {}, actions{preview.Wait, preview.Discard, preview.Replace}},
 	} {
 		g := gomega.NewWithT(t)
 		placement, err := tc.scenario.Placement(t.Context())

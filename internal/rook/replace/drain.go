@@ -1,8 +1,10 @@
 package replace
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
@@ -10,6 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
+
+// verifyTime is how long PGs may take to peer and report after the stop before the status becomes a warning.
+const verifyTime = 5 * time.Minute
 
 // Drain is the progress of moving data off the OSD.
 type Drain struct {
@@ -202,7 +207,8 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 	if in.isCommitted() {
 		verdict.Overfull = verdict.Overfull || in.Record.KeepIn
 	}
-	in.Record.Degraded = false
+	unverifiedSince := in.Record.UnverifiedSince
+	in.Record.Degraded, in.Record.UnverifiedSince = false, time.Time{}
 	switch conflict := request.Conflict(); {
 	case in.OSD.AllowDegraded && conflict != "":
 		return in.refuse(conflict) // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
@@ -218,12 +224,26 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 	case rule.Refusal != "":
 		return in.refuse(rule.Refusal)
 	case !rule.Allowed:
-		return in.report(None, ReasonCheckingReplicas, "The degraded replacement is waiting, because %s. "+
-			"To cancel, remove the annotation %s.%s", rule.Pending, rookapi.AnnotationReplace, in.obstacles())
+		return in.waitForReplicas(rule.Pending, unverifiedSince)
 	}
 	plan := in.stopAndDestroy(ForceDestroy)
 	plan.Loss = degraded.Loss(verdict)
 	return plan
+}
+
+// waitForReplicas warns if the wait lasts while the OSD is stopped. It does not start the OSD, because the rule would
+// then pass and stop it again, and each turn would interrupt I/O and reset the alert.
+func (in Input) waitForReplicas(cause string, since time.Time) Plan {
+	if in.OSD.Replicas == 0 {
+		in.Record.UnverifiedSince = cmp.Or(since, in.Now)
+		if in.Now.Sub(in.Record.UnverifiedSince) >= verifyTime {
+			return in.report(None, ReasonBlocked, "The OSD is stopped but not destroyed, because %s. Check ceph status, "+
+				"and do not remove the disk. To cancel and restore the OSD, remove the annotation %s.",
+				cause, rookapi.AnnotationReplace)
+		}
+	}
+	return in.report(None, ReasonCheckingReplicas, "The degraded replacement is waiting, because %s. "+
+		"To cancel, remove the annotation %s.%s", cause, rookapi.AnnotationReplace, in.obstacles())
 }
 
 // prepareDegraded returns the next step before the rule applies, and false if there is none. Marking the OSD out moves

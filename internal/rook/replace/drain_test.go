@@ -3,6 +3,7 @@ package replace
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 
@@ -117,6 +118,29 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 		"and PGs move":      {all(withdrawn, func(in *Input) { in.Drain.Moving = true }), Start, ""},
 	}.check(t, stoppedWithData)
 	gomega.NewWithT(t).Expect(Decide(stoppedWithData()).Loss.String()).To(gomega.Equal("1 replica of pool test"))
+}
+
+func TestStuckPGBecomesAWarningOnlyWhileTheOSDIsStopped(t *testing.T) {
+	after := func(wait time.Duration) func(*Input) { return func(in *Input) { in.Now = in.Now.Add(wait) } }
+	waiting := func() Input {
+		in := stoppedWithData()
+		in.Placement.Pools[0].PGs[0].States = []string{"activating"}
+		for range 2 {
+			in.Record = Decide(in).Record
+			in.Now = in.Now.Add(time.Minute)
+		}
+		return in
+	}
+	cases{
+		"four minutes": {after(2 * time.Minute), None, ReasonCheckingReplicas},
+		"five minutes": {after(3 * time.Minute), None, ReasonBlocked},
+		"running":      {all(after(time.Hour), started), None, ReasonCheckingReplicas},
+		"PG recovers":  {all(after(time.Hour), see(fake.Dead)), ForceDestroy, ReasonDestroyed},
+		"cancelled":    {all(after(time.Hour), func(in *Input) { in.OSD.Requested = false }), MarkIn, ""},
+	}.check(t, waiting)
+	in := waiting()
+	started(&in)
+	gomega.NewWithT(t).Expect(Decide(in).Record.UnverifiedSince).To(gomega.BeZero())
 }
 
 func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {

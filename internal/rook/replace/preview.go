@@ -13,7 +13,7 @@ import (
 // and Others.
 func Preview(in Input) (steps preview.Steps) {
 	id, verdict := in.Record.OSD, room.Check(in.Placement, in.Record.OSD)
-	conflict := degraded.Request{Placement: in.Placement, OSD: id, Others: in.Others}.Conflict()
+	rule := degraded.Request{Placement: in.Placement, OSD: id, Others: in.Others}.Forecast(verdict)
 	switch {
 	case in.Hazard != "":
 		return preview.Only(preview.Blocked, in.Hazard)
@@ -28,9 +28,12 @@ func Preview(in Input) (steps preview.Steps) {
 	case !in.OSD.AllowDegraded:
 		return preview.Only(preview.Blocked, verdict.Problem()+" Add an OSD or free space. Or run with one replica "+
 			"fewer until the new disk is filled: add --degraded.")
-	case conflict != "":
-		return preview.Only(preview.Blocked, "A degraded replacement is not safe: "+conflict+".")
+	case rule.Refusal != "":
+		return preview.Only(preview.Blocked, "A degraded replacement is not safe: "+rule.Refusal+".")
 	default:
+		if rule.Pending != "" {
+			steps.Note(preview.Wait, "The degraded replacement waits, because "+rule.Pending+".")
+		}
 		steps.Discard("the OSD is destroyed without a drain, once the other replicas are verified", degraded.Loss(verdict))
 	}
 	actor := "Holdfast"

@@ -40,7 +40,7 @@ func TestAssistRooksOwnFlow(t *testing.T) {
 	before, siblings := f.state(id), f.siblings(id)
 	replacement := f.replace(id, "OSDReplaceReadyForSwap")
 	f.expectReserved(id)
-	f.wipeAndSwap(replacement, id, before.Bay)
+	f.wipeAndSwap(id, before.Bay)
 	f.must(replacement.WaitFor(ctx, "OSDReplaceProvisioning"))
 	f.expectReplaced(replacement, id, before)
 	f.expectIdle(id)
@@ -53,7 +53,7 @@ func TestAssistRooksOwnFlow(t *testing.T) {
 }
 
 // wipeAndSwap first checks that wipefs is not enough for the old disk, and that the command in the status is.
-func (f fixture) wipeAndSwap(replacement *rookenv.Replacement, id, bay int) {
+func (f fixture) wipeAndSwap(id, bay int) {
 	job := strings.TrimSpace(f.kubectl("get jobs -o=name -l osd.rook.io/replace-component=host"))
 	onNode, device := "exec "+job+" -c agent -- ", f.env.Disks[bay].Path
 	showLabel := strings.Fields(onNode + "ceph-bluestore-tool show-label --dev " + device)
@@ -61,7 +61,7 @@ func (f fixture) wipeAndSwap(replacement *rookenv.Replacement, id, bay int) {
 	if err := f.env.Run(f.ctx, showLabel...); err != nil {
 		f.Errorf("Ceph finds no label after wipefs: %v", err)
 	}
-	f.must(replacement.WaitFor(f.ctx, "OSDReplaceReadyForSwap"))
+	f.waitForStatus(id, "still has copies of the old OSD's BlueStore label")
 	d, err := f.env.Deployment(f.ctx, id)
 	f.must(err)
 	_, command, found := strings.Cut(d.Annotations[rookapi.AnnotationStatus], "run: kubectl ")

@@ -53,12 +53,15 @@ func TestDegradedReplacementUnderLoad(t *testing.T) {
 	t.Logf("verified %d objects", objects)
 }
 
+// spreadOverThreeHosts includes the manager's pool. With two replicas, it might not survive the test's two failures.
 func (f fixture) spreadOverThreeHosts() {
 	_, err := f.env.Exec(f.ctx, "client", "bash", "-ec", `
 		for id in 0 1 2; do ceph osd crush move osd.$id root=default host=host-$id; done
 		ceph config set osd osd_crush_update_on_start false
 		ceph osd crush rule create-replicated by-host default host
-		for setting in "crush_rule by-host" "size 3" "min_size 2"; do ceph osd pool set test $setting; done`)
+		for pool in $(ceph osd pool ls); do
+			for setting in "crush_rule by-host" "size 3" "min_size 2"; do ceph osd pool set $pool $setting; done
+		done`)
 	f.must(err)
 	f.waitForPGs("three replicas", func(pgs []ceph.PG) bool {
 		return !slices.ContainsFunc(pgs, func(pg ceph.PG) bool { return len(pg.Complete) < 3 || !pg.Is("clean") })
@@ -68,8 +71,11 @@ func (f fixture) spreadOverThreeHosts() {
 func (f fixture) waitForPGs(what string, reached func([]ceph.PG) bool) {
 	f.must(framework.Until(f.ctx, 3*time.Minute, what, func(ctx context.Context) (bool, string) {
 		placement, err := f.env.Ceph().Placement(ctx)
-		i := slices.IndexFunc(placement.Pools, func(pool ceph.Pool) bool { return pool.Name == "test" })
-		return i >= 0 && reached(placement.Pools[i].PGs), fmt.Sprint(placement.Pools, err)
+		var pgs []ceph.PG
+		for _, pool := range placement.Pools {
+			pgs = append(pgs, pool.PGs...)
+		}
+		return len(pgs) > 0 && reached(pgs), fmt.Sprint(placement.Pools, err)
 	}))
 }
 
@@ -77,6 +83,7 @@ func (f fixture) degradeDeadAfterRefusals(id int) {
 	const survivor = "deployment/rook-ceph-osd-2"
 	before := f.state(id)
 	f.ceph("osd", "set", "norecover")
+	f.kubectl("label " + survivor + " " + rookapi.LabelDoNotReconcile + "=true") // or Rook could start it again
 	f.kubectl("scale --replicas=0 " + survivor)
 	f.waitForPGs("osd.2 to stop", func(pgs []ceph.PG) bool { return len(pgs[0].Acting) == 2 })
 	_, err := f.env.Exec(f.ctx, "client", "rados", "--pool=test", "put", "missed", "/etc/passwd")
@@ -89,9 +96,11 @@ func (f fixture) degradeDeadAfterRefusals(id int) {
 
 	f.kubectl("scale --replicas=1 " + survivor)
 	f.expectIntact(id, before, "is recover")
+	f.kubectl("label " + survivor + " " + rookapi.LabelDoNotReconcile + "-")
 
 	f.ceph("osd", "unset", "norecover")
 	f.swapDegraded(replacement, id, before)
+	f.reconcileRook() // Rook must accept the rewritten Deployment
 }
 
 func (f fixture) degradeLive(id int) {
@@ -142,7 +151,7 @@ func (f fixture) swapDegraded(replacement *rookenv.Replacement, id int, before r
 	f.ceph("osd", "set", "nobackfill")
 	f.must(f.env.Swap(before.Bay, false))
 	f.must(replacement.WaitFor(f.ctx, "OSDReplaceBackfilling"))
-	f.waitForStatus(id, "Backfilling: Pool test has 2 of 3 replicas")
+	f.waitForStatus(id, "has 2 of 3 replicas until the backfill ends. The OSD is up and in")
 	f.ceph("osd", "unset", "norecover")
 	f.ceph("osd", "unset", "nobackfill")
 	f.expectReplaced(replacement, id, before)
