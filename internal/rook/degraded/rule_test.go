@@ -241,6 +241,14 @@ func TestCost(t *testing.T) {
 		},
 		"stale":   {fake.Healthy, state("stale+active"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
 		"unknown": {fake.Healthy, state("unknown"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
+		"stale before degraded": {
+			fake.Dead, func(r *degraded.Request) { r.Pools[0].PGs[0].States[0] = "stale" }, "1 replica of pool test", "",
+			two, 8,
+		},
+		"equal pools name the first": {
+			fake.Dead, func(r *degraded.Request) { r.Pools = append(r.Pools, r.Pools[0]); r.Pools[1].Name = "twin" },
+			"1 replica of pool test, 1 replica of pool twin", "", two, 16,
+		},
 		"absent": {
 			fake.Healthy, func(r *degraded.Request) { r.Pools[0].PGCount += 2 }, "1 replica of pool test", "",
 			degraded.Unknown.Summary, 2,
