@@ -12,6 +12,11 @@ spec:
   healthCheck:
     daemonHealth:
       osd: {interval: 15s} # Rook's own flow takes one step per interval
+    # The probes start Ceph's CLI. On a busy test host they time out, and the kubelet restarts healthy daemons.
+    livenessProbe: {mon: {disabled: true}, mgr: {disabled: true}, osd: {disabled: true}}
+    startupProbe: {mon: {disabled: true}, mgr: {disabled: true}, osd: {disabled: true}}
+  # Without a request, the daemons get less CPU time than the controller's Jobs.
+  resources: {mon: {requests: {cpu: 100m}}, mgr: {requests: {cpu: 100m}}, osd: {requests: {cpu: 100m}}}
   storage:
     nodes:
       - name: node-0
