@@ -366,6 +366,12 @@ spec:
                         that second are invalid.
                       format: date-time
                       type: string
+                    expiredBy:
+                      description: |-
+                        expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
+                        set only for a generated key of a user with spec.jwtTTL.
+                      format: date-time
+                      type: string
                     issuers:
                       description: |-
                         issuers lists the account keys that may have signed a revoked JWT. The revocation is removed when the account has

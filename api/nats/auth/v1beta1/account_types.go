@@ -155,6 +155,10 @@ type RevokedKey struct {
 	// at is the revocation time. JWTs issued in or before that second are invalid.
 	// +required
 	At metav1.Time `json:"at,omitzero"`
+	// expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
+	// set only for a generated key of a user with spec.jwtTTL.
+	// +optional
+	ExpiredBy *metav1.Time `json:"expiredBy,omitempty"`
 }
 
 // Revocation is a revoked key in the account JWT.

@@ -58,6 +58,10 @@ const (
 	ReasonNotReferenced = "NotReferenced"
 	// ReasonAccountNotAdmitted means that the user's account may not reference its NatsOperator.
 	ReasonAccountNotAdmitted = "AccountNotAdmitted"
+	// ReasonRoleNotFound means that the user's account has no role with that name.
+	ReasonRoleNotFound = "RoleNotFound"
+	// ReasonRoleNotPermitted means that the account confines the user's namespace to other roles.
+	ReasonRoleNotPermitted = "RoleNotPermitted"
 	// ReasonImportsUnresolved means that the account was signed without some of its imports.
 	ReasonImportsUnresolved = "ImportsUnresolved"
 	// ReasonRecoveringRevocations means that the status lost its revocations and a server has not responded.

@@ -64,6 +64,58 @@ type NatsAccountSpec struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	Imports []Import `json:"imports,omitempty"`
+	// roles lists permissions that NatsUsers select with spec.role. Each role is a scoped signing key, so the servers
+	// apply a change without new credentials, and disconnect the role's clients to do so. Mutable.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=32
+	Roles []Role `json:"roles,omitempty"`
+	// roleBindings confines the NatsUsers of a namespace to some roles, and revokes its other users. The users of a
+	// namespace that is not listed can have any role or permissions. It does not replace a NatsReferenceGrant. Mutable.
+	// +optional
+	// +listType=map
+	// +listMapKey=namespace
+	// +kubebuilder:validation:MaxItems=256
+	RoleBindings []RoleBinding `json:"roleBindings,omitempty"`
+}
+
+// RoleName identifies a role in an account.
+// +kubebuilder:validation:MinLength=1
+// +kubebuilder:validation:MaxLength=63
+// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+type RoleName string
+
+// Role is a set of permissions that the servers apply to its users.
+type Role struct {
+	// name identifies the role.
+	// +required
+	Name RoleName `json:"name,omitempty"`
+	// permissions restricts subjects, which can contain templates for the user's name and namespace. By default, users
+	// can use every subject in the account.
+	// +optional
+	Permissions *Permissions `json:"permissions,omitempty"`
+	// connectionTypes lists the allowed protocols. By default, all are allowed.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=7
+	// +kubebuilder:validation:XValidation:rule="self.all(t, t != 'MQTT' && t != 'MQTT_WS')",message="MQTT clients need a bearer token, which a role cannot issue"
+	ConnectionTypes []ConnectionType `json:"connectionTypes,omitempty"`
+}
+
+// RoleBinding lists the roles that the NatsUsers of one namespace can have.
+type RoleBinding struct {
+	// namespace is the namespace of the users.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Namespace string `json:"namespace,omitempty"`
+	// roles lists the allowed roles. Each user must have one of them.
+	// +required
+	// +listType=set
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=32
+	Roles []RoleName `json:"roles,omitempty"`
 }
 
 // AccountLimits restricts an account. A limit that is omitted or -1 is unlimited.
@@ -210,12 +262,33 @@ const (
 )
 
 // Import uses an export of another account of the same NatsOperator.
+// +kubebuilder:validation:MinProperties=1
+// +kubebuilder:validation:XValidation:rule="has(self.publicKey) ? has(self.subject) && has(self.type) && !has(self.accountRef) && !has(self.export) : has(self.accountRef) && has(self.export) && !has(self.subject) && !has(self.type) && !has(self.activationToken)",message="set either accountRef and export, or publicKey, type, subject and optionally activationToken"
 type Import struct {
-	// accountRef names the exporting account.
-	// +required
+	// publicKey identifies an exporting account that this installation does not manage.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=56
+	// +kubebuilder:validation:Pattern=`^A[A-Z2-7]{55}$`
+	PublicKey string `json:"publicKey,omitempty"`
+	// type is the type of that account's export, Stream or Service.
+	// +optional
+	Type ExportType `json:"type,omitempty"`
+	// subject is the subject that it exports, or a subset of it.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	Subject string `json:"subject,omitempty"`
+	// activationToken is the JWT that its owner issued for a private export. Only this account can use the token.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=4096
+	ActivationToken string `json:"activationToken,omitempty"`
+	// accountRef names an exporting account that this installation manages.
+	// +optional
 	AccountRef AccountReference `json:"accountRef,omitzero"`
-	// export is the export's name.
-	// +required
+	// export is the name of that account's export.
+	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	Export string `json:"export,omitempty"`
@@ -244,7 +317,7 @@ type NatsAccountStatus struct {
 
 // ImportStatus describes a resolved import.
 type ImportStatus struct {
-	// export is account/export, or namespace/account/export for an account in another namespace.
+	// export is account/export, namespace/account/export for an account in another namespace, or publicKey/subject.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512

@@ -1,6 +1,8 @@
 package v1beta1
 
 import (
+	"slices"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -14,6 +16,7 @@ import (
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
 // +kubebuilder:printcolumn:name="Secret",type=string,JSONPath=`.status.secretName`
+// +kubebuilder:printcolumn:name="Expires",type=string,JSONPath=`.status.expiresAt`,priority=1
 // +kubebuilder:printcolumn:name="Public Key",type=string,JSONPath=`.status.publicKey`,priority=1
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type NatsUser struct {
@@ -44,6 +47,10 @@ type NatsUserList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.preset) || !has(self.connectionTypes)",message="preset and connectionTypes are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.credentials)",message="publicKey and credentials are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.preset) || self.preset == 'leafnode' || (self.preset == 'readonly') == (self.accountRef.kind == 'NatsAccount')",message="controller presets require a NatsSystemAccount, and readonly requires a NatsAccount"
+// +kubebuilder:validation:XValidation:rule="!has(self.role) || !(has(self.preset) || has(self.permissions) || has(self.connectionTypes) || (has(self.bearer) && self.bearer))",message="role excludes preset, permissions, connectionTypes and bearer"
+// +kubebuilder:validation:XValidation:rule="!has(self.role) || self.accountRef.kind == 'NatsAccount'",message="role requires a NatsAccount"
+// +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.bearer) || !self.bearer",message="bearer and publicKey are mutually exclusive, because status.jwt would be a credential"
+// +kubebuilder:validation:XValidation:rule="!has(self.connectionTypes) || size(self.connectionTypes) == 0 || self.connectionTypes.exists(t, t != 'MQTT' && t != 'MQTT_WS') || (!has(self.publicKey) && (!has(self.bearer) || self.bearer))",message="MQTT clients need a bearer token: remove publicKey and bearer"
 type NatsUserSpec struct {
 	// accountRef names the user's account. Immutable.
 	// +required
@@ -60,6 +67,22 @@ type NatsUserSpec struct {
 	// preset selects predefined permissions. Mutable.
 	// +optional
 	Preset UserPreset `json:"preset,omitempty"`
+	// role names one of the account's roles, which sets the permissions. Changing it revokes the earlier JWTs.
+	// +optional
+	Role RoleName `json:"role,omitempty"`
+	// bearer issues a JWT that logs in without the seed, as MQTT and browser clients need. The Secret also has it under
+	// the key bearer.jwt. Defaults to true if connectionTypes lists only MQTT or MQTT_WS, and otherwise to false. Turning
+	// it off revokes the earlier JWTs.
+	// +optional
+	Bearer *bool `json:"bearer,omitempty"`
+	// jwtTTL is the lifetime of the JWT, as a Go duration of at least 1m. The controller renews the JWT after half of it,
+	// and servers disconnect a client when its JWT expires. By default, the JWT never expires. Changing it revokes the
+	// earlier JWTs.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1m') && duration(self) <= duration('87600h')",message="jwtTTL must be between 1m and 87600h"
+	JWTTTL string `json:"jwtTTL,omitempty"`
 	// publicKey is the key of a client that keeps its own seed. The controller writes the JWT to status.jwt and creates no
 	// Secret. Changing it revokes the previous key.
 	// +optional
@@ -71,6 +94,21 @@ type NatsUserSpec struct {
 	// deleting the Secret, generates a new key and revokes the previous one.
 	// +optional
 	Credentials natsv1beta1.Credentials `json:"credentials,omitzero"`
+}
+
+// BearerTokenKey is the key in a NatsUser's Secret that contains a bearer token.
+const BearerTokenKey = "bearer.jwt"
+
+// IsBearer applies the default of Bearer. It is false for a user whose JWT is published in the status.
+func (s NatsUserSpec) IsBearer() bool {
+	if s.PublicKey != "" || s.Role != "" {
+		return false
+	}
+	if s.Bearer != nil {
+		return *s.Bearer
+	}
+	return len(s.ConnectionTypes) > 0 &&
+		!slices.ContainsFunc(s.ConnectionTypes, func(t ConnectionType) bool { return t != "MQTT" && t != "MQTT_WS" })
 }
 
 // Permissions restricts the subjects of a user.
@@ -137,7 +175,10 @@ type NatsUserStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=56
 	PublicKey string `json:"publicKey,omitempty"`
-	// issuer is the account signing key that signed the user's JWT.
+	// expiresAt is when the current JWT expires. It is set only with spec.jwtTTL.
+	// +optional
+	ExpiresAt *metav1.Time `json:"expiresAt,omitempty"`
+	// issuer is the account signing key that signed the user's JWT, or from which the key of its role is derived.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=56
@@ -147,8 +188,9 @@ type NatsUserStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=786432
 	JWT string `json:"jwt,omitempty"`
-	// issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed. The controller
-	// compares the spec with it, so that editing the Secret cannot prevent a revocation.
+	// issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed, and lacks its
+	// signature if it is a bearer token or expires. The controller compares the spec with it, so that editing the Secret
+	// cannot prevent a revocation.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=786432

@@ -10,6 +10,17 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} expires in {{ $value | humanizeDuration }}.
+- alert: NatsUserExpiring
+  expr: |
+    # JWTs are renewed at half of their lifetime, which can be as short as a minute.
+    min by (kind, namespace, name) (
+      nats_operator_user_jwt_expiry_seconds < nats_operator_user_jwt_lifetime_seconds / 3
+    )
+  for: 0m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} expires in {{ $value | humanizeDuration }}.
 - alert: NatsAccountNotDistributed
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{kind=~".*Account", type="Distributed", status!="True"})

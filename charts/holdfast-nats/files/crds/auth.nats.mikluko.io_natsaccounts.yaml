@@ -167,9 +167,11 @@ spec:
                 items:
                   description: Import uses an export of another account of the same
                     NatsOperator.
+                  minProperties: 1
                   properties:
                     accountRef:
-                      description: accountRef names the exporting account.
+                      description: accountRef names an exporting account that this
+                        installation manages.
                       properties:
                         kind:
                           description: kind is NatsAccount or NatsSystemAccount.
@@ -193,8 +195,14 @@ spec:
                       - kind
                       - name
                       type: object
+                    activationToken:
+                      description: activationToken is the JWT that its owner issued
+                        for a private export. Only this account can use the token.
+                      maxLength: 4096
+                      minLength: 1
+                      type: string
                     export:
-                      description: export is the export's name.
+                      description: export is the name of that account's export.
                       maxLength: 128
                       minLength: 1
                       type: string
@@ -204,10 +212,34 @@ spec:
                       maxLength: 256
                       minLength: 1
                       type: string
-                  required:
-                  - accountRef
-                  - export
+                    publicKey:
+                      description: publicKey identifies an exporting account that
+                        this installation does not manage.
+                      maxLength: 56
+                      minLength: 1
+                      pattern: ^A[A-Z2-7]{55}$
+                      type: string
+                    subject:
+                      description: subject is the subject that it exports, or a subset
+                        of it.
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    type:
+                      description: type is the type of that account's export, Stream
+                        or Service.
+                      enum:
+                      - Stream
+                      - Service
+                      type: string
                   type: object
+                  x-kubernetes-validations:
+                  - message: set either accountRef and export, or publicKey, type,
+                      subject and optionally activationToken
+                    rule: 'has(self.publicKey) ? has(self.subject) && has(self.type)
+                      && !has(self.accountRef) && !has(self.export) : has(self.accountRef)
+                      && has(self.export) && !has(self.subject) && !has(self.type)
+                      && !has(self.activationToken)'
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
@@ -496,6 +528,139 @@ spec:
                 minLength: 1
                 pattern: ^A[A-Z2-7]{55}$
                 type: string
+              roleBindings:
+                description: |-
+                  roleBindings confines the NatsUsers of a namespace to some roles, and revokes its other users. The users of a
+                  namespace that is not listed can have any role or permissions. It does not replace a NatsReferenceGrant. Mutable.
+                items:
+                  description: RoleBinding lists the roles that the NatsUsers of one
+                    namespace can have.
+                  properties:
+                    namespace:
+                      description: namespace is the namespace of the users.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    roles:
+                      description: roles lists the allowed roles. Each user must have
+                        one of them.
+                      items:
+                        description: RoleName identifies a role in an account.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                  required:
+                  - namespace
+                  - roles
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-map-keys:
+                - namespace
+                x-kubernetes-list-type: map
+              roles:
+                description: |-
+                  roles lists permissions that NatsUsers select with spec.role. Each role is a scoped signing key, so the servers
+                  apply a change without new credentials, and disconnect the role's clients to do so. Mutable.
+                items:
+                  description: Role is a set of permissions that the servers apply
+                    to its users.
+                  properties:
+                    connectionTypes:
+                      description: connectionTypes lists the allowed protocols. By
+                        default, all are allowed.
+                      items:
+                        description: ConnectionType is a client protocol.
+                        enum:
+                        - STANDARD
+                        - WEBSOCKET
+                        - LEAFNODE
+                        - LEAFNODE_WS
+                        - MQTT
+                        - MQTT_WS
+                        - IN_PROCESS
+                        type: string
+                      maxItems: 7
+                      type: array
+                      x-kubernetes-list-type: set
+                      x-kubernetes-validations:
+                      - message: MQTT clients need a bearer token, which a role cannot
+                          issue
+                        rule: self.all(t, t != 'MQTT' && t != 'MQTT_WS')
+                    name:
+                      description: name identifies the role.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    permissions:
+                      description: |-
+                        permissions restricts subjects, which can contain templates for the user's name and namespace. By default, users
+                        can use every subject in the account.
+                      properties:
+                        publish:
+                          description: publish restricts publishing.
+                          properties:
+                            allow:
+                              description: allow lists the allowed subjects. If it
+                                is empty, all subjects are allowed.
+                              items:
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            deny:
+                              description: deny lists the denied subjects. It overrides
+                                allow.
+                              items:
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
+                        subscribe:
+                          description: subscribe restricts subscribing. A client that
+                            sends requests needs its inbox, usually `_INBOX.>`.
+                          properties:
+                            allow:
+                              description: allow lists the allowed subjects. If it
+                                is empty, all subjects are allowed.
+                              items:
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            deny:
+                              description: deny lists the denied subjects. It overrides
+                                allow.
+                              items:
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
+                      type: object
+                  required:
+                  - name
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               takeover:
                 description: takeover controls the adoption of an account that already
                   exists on the servers. Mutable.
@@ -671,8 +836,8 @@ spec:
                       - Signed
                       type: string
                     export:
-                      description: export is account/export, or namespace/account/export
-                        for an account in another namespace.
+                      description: export is account/export, namespace/account/export
+                        for an account in another namespace, or publicKey/subject.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -732,6 +897,12 @@ spec:
                     at:
                       description: at is the revocation time. JWTs issued in or before
                         that second are invalid.
+                      format: date-time
+                      type: string
+                    expiredBy:
+                      description: |-
+                        expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
+                        set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
                       type: string
                     issuers:

@@ -30,6 +30,10 @@ spec:
     - jsonPath: .status.secretName
       name: Secret
       type: string
+    - jsonPath: .status.expiresAt
+      name: Expires
+      priority: 1
+      type: string
     - jsonPath: .status.publicKey
       name: Public Key
       priority: 1
@@ -92,6 +96,12 @@ spec:
                 x-kubernetes-validations:
                 - message: accountRef is immutable
                   rule: self == oldSelf
+              bearer:
+                description: |-
+                  bearer issues a JWT that logs in without the seed, as MQTT and browser clients need. The Secret also has it under
+                  the key bearer.jwt. Defaults to true if connectionTypes lists only MQTT or MQTT_WS, and otherwise to false. Turning
+                  it off revokes the earlier JWTs.
+                type: boolean
               connectionTypes:
                 description: connectionTypes lists the allowed protocols. By default,
                   all are allowed. Mutable.
@@ -135,6 +145,17 @@ spec:
                 required:
                 - secretKeyRef
                 type: object
+              jwtTTL:
+                description: |-
+                  jwtTTL is the lifetime of the JWT, as a Go duration of at least 1m. The controller renews the JWT after half of it,
+                  and servers disconnect a client when its JWT expires. By default, the JWT never expires. Changing it revokes the
+                  earlier JWTs.
+                maxLength: 32
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: jwtTTL must be between 1m and 87600h
+                  rule: duration(self) >= duration('1m') && duration(self) <= duration('87600h')
               permissions:
                 description: permissions restricts subjects. By default, the user
                   can use every subject in the account. Mutable.
@@ -206,6 +227,13 @@ spec:
                 minLength: 1
                 pattern: ^U[A-Z2-7]{55}$
                 type: string
+              role:
+                description: role names one of the account's roles, which sets the
+                  permissions. Changing it revokes the earlier JWTs.
+                maxLength: 63
+                minLength: 1
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
             required:
             - accountRef
             type: object
@@ -220,6 +248,18 @@ spec:
                 requires a NatsAccount
               rule: '!has(self.preset) || self.preset == ''leafnode'' || (self.preset
                 == ''readonly'') == (self.accountRef.kind == ''NatsAccount'')'
+            - message: role excludes preset, permissions, connectionTypes and bearer
+              rule: '!has(self.role) || !(has(self.preset) || has(self.permissions)
+                || has(self.connectionTypes) || (has(self.bearer) && self.bearer))'
+            - message: role requires a NatsAccount
+              rule: '!has(self.role) || self.accountRef.kind == ''NatsAccount'''
+            - message: bearer and publicKey are mutually exclusive, because status.jwt
+                would be a credential
+              rule: '!has(self.publicKey) || !has(self.bearer) || !self.bearer'
+            - message: 'MQTT clients need a bearer token: remove publicKey and bearer'
+              rule: '!has(self.connectionTypes) || size(self.connectionTypes) == 0
+                || self.connectionTypes.exists(t, t != ''MQTT'' && t != ''MQTT_WS'')
+                || (!has(self.publicKey) && (!has(self.bearer) || self.bearer))'
           status:
             default:
               observedGeneration: -1
@@ -289,16 +329,22 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              expiresAt:
+                description: expiresAt is when the current JWT expires. It is set
+                  only with spec.jwtTTL.
+                format: date-time
+                type: string
               issuedJWT:
                 description: |-
-                  issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed. The controller
-                  compares the spec with it, so that editing the Secret cannot prevent a revocation.
+                  issuedJWT is the JWT that the controller last issued for the Secret. It is useless without the seed, and lacks its
+                  signature if it is a bearer token or expires. The controller compares the spec with it, so that editing the Secret
+                  cannot prevent a revocation.
                 maxLength: 786432
                 minLength: 1
                 type: string
               issuer:
                 description: issuer is the account signing key that signed the user's
-                  JWT.
+                  JWT, or from which the key of its role is derived.
                 maxLength: 56
                 minLength: 1
                 type: string
@@ -327,6 +373,12 @@ spec:
                     at:
                       description: at is the revocation time. JWTs issued in or before
                         that second are invalid.
+                      format: date-time
+                      type: string
+                    expiredBy:
+                      description: |-
+                        expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
+                        set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
                       type: string
                     publicKey:

@@ -4,11 +4,11 @@ package account
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -50,7 +50,7 @@ func (s *State) SetJWT(token string) {
 		s.JWT, s.Current = token, claims.DecodeAccount(token, s.Status.PublicKey)
 	}
 	signed := ptr.Deref(s.Current, jwt.AccountClaims{})
-	s.Status.JWTHash, s.Status.SigningKeys = digest.Of(token), slices.Sorted(maps.Keys(signed.SigningKeys))
+	s.Status.JWTHash, s.Status.SigningKeys = digest.Of(token), claims.SigningKeys(&signed)
 	if token == "" {
 		s.Status.JWTHash, s.Status.Distribution = "", nil
 	}
@@ -81,6 +81,15 @@ func (s *State) Revocations(signingKeys []string) []v1beta1.Revocation {
 		sources.JWTs = append(sources.JWTs, s.Current)
 	}
 	return revocation.Merge(sources)
+}
+
+// Unexpired is like Revocations, without those whose JWTs have all expired. They stay while a server has another JWT,
+// from which they would return as permanent ones.
+func (s *State) Unexpired(signingKeys []string, now time.Time) []v1beta1.Revocation {
+	if len(s.Others) > 0 {
+		return s.Revocations(signingKeys)
+	}
+	return revocation.Unexpired(s.Revocations(signingKeys), s.Requests, now)
 }
 
 // Build returns the claims of the spec, unless they are invalid or leave no room for the revocations.
@@ -117,10 +126,11 @@ func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []strin
 		len(dropped), msgfmt.Within(s.Status.DroppedClaims, 512))
 }
 
-// RemovesAccess reports whether a revocation is pending, or wanted lacks an import that a server may have.
+// RemovesAccess reports whether a revocation is pending, or wanted lacks a role or an import that a server may have.
 func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
 	hasMore := func(other *jwt.AccountClaims) bool {
-		return len(claims.RetainImports(other.Imports, wanted.Imports)) < len(other.Imports)
+		return len(claims.RetainImports(other.Imports, wanted.Imports)) < len(other.Imports) ||
+			len(LostRoles(other, wanted)) > 0
 	}
 	isUnsigned := func(entry v1beta1.Revocation) bool {
 		return !s.Current.Revocations.IsRevoked(entry.PublicKey, entry.At.Time)
@@ -129,15 +139,23 @@ func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
 		hasMore(s.Current) || slices.ContainsFunc(s.Others, hasMore))
 }
 
+// LostRoles returns the roles that before has and after lacks. before may be nil.
+func LostRoles(before, after *jwt.AccountClaims) []v1beta1.RoleName {
+	return sets.List(sets.KeySet(claims.RolesOf(before)).Difference(sets.KeySet(claims.RolesOf(after))))
+}
+
 // Complete puts the owner's marker and the revocations into wanted, and returns the revocations. If the JWT removes
 // access and would be too large, it also shrinks wanted and returns what that discards.
 func (s *State) Complete(wanted *jwt.AccountClaims, now time.Time) (revocations []v1beta1.Revocation, lost loss.Loss) {
 	s.marker().Set(wanted)
-	revocations = s.Revocations(wanted.SigningKeys.Keys())
+	revocations = s.Unexpired(claims.SigningKeys(wanted), now)
 	if disabled := len(wanted.SigningKeys) == 0; disabled || s.RemovesAccess(wanted) {
 		if revocation.Capacity(wanted, s.MaxSize) < 1 {
 			wanted.Imports, wanted.Exports = nil, nil
 			lost = append(lost, loss.Whole("the imports and exports of account", s.Status.PublicKey))
+		}
+		if revocation.Capacity(wanted, s.MaxSize) < 1 {
+			*wanted = *claims.WithoutRemovedRoles(wanted, nil) // the caller reports lost roles
 		}
 		var all bool
 		if revocations, all = revocation.Compact(revocations, revocation.Capacity(wanted, s.MaxSize), now); all {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
@@ -24,6 +26,10 @@ type Exporters struct {
 	Get func(refs.ID) (refs.Account, error)
 	// Signers returns an account's signing keys. If it is nil, private imports get no activation token.
 	Signers func(refs.Account) (keys.Signers, error)
+	// IsManaged reports whether a key is or was that of an account of this installation.
+	IsManaged func(key string) (bool, error)
+	// Now is compared with the expiry of supplied activation tokens.
+	Now time.Time
 }
 
 // Imports are the imports that an account is allowed.
@@ -40,13 +46,7 @@ type Imports struct {
 func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 	var problems []string
 	for _, spec := range s.Spec.Imports {
-		id := refs.AccountTarget(s.Object, spec.AccountRef)
-		name := strings.TrimPrefix(id.ObjectKey.String(), s.Object.GetNamespace()+"/") + "/" + spec.Export
-		exporter, err := exporters.Get(id)
-		if err == nil {
-			err = s.addImport(&result, name, spec, exporter, exporters)
-		}
-		if err != nil {
+		if name, err := s.resolveImport(&result, spec, exporters); err != nil {
 			result.Denied = result.Denied || refs.IsDenied(err)
 			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(err.Error(), ".")))
 		}
@@ -56,6 +56,44 @@ func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 			"Some imports are omitted. %s.", msgfmt.Reasons(problems))
 	}
 	return result
+}
+
+// resolveImport adds an import, and returns its name.
+func (s *State) resolveImport(to *Imports, spec v1beta1.Import, from Exporters) (name string, _ error) {
+	if spec.PublicKey != "" {
+		name = spec.PublicKey + "/" + spec.Subject
+		return name, s.addForeignImport(to, name, spec, from)
+	}
+	id := refs.AccountTarget(s.Object, spec.AccountRef)
+	name = strings.TrimPrefix(id.ObjectKey.String(), s.Object.GetNamespace()+"/") + "/" + spec.Export
+	exporter, err := from.Get(id)
+	if err != nil {
+		return name, err
+	}
+	return name, s.addImport(to, name, spec, exporter, from)
+}
+
+// addForeignImport refuses a managed account, whose key would bypass its grants and the importers of its exports.
+func (s *State) addForeignImport(to *Imports, name string, spec v1beta1.Import, from Exporters) error {
+	switch managed, err := from.IsManaged(spec.PublicKey); {
+	case err != nil:
+		return err
+	case managed || spec.PublicKey == s.Status.PublicKey:
+		return errors.New("the account is managed here, so use accountRef and export")
+	case !nkeys.IsValidPublicAccountKey(spec.PublicKey):
+		return errors.New("publicKey is not a valid account key")
+	}
+	export := v1beta1.Export{Type: spec.Type, Subject: spec.Subject}
+	imported := claims.Import(name, spec.PublicKey, export, spec.LocalSubject)
+	imported.Token = strings.TrimSpace(spec.ActivationToken)
+	if err := claims.ValidateImport(s.Status.PublicKey, imported); err != nil {
+		return err
+	}
+	if expires := claims.Header(imported.Token).Expires; expires != 0 && expires <= from.Now.Unix() {
+		return errors.New("the activation token has expired")
+	}
+	to.Allowed.Add(imported)
+	return nil
 }
 
 func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporter refs.Account, from Exporters) error {

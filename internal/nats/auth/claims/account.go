@@ -2,6 +2,7 @@ package claims
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -23,10 +24,14 @@ const (
 
 // Account returns the validated claims of an account, without revocations and expiry.
 func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, error) {
+	roles, err := buildRoles(spec.Roles)
+	if err != nil {
+		return nil, err
+	}
 	claims := jwt.NewAccountClaims(set.Identity.Public)
 	claims.Name, claims.Imports = name, imports
 	claims.Tags.Add(managedTag)
-	claims.SigningKeys.Add(set.Signers.Public()...)
+	claims.SigningKeys = roles.signingKeys(set.Signers)
 	if spec.Limits != nil {
 		setLimits(&claims.Limits, *spec.Limits)
 	}
@@ -41,7 +46,8 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 		}
 	}
 	if Size(claims) > maxSize {
-		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove exports or imports.")
+		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT,
+			"The JWT would be too large. Remove exports, imports or roles.")
 	}
 	return claims, Validate(claims)
 }
@@ -209,10 +215,20 @@ func Retain(current *jwt.AccountClaims, allowed jwt.Imports, signers keys.Signer
 	retained := *current
 	retained.Imports = RetainImports(current.Imports, allowed)
 	if len(signers) > 0 {
-		retained.SigningKeys = jwt.SigningKeys{}
-		retained.SigningKeys.Add(signers.Public()...)
+		retained.SigningKeys = RolesOf(current).signingKeys(signers)
 	}
 	return &retained
+}
+
+// WithoutRemovedRoles returns the claims without the keys of the roles that are no longer in the spec.
+func WithoutRemovedRoles(account *jwt.AccountClaims, specs []v1beta1.Role) *jwt.AccountClaims {
+	reduced := *account
+	reduced.SigningKeys = maps.Clone(account.SigningKeys)
+	maps.DeleteFunc(reduced.SigningKeys, func(_ string, scope jwt.Scope) bool {
+		role, ok := scope.(*jwt.UserScope)
+		return ok && !slices.ContainsFunc(specs, func(spec v1beta1.Role) bool { return string(spec.Name) == role.Role })
+	})
+	return &reduced
 }
 
 // ImportStatuses describes imports for the status of a NatsAccount.

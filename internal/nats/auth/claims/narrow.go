@@ -9,9 +9,13 @@ import (
 
 // Narrows reports whether the user JWT previous may allow something that wanted does not. It returns true if previous
 // is not a JWT for the same key, because the earlier permissions are then unknown.
+//
+// Any change of the lifetime counts. All JWTs of a generated key therefore have the same one, which tells when its
+// revocation can be removed.
 func Narrows(previous string, wanted *jwt.UserClaims) bool {
-	old, err := jwt.DecodeUserClaims(previous)
-	if err != nil || old.Subject != wanted.Subject {
+	old := DecodeUser(previous)
+	if old.Subject != wanted.Subject || old.BearerToken && !wanted.BearerToken ||
+		tagValue(old, roleTag) != tagValue(wanted, roleTag) || Lifetime(old) != Lifetime(wanted) {
 		return true
 	}
 	return narrowsPermission(old.Pub, wanted.Pub) || narrowsPermission(old.Sub, wanted.Sub) ||

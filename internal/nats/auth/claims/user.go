@@ -1,6 +1,11 @@
 package claims
 
 import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
 
@@ -64,16 +69,40 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 		claims.AllowedConnectionTypes.Add(jwt.ConnectionTypeLeafnode)
 	case spec.Preset != "":
 		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Preset %s is unknown. Upgrade the controller.", spec.Preset)
-	case spec.Permissions != nil:
-		claims.Pub, claims.Sub = permission(spec.Permissions.Publish), permission(spec.Permissions.Subscribe)
+	default:
+		setAccess(claims, spec.Permissions, spec.ConnectionTypes)
 	}
-	for _, connectionType := range spec.ConnectionTypes {
-		claims.AllowedConnectionTypes.Add(string(connectionType))
+	if claims.BearerToken = spec.IsBearer(); spec.Role != "" {
+		claims.SetScoped(true)
+		claims.Name = strings.ReplaceAll(name, ".", "_") // in a role's subject, a dot would shift the tokens after it
+		claims.Tags.Add(roleTag + string(spec.Role))
+	}
+	ttl, err := time.ParseDuration(cmp.Or(spec.JWTTTL, "0s"))
+	if err != nil {
+		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
+	} else if ttl > 0 {
+		claims.Tags.Add(fmt.Sprint(lifetimeTag, int64(ttl/time.Second)))
 	}
 	if Size(claims) > maxSize {
 		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove permissions.")
 	}
 	return claims, Validate(claims)
+}
+
+// SetNamespace lets the subjects of a user's role refer to its namespace.
+func SetNamespace(user *jwt.UserClaims, namespace string) {
+	if tagValue(user, roleTag) != "" {
+		user.Tags.Add(namespaceTag + namespace)
+	}
+}
+
+func setAccess(user *jwt.UserClaims, permissions *v1beta1.Permissions, connectionTypes []v1beta1.ConnectionType) {
+	if permissions != nil {
+		user.Pub, user.Sub = permission(permissions.Publish), permission(permissions.Subscribe)
+	}
+	for _, connectionType := range connectionTypes {
+		user.AllowedConnectionTypes.Add(string(connectionType))
+	}
 }
 
 func permission(spec *v1beta1.SubjectPermission) jwt.Permission {

@@ -83,7 +83,8 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 			denied[user.Namespace] = refs.IsDenied(refs.Authorize(ctx, a.Client, user, a.ID())) &&
 				refs.ConfirmDenial(ctx, a.Live, user, a.ID()) == nil
 		}
-		a.Requests = append(a.Requests, revocation.Due(user, denied[user.Namespace], recorded, a.Clock.Now())...)
+		ended := denied[user.Namespace] || !a.AllowsRoleOf(user)
+		a.Requests = append(a.Requests, revocation.Due(user, ended, recorded, a.Clock.Now())...)
 	}
 	a.book.ReviewUsers(&a.State, a.users.Items, denied)
 	return nil
@@ -133,7 +134,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		if a.Current == nil {
 			return invalid
 		}
-		wanted = claims.Retain(a.Current, imports.Allowed, set.Signers)
+		wanted = claims.WithoutRemovedRoles(claims.Retain(a.Current, imports.Allowed, set.Signers), a.Spec.Roles)
 	} else if importers, err := refs.ListAccounts(ctx, a.Client, refs.To(a.ID())); err != nil {
 		return err
 	} else {
@@ -214,6 +215,12 @@ func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account
 		}
 		return refs.View(object), refs.Authorize(ctx, a.Client, object, refs.View(object).Operator())
 	}}
+	exporters.Now, exporters.IsManaged = a.Clock.Now(), func(key string) (bool, error) {
+		if err := a.checkKey(ctx, key); err != nil {
+			return true, resource.IgnoreProblem(err)
+		}
+		return a.records.HasAccount(ctx, &a.operator, key)
+	}
 	if activate {
 		exporters.Signers = func(from refs.Account) (keys.Signers, error) {
 			return a.keys.Signers(ctx, keys.OwnerOf(from.Object))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
@@ -24,8 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
-// restrict renews and distributes the current JWT, with the pending revocations and without the imports that are no
-// longer allowed. It reads none of the account's Secrets or streams.
+// restrict renews and distributes the current JWT, with the pending revocations and without the roles and imports that
+// are no longer allowed. It reads none of the account's Secrets or streams.
 func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 	if a.IsRecovering() || a.Status.PublicKey == "" {
 		return nil // the JWT was never pushed, or the status was lost
@@ -36,7 +37,7 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 			return resource.IgnoreProblem(err) // applySpec reports it
 		}
 		imports, _ := a.resolveImports(ctx, false) // fails only for a system account
-		wanted = claims.Retain(a.Current, imports.Allowed, nil)
+		wanted = claims.WithoutRemovedRoles(claims.Retain(a.Current, imports.Allowed, nil), a.Spec.Roles)
 	}
 	if disable {
 		wanted = claims.Disabled(a.Status.PublicKey, a.Current)
@@ -99,7 +100,7 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 			"The account was signed without checking every server for earlier revocations. The controller retries.")
 		dropped = nil
 	}
-	lost := discard.SigningKeys(a.Status.SigningKeys, wanted.SigningKeys.Keys())
+	lost := discard.SigningKeys(a.Status.SigningKeys, claims.SigningKeys(wanted))
 	// restrict and withdraw rely on the stored condition to tell whether the servers may have the JWT.
 	if err := a.store(ctx, token, recovering && complete); err != nil {
 		return nil, err
@@ -180,6 +181,9 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 		a.Events.Warning(a.Object, nil, "RevocationListFilling", "Revoke", fmt.Sprintf(
 			"The account has %d of %d revocations. Rotate its signing key, or a full list will revoke every user.",
 			len(revocations), capacity))
+	}
+	if len(wanted.SigningKeys) > 0 { // a disabled account gets its roles back
+		a.Events.Discard(a.Object, nil, discard.CauseRoles, discard.Roles(account.LostRoles(a.Current, wanted)))
 	}
 	if token != a.JWT {
 		a.KeepExpiry(wanted, a.operator.Status.DeletedAccounts...)

@@ -48,6 +48,10 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 	h := resource.Handler{Finalize: run(u.finalize), Sync: run(func(ctx context.Context) error {
 		return cmp.Or(u.sync(ctx), u.pruneJournal(ctx))
 	})}
+	h.Report = func(*resource.Problem) {
+		issued := claims.DecodeUser(revocation.IssuedJWT(object.Status))
+		r.expiry.SetUser(refs.Of(object), issued.Expires, claims.Lifetime(issued))
+	}
 	if key := object.Spec.PublicKey; key != "" && !isDeleting(object) {
 		h.Done = lock(r.claiming, key) // until the status records the key
 	}
@@ -57,8 +61,8 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 func (u *userRun) sync(ctx context.Context) error {
 	object := refs.EmptyAccount(u.accountID.Kind)
 	err := report.SetReferences(u.Session, refs.Resolve(ctx, u.Client, u.User, u.accountID, object))
-	if refs.IsDenied(err) {
-		return cmp.Or(u.withdraw(ctx, err), err)
+	if denial := user.Denial(u.User, refs.View(object), err); denial != nil {
+		return cmp.Or(u.withdraw(ctx, denial), denial)
 	}
 	creds, unusable := u.revokeOutdated(ctx)
 	if err != nil {
@@ -146,7 +150,7 @@ func (u *userRun) selectKey(
 
 // issue signs the user. The finalizer is added before any credentials exist.
 func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
-	signers, err := u.keys.Listed(ctx, u.Account.Object, u.Claims.SigningKeys.Keys())
+	signers, err := u.keys.Listed(ctx, u.Account.Object, claims.SigningKeys(u.Claims))
 	if err == nil {
 		creds, err = u.selectKey(ctx, creds, signers)
 	}
@@ -163,39 +167,50 @@ func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
 		return err
 	}
 	changed, isNew := token != creds.Token, status.PublicKey == "" && len(status.ReplacedKeys) == 0
+	renewed := claims.IsRenewal(revocation.IssuedJWT(*status), token)
 	creds.Token = token
-	if err := u.store(ctx, creds, signer.Public, changed); err != nil {
+	if err := u.store(ctx, creds, signer.Public, changed || creds.LacksBearerToken(u.User), renewed); err != nil {
 		return err
 	}
-	if changed && isNew {
-		log.FromContext(ctx).Info("Signed the user JWT", "publicKey", key, "issuer", signer.Public)
+	if changed && (isNew || renewed) {
+		log.FromContext(ctx).Info("Signed the user JWT", "publicKey", key, "issuer", signer.Public, "renewal", renewed)
 	} else if changed {
 		u.Events.Action(u.User, nil, "JWTReissued", "Sign", "Issued a new JWT for the key "+key+".")
 	}
+	u.requeueForRenewal(token)
 	u.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSigned, "The user is signed.")
 	return nil
 }
 
+func (u *userRun) requeueForRenewal(token string) {
+	if issued := claims.DecodeUser(token); issued.Expires != 0 {
+		u.RequeueAfter(claims.UserRenewalTime(issued).Sub(u.Clock.Now()))
+	}
+}
+
 // store records the credentials in the status, writes the Secret if they changed, and deletes a Secret that the spec no
-// longer names.
-func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer string, changed bool) error {
+// longer names. renewed is true if the previous credentials stay valid, so that the user stays ready.
+func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer string, changed, renewed bool) error {
 	if err := u.AddFinalizer(ctx); err != nil {
 		return err
 	}
 	name, status := keys.CredentialsOf(u.User).Name, &u.User.Status
+	changed = changed && name != ""
 	// A tenant could copy the credentials, delete the Secret and make the status write fail. The dry run keeps a Secret
 	// that cannot be written from costing a key and a revocation at each retry.
-	if changed && name != "" && u.User.Namespace != u.accountID.Namespace {
+	if changed && u.User.Namespace != u.accountID.Namespace {
 		if err := keys.WriteCredentials(ctx, client.NewDryRunClient(u.Client), u.OwnerID, u.User, creds); err != nil {
 			return err
 		}
 		u.Record(creds.Key.Public, creds.Token, issuer)
-		report.SetUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
+		if !renewed {
+			report.SetUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
+		}
 		if err := u.SaveStatus(ctx); err != nil {
 			return err
 		}
 	}
-	if changed && name != "" {
+	if changed {
 		if err := keys.WriteCredentials(ctx, u.Client, u.OwnerID, u.User, creds); err != nil {
 			return err
 		}

@@ -86,13 +86,15 @@ func (u *userRun) reportJournal(ctx context.Context) (err error) {
 	return err
 }
 
-// withdraw revokes a user that lost its grant, and deletes its Secret after journalling the key.
+// withdraw revokes a user that lost its grant or role, and deletes its Secret after journalling the key.
 func (u *userRun) withdraw(ctx context.Context, denial error) error {
 	if status := u.User.Status; status.PublicKey == "" && status.SecretName == "" {
 		return nil // a restore may still create the grant. Otherwise, the account revokes a recorded key as an orphan
 	}
-	if err := refs.ConfirmDenial(ctx, u.Live, u.User, u.accountID); err != nil {
-		return err
+	if refs.IsDenied(denial) {
+		if err := refs.ConfirmDenial(ctx, u.Live, u.User, u.accountID); err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(u.loadAccount(ctx), u.revokeAll(ctx)); err != nil {
 		return err

@@ -73,6 +73,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			})),
 		userController.Complete(loop(env, resource.Kind[*v1beta1.NatsUser]{
 			Object: &v1beta1.NatsUser{}, Start: r.startUser, Finalizer: v1beta1.FinalizerRevoke,
+			Forget: func(key client.ObjectKey) { r.expiry.Set(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}, 0) },
 		})),
 		control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
 			Watches(&v1beta1.NatsOperator{}, r.Referrers(operatorTrusts)).

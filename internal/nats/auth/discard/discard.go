@@ -28,6 +28,9 @@ const (
 	CauseSigningKeys = "the signing key is no longer listed"
 	CauseTakeover    = "spec.takeover.droppedClaims is Accept"
 	CauseSecret      = "the Secret in spec.credentials does not contain the key"
+	CauseExpired     = "its JWT expired before it was renewed"
+	CauseRoles       = "the role is no longer listed"
+	CauseBinding     = "spec.roleBindings does not allow the user's role"
 	CauseRecreated   = "the user was created again with other permissions"
 )
 
@@ -40,6 +43,15 @@ func SigningKeys(before, after []string) loss.Loss {
 	var lost loss.Loss
 	for _, key := range sets.List(sets.New(before...).Delete(after...)) {
 		lost = append(lost, loss.Unknown("signing key", key, "JWT"))
+	}
+	return lost
+}
+
+// Roles returns the loss of the JWTs of the users that have one of the roles.
+func Roles(names []v1beta1.RoleName) loss.Loss {
+	var lost loss.Loss
+	for _, name := range names {
+		lost = append(lost, loss.Unknown("role", string(name), "JWT"))
 	}
 	return lost
 }
@@ -70,6 +82,9 @@ func Preview(ctx context.Context, reader client.Reader, object client.Object) (s
 		before, _ := live.(*v1beta1.NatsUser)
 		return previewUser(before, o), nil
 	case *v1beta1.NatsAccount:
+		if steps, err = previewRoles(ctx, reader, refs.View(live), refs.View(o)); err != nil {
+			return nil, err
+		}
 		account(o.Spec.AccountSpec, o.Status.AccountStatus)
 	case *v1beta1.NatsSystemAccount:
 		account(o.Spec.AccountSpec, o.Status.AccountStatus)
@@ -117,6 +132,34 @@ func previewNew(
 		}
 	}
 	return steps, err
+}
+
+// previewRoles predicts the loss of removed roles, and of the users that a changed role binding no longer admits.
+func previewRoles(ctx context.Context, reader client.Reader, live, edited refs.Account) (steps preview.Steps, _ error) {
+	removed := sets.New[v1beta1.RoleName]()
+	for _, role := range live.Spec.Roles {
+		removed.Insert(role.Name)
+	}
+	for _, role := range edited.Spec.Roles {
+		removed.Delete(role.Name)
+	}
+	steps.Discard(CauseRoles, Roles(sets.List(removed)))
+	if reflect.DeepEqual(live.Spec.RoleBindings, edited.Spec.RoleBindings) {
+		return steps, nil
+	}
+	for _, binding := range edited.Spec.RoleBindings {
+		var users v1beta1.NatsUserList
+		if err := reader.List(ctx, &users, client.InNamespace(binding.Namespace)); err != nil {
+			return nil, err
+		}
+		for i := range users.Items {
+			if user := &users.Items[i]; refs.AccountTarget(user, user.Spec.AccountRef) == edited.ID() &&
+				user.Status.PublicKey != "" && !edited.AllowsRoleOf(user) {
+				steps.Discard(CauseBinding, UserKey(user.Status.PublicKey))
+			}
+		}
+	}
+	return steps, nil
 }
 
 func editsSigningKeys(live, edited client.Object) bool {

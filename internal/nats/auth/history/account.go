@@ -31,6 +31,13 @@ func (k *Keeper) Issued(ctx context.Context, view refs.Account) (record.Record, 
 	return found, err
 }
 
+// HasAccount reports whether the record of a NatsOperator lists an account, which may be missing or deleted.
+func (k *Keeper) HasAccount(ctx context.Context, operator *v1beta1.NatsOperator, key string) (bool, error) {
+	found, err := k.store.Cached(ctx, operator)
+	_, listed := found.Keys[key]
+	return listed, err
+}
+
 // Archive updates the revocations in the record of an account that no longer exists, if it left one.
 func (k *Keeper) Archive(
 	ctx context.Context, id refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
@@ -54,7 +61,7 @@ func (b *Book) ReviewUsers(s *account.State, users []v1beta1.NatsUser, denied ma
 	var due []revocation.Request
 	s.Archived = b.next.Revocations
 	b.review, due = record.ReviewUsers(b.next.Keys, record.Users{
-		Items: users, Denied: denied, Requests: s.Requests,
+		Items: users, Denied: denied, Requests: s.Requests, Account: s.Account,
 		Revoked: revocation.List(slices.Concat(s.Status.Revocations, s.Archived)),
 	}, b.grace())
 	s.Requests = append(s.Requests, due...)
@@ -157,7 +164,8 @@ func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator strin
 	next, status := &b.next, s.Status
 	next.Gap = reviewGap(next.Gap, s.WasSignedBefore(), !s.IsRecovering())
 	next.Keys, next.Operator = b.review.Keys, cmp.Or(operator, next.Operator)
-	next.Revocations, _ = revocation.Compact(s.Revocations(status.SigningKeys), revocation.Limit, b.session.Clock.Now())
+	now := b.session.Clock.Now()
+	next.Revocations, _ = revocation.Compact(s.Unexpired(status.SigningKeys, now), revocation.Limit, now)
 	if err := b.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil || status.PublicKey == "" {
 		return err
 	}

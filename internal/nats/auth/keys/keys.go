@@ -13,6 +13,8 @@ import (
 
 	"github.com/nats-io/nkeys"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 )
 
 // A Key is an NKey.
@@ -38,17 +40,27 @@ func Generate(prefix nkeys.PrefixByte) (Key, error) {
 // DeriveUser returns the user key that an account's signing key and a label determine. Only a holder of the signing
 // seed, who can issue any user anyway, can compute it.
 func DeriveUser(signer Key, label string) (Key, error) {
-	secret, err := signer.Pair.Seed()
+	return signer.derive(nkeys.PrefixByteUser, "holdfast user key "+label)
+}
+
+// ForRole returns the scoped signing key that an account's signing key determines for a role. k must have a seed.
+func (k Key) ForRole(role v1beta1.RoleName) Key {
+	key, _ := k.derive(nkeys.PrefixByteAccount, "holdfast role key "+string(role)) // fails only without a seed
+	return key
+}
+
+func (k Key) derive(prefix nkeys.PrefixByte, label string) (Key, error) {
+	secret, err := k.Pair.Seed()
 	if err != nil {
-		return Key{}, fmt.Errorf("deriving a user key: %w", err)
+		return Key{}, fmt.Errorf("deriving a key: %w", err)
 	}
-	raw, err := hkdf.Key(sha256.New, secret, nil, "holdfast user key "+label, sha256.Size)
+	raw, err := hkdf.Key(sha256.New, secret, nil, label, sha256.Size)
 	if err != nil {
-		return Key{}, fmt.Errorf("deriving a user key: %w", err)
+		return Key{}, fmt.Errorf("deriving a key: %w", err)
 	}
-	pair, err := nkeys.FromRawSeed(nkeys.PrefixByteUser, raw)
+	pair, err := nkeys.FromRawSeed(prefix, raw)
 	if err != nil {
-		return Key{}, fmt.Errorf("deriving a user key: %w", err)
+		return Key{}, fmt.Errorf("deriving a key: %w", err)
 	}
 	public, err := pair.PublicKey()
 	return Key{Public: public, Pair: pair}, err

@@ -96,6 +96,11 @@ func (c Credentials) Account() string {
 	return decoded.IssuerAccount
 }
 
+// LacksBearerToken reports whether the Secret should contain the JWT by itself, and does not.
+func (c Credentials) LacksBearerToken(user *v1beta1.NatsUser) bool {
+	return user.Spec.IsBearer() && c.secret != nil && string(c.secret.Data[v1beta1.BearerTokenKey]) != c.Token
+}
+
 // WriteCredentials creates or updates a user's Secret through api. Either fails if the Secret changed after it was
 // read, so a key that a concurrent writer issued is never lost.
 func WriteCredentials(
@@ -104,10 +109,14 @@ func WriteCredentials(
 	ref := CredentialsOf(user)
 	seed, _ := creds.Key.Pair.Seed() // a key that was parsed or generated has one
 	content, err := jwt.FormatUserConfig(creds.Token, seed)
-	switch data := map[string][]byte{ref.Key: content}; {
+	data := map[string][]byte{ref.Key: content}
+	if user.Spec.IsBearer() {
+		data[v1beta1.BearerTokenKey] = []byte(creds.Token)
+	}
+	switch {
 	case err != nil:
 		return err
-	case len(validation.IsDNS1123Subdomain(ref.Name))+len(validation.IsConfigMapKey(ref.Key)) > 0:
+	case !isValidTarget(ref):
 		return resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.credentials has an invalid Secret name or key. Correct it.")
 	case creds.secret == nil:
 		owner := metav1.NewControllerRef(user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
@@ -122,13 +131,18 @@ func WriteCredentials(
 		others := maps.Clone(creds.secret.Data)
 		maps.DeleteFunc(others, func(name string, value []byte) bool {
 			key, _ := Parse(value, nkeys.PrefixByteUser)
-			return name == ref.Key || slices.ContainsFunc(user.Status.ReplacedKeys,
+			return name == ref.Key || name == v1beta1.BearerTokenKey || slices.ContainsFunc(user.Status.ReplacedKeys,
 				func(replaced v1beta1.RevokedKey) bool { return replaced.PublicKey == key.Public })
 		})
 		maps.Copy(data, others)
 		_, err = apply.Patch(ctx, api, creds.secret, func(next *corev1.Secret) { next.Data = data })
 		return err
 	}
+}
+
+func isValidTarget(ref v1beta1.SeedSecretKeySelector) bool {
+	return ref.Key != v1beta1.BearerTokenKey &&
+		len(validation.IsDNS1123Subdomain(ref.Name))+len(validation.IsConfigMapKey(ref.Key)) == 0
 }
 
 // DeleteCredentials deletes the named Secret, if it exists and belongs to the user.

@@ -31,6 +31,7 @@ func TestReviewUsers(t *testing.T) {
 	}
 	changed, supplied := with(""), with("")
 	changed[0].Spec.Preset, supplied[0].Spec.PublicKey = v1beta1.PresetAuthController, "L"
+	confining := refs.Account{Spec: v1beta1.NatsAccountSpec{RoleBindings: []v1beta1.RoleBinding{{Namespace: "ns"}}}}
 	for name, tc := range map[string]struct {
 		users         Users
 		missingSince  int64
@@ -40,6 +41,7 @@ func TestReviewUsers(t *testing.T) {
 		"the status is lost":         {Users{Items: with("")}, 900, true, false},
 		"the grant is not restored":  {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 990, true, false},
 		"it never is":                {Users{Items: with(""), Denied: map[string]bool{"ns": true}}, 900, false, true},
+		"confined to another role":   {Users{Items: with(""), Account: confining}, 900, false, true},
 		"changed, and not signed":    {Users{Items: changed}, 990, true, false},
 		"changed, and never signed":  {Users{Items: changed}, 900, false, true},
 		"supplies another key":       {Users{Items: supplied}, 900, false, true},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -18,6 +19,8 @@ type Users struct {
 	Items []v1beta1.NatsUser
 	// Denied has the namespaces that lost their grant.
 	Denied map[string]bool
+	// Account confines namespaces to roles.
+	Account refs.Account
 	// Requests are the revocations that the users call for, and Revoked are those that the account has.
 	Requests []revocation.Request
 	Revoked  jwt.RevocationList
@@ -25,11 +28,19 @@ type Users struct {
 
 // Access returns the Access of a user's entry.
 func Access(spec v1beta1.NatsUserSpec) string {
-	return digest.Of([]any{spec.Preset, spec.Permissions, spec.ConnectionTypes})[:12]
+	access := []any{spec.Preset, spec.Permissions, spec.ConnectionTypes}
+	if spec.Role != "" || spec.IsBearer() || spec.JWTTTL != "" { // other users keep the digest that is recorded
+		access = append(access, spec.Role, spec.IsBearer(), spec.JWTTTL)
+	}
+	return digest.Of(access)[:12]
+}
+
+func (u Users) isDenied(user *v1beta1.NatsUser) bool {
+	return u.Denied[user.Namespace] || !u.Account.AllowsRoleOf(user)
 }
 
 func (u Users) hasEnded(user *v1beta1.NatsUser) bool {
-	return u.Denied[user.Namespace] || !user.DeletionTimestamp.IsZero()
+	return u.isDenied(user) || !user.DeletionTimestamp.IsZero()
 }
 
 // keyOf returns the key that a user holds. A restored status can have a generated key that was revoked since.
@@ -87,7 +98,7 @@ func (r *Review) addUsers(previous map[string]Entry, users Users, now int64) map
 		user := &users.Items[i]
 		owner, key := UserOwner(user), users.keyOf(user)
 		// A restored user whose grant has not returned counts as missing.
-		if !users.Denied[user.Namespace] || user.Status.PublicKey != "" || !user.DeletionTimestamp.IsZero() {
+		if !users.isDenied(user) || user.Status.PublicKey != "" || !user.DeletionTimestamp.IsZero() {
 			byOwner[owner] = user
 		}
 		if key == "" {

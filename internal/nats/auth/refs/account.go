@@ -109,3 +109,10 @@ func (a Account) ExportsStepdown() bool {
 		return export.Preset == v1beta1.ExportPresetJetStreamStepdown
 	})
 }
+
+// AllowsRoleOf reports whether the account's role bindings admit the user.
+func (a Account) AllowsRoleOf(user *v1beta1.NatsUser) bool {
+	return !slices.ContainsFunc(a.Spec.RoleBindings, func(binding v1beta1.RoleBinding) bool {
+		return binding.Namespace == user.Namespace && !slices.Contains(binding.Roles, user.Spec.Role)
+	})
+}

@@ -134,7 +134,9 @@ func IndexValues(object client.Object) (values []string) {
 		values = []string{WithKey(account.Status.PublicKey)[Index], NeedingGrantIn(o.GetNamespace())[Index]}
 		add(account.Operator())
 		for _, imported := range account.Spec.Imports {
-			add(AccountTarget(o, imported.AccountRef))
+			if imported.PublicKey == "" {
+				add(AccountTarget(o, imported.AccountRef))
+			}
 		}
 	case *v1beta1.NatsUser:
 		values = []string{WithKey(o.Status.PublicKey)[Index]}

@@ -6,44 +6,70 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
-var expiryMetric = prometheus.NewDesc("nats_operator_account_jwt_expiry_seconds",
-	"Seconds until the account's current JWT expires. Absent if it never expires.",
-	[]string{"kind", "namespace", "name"}, nil)
+var (
+	expiryLabels = []string{"kind", "namespace", "name"}
+
+	accountExpiry = prometheus.NewDesc("nats_operator_account_jwt_expiry_seconds",
+		"Seconds until the account's current JWT expires. Absent if it never expires.", expiryLabels, nil)
+	userExpiry = prometheus.NewDesc("nats_operator_user_jwt_expiry_seconds",
+		"Seconds until the user's current JWT expires. Absent if it never expires.", expiryLabels, nil)
+	userLifetime = prometheus.NewDesc("nats_operator_user_jwt_lifetime_seconds",
+		"Lifetime of the user's current JWT, in seconds. Absent if it never expires.", expiryLabels, nil)
+)
 
 // Expiry computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
 type Expiry struct {
-	mu    sync.Mutex
-	times map[refs.ID]int64
+	mu   sync.Mutex
+	jwts map[refs.ID]validity
+}
+
+type validity struct {
+	expires  int64
+	lifetime time.Duration
 }
 
 // NewExpiry returns a collector without series.
-func NewExpiry() *Expiry { return &Expiry{times: map[refs.ID]int64{}} }
+func NewExpiry() *Expiry { return &Expiry{jwts: map[refs.ID]validity{}} }
 
-// Set records an expiry in Unix seconds. Zero removes the series.
-func (c *Expiry) Set(id refs.ID, expires int64) {
+// Set records the expiry of an account in Unix seconds. Zero removes the series.
+func (c *Expiry) Set(id refs.ID, expires int64) { c.SetUser(id, expires, 0) }
+
+// SetUser is like Set, and also records the lifetime of a user's JWT.
+func (c *Expiry) SetUser(id refs.ID, expires int64, lifetime time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if expires == 0 {
-		delete(c.times, id)
+		delete(c.jwts, id)
 		return
 	}
-	c.times[id] = expires
+	c.jwts[id] = validity{expires, lifetime}
 }
 
 // Describe implements prometheus.Collector.
 func (c *Expiry) Describe(descriptions chan<- *prometheus.Desc) {
-	descriptions <- expiryMetric
+	descriptions <- accountExpiry
+	descriptions <- userExpiry
+	descriptions <- userLifetime
 }
 
 // Collect implements prometheus.Collector.
 func (c *Expiry) Collect(found chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id, expires := range c.times {
-		remaining := time.Until(time.Unix(expires, 0)).Seconds()
-		found <- prometheus.MustNewConstMetric(expiryMetric, prometheus.GaugeValue, remaining, id.Kind, id.Namespace, id.Name)
+	for id, token := range c.jwts {
+		emit := func(metric *prometheus.Desc, value time.Duration) {
+			found <- prometheus.MustNewConstMetric(metric, prometheus.GaugeValue, value.Seconds(),
+				id.Kind, id.Namespace, id.Name)
+		}
+		if remaining := time.Until(time.Unix(token.expires, 0)); id.Kind == v1beta1.KindNatsUser {
+			emit(userExpiry, remaining)
+			emit(userLifetime, token.lifetime)
+		} else {
+			emit(accountExpiry, remaining)
+		}
 	}
 }

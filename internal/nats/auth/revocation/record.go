@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 )
 
 // A Request is a key that a NatsUser has journalled for revocation.
@@ -42,9 +43,12 @@ func Merge(in Sources) []v1beta1.Revocation {
 		merged.add(entry.RevokedKey, entry.Issuers)
 	}
 	for _, token := range in.JWTs {
-		issuers := in.issuers(token.SigningKeys.Keys(), true)
+		issuers := in.issuers(claims.SigningKeys(token), true)
 		for key, at := range token.Revocations {
-			merged.add(v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)}, issuers)
+			// A JWT has no ExpiredBy. One that repeats a recorded revocation must not make it permanent.
+			if existing, exists := merged[key]; !exists || at > existing.At.Unix() {
+				merged.add(v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)}, issuers)
+			}
 		}
 	}
 	if len(in.SigningKeys) > 0 {
@@ -86,7 +90,12 @@ type record map[string]v1beta1.Revocation
 // add records a revocation unless an existing one covers it. Empty issuers mean that any key may be an issuer.
 func (r record) add(key v1beta1.RevokedKey, issuers []string) {
 	existing, exists := r[key.PublicKey]
+	if exists {
+		key.ExpiredBy = later(key.ExpiredBy, existing.ExpiredBy)
+	}
 	if exists && !key.At.After(existing.At.Time) {
+		existing.ExpiredBy = key.ExpiredBy
+		r[key.PublicKey] = existing
 		return
 	}
 	if len(issuers) > 0 {
@@ -124,14 +133,37 @@ func List(revocations []v1beta1.Revocation) jwt.RevocationList {
 	return list
 }
 
-// Journal returns a user's pending revocations with one entry for key, which covers every JWT issued until at.
-func Journal(pending []v1beta1.RevokedKey, key string, at time.Time) []v1beta1.RevokedKey {
+// Journal returns a user's pending revocations with one entry that covers key.
+func Journal(pending []v1beta1.RevokedKey, key v1beta1.RevokedKey) []v1beta1.RevokedKey {
 	next := slices.Clone(pending)
 	for i, entry := range next {
-		if entry.PublicKey == key {
-			next[i].At = metav1.Unix(max(entry.At.Unix(), at.Unix()), 0)
+		if entry.PublicKey == key.PublicKey {
+			next[i].At = metav1.Unix(max(entry.At.Unix(), key.At.Unix()), 0)
+			next[i].ExpiredBy = later(entry.ExpiredBy, key.ExpiredBy)
 			return next
 		}
 	}
-	return append(next, v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at.Unix(), 0)})
+	return append(next, key)
+}
+
+// later returns the later of two times, of which nil means never.
+func later(a, b *metav1.Time) *metav1.Time {
+	if a == nil || b != nil && a.After(b.Time) {
+		return a
+	}
+	return b
+}
+
+// clockMargin is how far the clock of a server may be behind that of the controller.
+const clockMargin = 5 * time.Minute
+
+// Unexpired returns the revocations that may still affect a valid JWT, and those that a user is waiting for.
+func Unexpired(revocations []v1beta1.Revocation, pending []Request, now time.Time) []v1beta1.Revocation {
+	requested := sets.New[string]()
+	for _, request := range pending {
+		requested.Insert(request.PublicKey)
+	}
+	return slices.DeleteFunc(slices.Clone(revocations), func(entry v1beta1.Revocation) bool {
+		return entry.ExpiredBy != nil && now.Sub(entry.ExpiredBy.Time) > clockMargin && !requested.Has(entry.PublicKey)
+	})
 }

@@ -185,7 +185,7 @@ func TestDue(t *testing.T) {
 func TestJournalKeepsTheLatestTimePerKey(t *testing.T) {
 	var got []v1beta1.RevokedKey
 	for _, key := range []v1beta1.RevokedKey{revoked("u", 5), revoked("v", 1), revoked("u", 7), revoked("u", 6)} {
-		got = Journal(got, key.PublicKey, key.At.Time)
+		got = Journal(got, key)
 	}
 	if want := []v1beta1.RevokedKey{revoked("u", 7), revoked("v", 1)}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

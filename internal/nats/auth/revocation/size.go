@@ -21,6 +21,8 @@ const (
 	maxRecord = 768 << 10
 	// The sizes of one revocation in a JWT, and of one revocation and each of its issuers in a status.
 	signedSize, recordedSize, issuerSize = 94, 114, 59
+	// expirySize is the size of expiredBy.
+	expirySize = 35
 )
 
 // Capacity returns the number of revocations that fit into a JWT of at most size bytes, next to the other claims.
@@ -35,6 +37,9 @@ func Fits(revocations []v1beta1.Revocation, capacity int) bool {
 	size := 0
 	for _, entry := range revocations {
 		size += recordedSize + issuerSize*len(entry.Issuers)
+		if entry.ExpiredBy != nil {
+			size += expirySize
+		}
 	}
 	return len(revocations) <= capacity && size <= maxRecord
 }

@@ -17,8 +17,18 @@ func IssuedJWT(status v1beta1.NatsUserStatus) string { return cmp.Or(status.JWT,
 
 // Recorded returns the revocation of every JWT that was issued for a user's recorded key.
 func Recorded(status v1beta1.NatsUserStatus, now time.Time) v1beta1.RevokedKey {
-	issued := claims.Header(IssuedJWT(status)).IssuedAt // a previous leader's clock may have been ahead
-	return v1beta1.RevokedKey{PublicKey: status.PublicKey, At: metav1.Unix(max(now.Unix(), issued), 0)}
+	issued := claims.DecodeUser(IssuedJWT(status)).IssuedAt // a previous leader's clock may have been ahead
+	return Of(status, status.PublicKey, time.Unix(max(now.Unix(), issued), 0))
+}
+
+// Of returns the revocation of the JWTs that were issued for a key until at. It has an end only for the recorded
+// generated key, because any other key may have JWTs with an unknown lifetime.
+func Of(status v1beta1.NatsUserStatus, key string, at time.Time) v1beta1.RevokedKey {
+	revoked := v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at.Unix(), 0)}
+	if issued := claims.DecodeUser(status.IssuedJWT); issued.Subject == key && issued.Expires != 0 {
+		revoked.ExpiredBy = new(metav1.Unix(max(at.Add(claims.Lifetime(issued)).Unix(), issued.Expires), 0))
+	}
+	return revoked
 }
 
 // Outdated returns the revocation that a user's spec calls for, and a clause with its cause, which is empty if there is
@@ -41,7 +51,7 @@ func Outdated(
 }
 
 // CauseNarrowed is the cause of the revocation of a JWT that allows more than the spec.
-const CauseNarrowed = "the spec allows less than the issued JWT"
+const CauseNarrowed = "the spec allows less than the issued JWT, or has another role or lifetime"
 
 // Narrowed reports whether token may allow key something that the spec does not, even if its subjects are invalid.
 func Narrowed(spec v1beta1.NatsUserSpec, key, token string) bool {

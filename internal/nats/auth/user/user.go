@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
@@ -42,7 +43,11 @@ type State struct {
 // Record stores a key and its JWT in the status. Empty values clear them.
 func (s *State) Record(key, token, issuer string) {
 	status := &s.User.Status
-	status.PublicKey, status.Issuer, status.JWT, status.IssuedJWT = key, issuer, "", token
+	status.PublicKey, status.Issuer, status.JWT, status.IssuedJWT = key, issuer, "", claims.Redact(token)
+	status.ExpiresAt = nil
+	if expires := claims.DecodeUser(token).Expires; expires != 0 {
+		status.ExpiresAt = new(metav1.Unix(expires, 0))
+	}
 	if s.User.Spec.PublicKey != "" {
 		status.JWT, status.IssuedJWT = token, ""
 	}
@@ -50,7 +55,8 @@ func (s *State) Record(key, token, issuer string) {
 
 func (s *State) journal(key string, at time.Time) {
 	if key != "" && !s.IsTaken(key) {
-		s.User.Status.ReplacedKeys = revocation.Journal(s.User.Status.ReplacedKeys, key, at)
+		status := &s.User.Status
+		status.ReplacedKeys = revocation.Journal(status.ReplacedKeys, revocation.Of(*status, key, at))
 	}
 }
 
@@ -72,7 +78,8 @@ func (s *State) lastIssue(token string) time.Time {
 }
 
 func (s *State) isSigner(key string) bool {
-	return s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key)
+	return s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key) ||
+		s.Claims != nil && s.Claims.SigningKeys.Contains(key)
 }
 
 // RevokeOutdated journals the recorded key if the spec no longer matches it, even if no replacement can be issued.
@@ -116,15 +123,30 @@ func (s *State) KeepsKey(creds keys.Credentials) bool {
 		s.Claims.Revocations.IsRevoked(key, time.Unix(claims.Header(creds.Token).IssuedAt, 0)):
 		// A restored key may have been revoked by name, before a revocation of all users replaced that entry.
 	case s.retiredKeys().Has(key):
-		if !s.isRevoked(key, claims.Header(status.IssuedJWT).IssuedAt) { // the last JWT is newer than the revocation
+		if !s.isRevoked(key, claims.DecodeUser(status.IssuedJWT).IssuedAt) { // the last JWT is newer
 			s.journal(key, s.lastIssue(""))
 		}
-	case creds.Token != "" && creds.Token == status.IssuedJWT, !revocation.Narrowed(s.User.Spec, key, creds.Token):
-		return true
 	default:
-		s.discard(key, s.lastIssue(creds.Token), revocation.CauseNarrowed)
+		cause := s.replacementCause(creds)
+		if cause == "" {
+			return true
+		}
+		s.discard(key, s.lastIssue(creds.Token), cause)
 	}
 	return false
+}
+
+// replacementCause returns why the JWT in the Secret keeps its key from being used again, or "".
+func (s *State) replacementCause(creds keys.Credentials) string {
+	switch expires := claims.Header(creds.Token).Expires; {
+	case expires != 0 && expires <= s.Now.Unix(): // a restored key may have had a revocation that was removed since
+		return discard.CauseExpired
+	case creds.Token != "" && claims.Redact(creds.Token) == s.User.Status.IssuedJWT:
+		return ""
+	case revocation.Narrowed(s.User.Spec, creds.Key.Public, creds.Token), !s.isProven(creds):
+		return revocation.CauseNarrowed
+	}
+	return ""
 }
 
 // retiredKeys returns the keys that are revoked by name, or about to be.
@@ -148,7 +170,12 @@ const maxDerivations = 4 * revocation.Limit
 //
 // A revocation outlives the signing key that its key was derived from, unless a revocation of all users replaces it.
 // The time of that revocation starts a new sequence.
+//
+// A user with a lifetime gets a random key. Its revocations are removed, so the sequence would repeat a leaked key.
 func (s *State) NextKey(signers keys.Signers) (keys.Key, error) {
+	if s.User.Spec.JWTTTL != "" {
+		return keys.Generate(nkeys.PrefixByteUser)
+	}
 	signer, retired := signers.Choose("", nil), s.retiredKeys()
 	for i := range maxDerivations {
 		key, err := keys.DeriveUser(signer,
@@ -238,13 +265,20 @@ func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers key
 	if s.isRevoked(wanted.Subject, header.IssuedAt) {
 		creds.Token = ""
 	}
-	var accepted []string
-	if s.Account.IsInEffect() {
-		accepted = signers.Public()
+	listed, signer, err := s.chooseSigner(signers, header.Issuer)
+	if err != nil {
+		return "", listed, err
 	}
-	signer := signers.Choose(header.Issuer, accepted)
+	ttl := claims.Lifetime(wanted)
+	if ttl > 0 {
+		wanted.Expires = s.Now.Add(ttl).Unix()
+	}
+	if ttl > 0 && !s.Now.Before(claims.UserRenewalTime(claims.DecodeUser(creds.Token))) {
+		creds.Token = ""
+	}
+	claims.SetNamespace(wanted, s.User.Namespace)
 	token, err := claims.Sign(wanted, signer, creds.Token)
-	return token, signer, err
+	return token, listed, err
 }
 
 // AddToArchive adds the journalled keys to the revocations of a deleted account, which may be recreated with its seeds.

@@ -272,6 +272,19 @@ tests:
           - {labels: '{alertname="NatsAccountExpiring", name="48h"}', value: 1}
           - {labels: '{alertname="NatsAccountExpiring", name="1h"}', value: 1}
 
+  - name: User expiry scales with jwtTTL
+    interval: 1m
+    input_series:
+      - {series: 'nats_operator_user_jwt_expiry_seconds{name="renewed"}', values: 3600-60x30 3600-60x30}
+      - {series: 'nats_operator_user_jwt_lifetime_seconds{name="renewed"}', values: 3600+0x60}
+      - {series: 'nats_operator_user_jwt_expiry_seconds{name="stuck"}', values: 3600-60x60}
+      - {series: 'nats_operator_user_jwt_lifetime_seconds{name="stuck"}', values: 3600+0x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="NatsUserExpiring", name="stuck"}', value: 1}
+
   - name: Garage server metrics
     interval: 1m
     input_series:

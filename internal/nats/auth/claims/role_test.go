@@ -1,0 +1,36 @@
+package claims
+
+import (
+	"testing"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+)
+
+// A difference after decoding would sign and push the JWT again in every reconcile.
+func TestScopedClaimsSurviveDecoding(t *testing.T) {
+	identity, _ := keys.Generate(nkeys.PrefixByteAccount)
+	signer, _ := keys.Generate(nkeys.PrefixByteAccount)
+	key, _ := keys.Generate(nkeys.PrefixByteUser)
+	set := keys.Set{Identity: identity, Signers: keys.Signers{signer}}
+	account, err := Account("a", v1beta1.NatsAccountSpec{Roles: []v1beta1.Role{{Name: "empty"}, {
+		Name: "app", ConnectionTypes: []v1beta1.ConnectionType{"STANDARD"},
+		Permissions: &v1beta1.Permissions{Publish: &v1beta1.SubjectPermission{Allow: []string{"a.{{name()}}"}}},
+	}}}, set, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	user, _ := User("u", key.Public, identity.Public, v1beta1.NatsUserSpec{Role: "app", JWTTTL: "1h"})
+	for _, wanted := range []jwt.Claims{account, user, Retain(account, nil, set.Signers)} {
+		token, err := Sign(wanted, signer, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if decoded, err := jwt.Decode(token); err != nil || content(decoded) != content(wanted) {
+			t.Errorf("signed %v, decoded %v, %v", wanted, decoded, err)
+		}
+	}
+}
