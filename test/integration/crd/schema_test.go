@@ -181,6 +181,7 @@ var kinds = map[string]struct {
 		`Ready .status.conditions[?(@.type=="Ready")].status`,
 		`Reason .status.conditions[?(@.type=="Ready")].reason`,
 		"Secret .status.secretName",
+		"Expires .status.expiresAt (wide)",
 		"Public Key .status.publicKey (wide)",
 		"Age .metadata.creationTimestamp",
 	}},
