@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
 )
 
 // dialTimeout bounds one connection attempt, including TLS and authentication.
@@ -30,6 +31,8 @@ type Options struct {
 	Cluster string
 	// Credentials is the content of the system user's credentials file.
 	Credentials []byte
+	// Seed is the NKey seed of a user in the servers' configuration. It replaces Credentials.
+	Seed []byte
 	// TLS verifies the servers' certificates. If it is nil, the connection is plaintext.
 	TLS *tls.Config
 	// Dialer, if set, opens the TCP connection.
@@ -44,14 +47,15 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	if len(options.URLs) == 0 {
 		return nil, errNoServers
 	}
-	if err := CheckCredentials(options.Credentials); err != nil {
+	login, err := options.login()
+	if err != nil {
 		return nil, err
 	}
 	client := &Client{filter: map[string]any{"cluster": options.Cluster}}
 	client.send = client.sendCompressed
 	settings := []nats.Option{
 		nats.Name("nats-cluster-controller"),
-		nats.UserCredentialBytes(options.Credentials),
+		login,
 		nats.CustomInboxPrefix(inbox),
 		nats.Timeout(dialTimeout),
 		nats.SetCustomDialer(options.Dialer),
@@ -93,6 +97,29 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 		client.conn = got.conn
 		return client, nil
 	}
+}
+
+func (o Options) login() (nats.Option, error) {
+	if o.Seed == nil {
+		return nats.UserCredentialBytes(o.Credentials), CheckCredentials(o.Credentials)
+	}
+	pair, err := nkeys.FromSeed(o.Seed)
+	if err != nil {
+		return nil, errors.New("the NKey seed is invalid")
+	}
+	return nats.Nkey(PublicKey(o.Seed), pair.Sign), nil
+}
+
+// PublicKey returns the public key of a user's NKey seed, or "" if seed is anything else.
+func PublicKey(seed []byte) string {
+	pair, err := nkeys.FromSeed(seed)
+	if err != nil {
+		return ""
+	}
+	if key, _ := pair.PublicKey(); nkeys.IsValidPublicUserKey(key) {
+		return key
+	}
+	return ""
 }
 
 // CheckCredentials validates the content of a credentials file. Errors never include that content.

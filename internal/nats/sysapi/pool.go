@@ -110,5 +110,6 @@ func fingerprint(options Options, trust []byte) string {
 	if options.TLS != nil {
 		name = options.TLS.ServerName
 	}
-	return fmt.Sprintf("%s|%s|%x|%x", options.Cluster, name, sha256.Sum256(options.Credentials), sha256.Sum256(trust))
+	login := slices.Concat(options.Credentials, options.Seed)
+	return fmt.Sprintf("%s|%s|%x|%x", options.Cluster, name, sha256.Sum256(login), sha256.Sum256(trust))
 }

@@ -200,7 +200,7 @@ func TestEditedConfigurations(t *testing.T) {
 func TestAServerStartedWithAnEdit(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.create(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(true) })
 	config := get(l, "demo-1-config", &corev1.ConfigMap{})

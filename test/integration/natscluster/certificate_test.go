@@ -93,7 +93,7 @@ func TestClientCertificate(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	host := "relay." + l.namespace + ".svc"
-	cluster := plain("relay", 3)
+	cluster := withoutSystemUser(plain("relay", 3))
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "relay-client"}}
 	l.create(cluster)
 	missing := func(cluster *v1beta1.NatsCluster) bool {
@@ -140,7 +140,7 @@ func TestClientCertificate(t *testing.T) {
 	l.oneAtATime(from)
 	l.checkAllRestarted(before)
 	l.serves(pool, host, "relay-0", "relay-1", "relay-2")
-	if cluster.Status.Config.RestartReason != "a certificate is restart-only without auth.systemCredentials" {
+	if cluster.Status.Config.RestartReason != "a certificate is restart-only without a system user" {
 		t.Errorf("restartReason %q", cluster.Status.Config.RestartReason)
 	}
 }
@@ -155,7 +155,7 @@ func TestRouteCertificate(t *testing.T) {
 	now := time.Now()
 	clock := clocktesting.NewFakePassiveClock(now.Add(-244 * day))
 	l.startController(controllerOptions{clock: clock})
-	l.create(withJetStream("demo", 3))
+	l.create(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	leaf, authority := get(l, "demo-routes-tls", &corev1.Secret{}), get(l, "demo-routes-ca", &corev1.Secret{})
 	from, before := l.mark(), l.processes()
@@ -185,7 +185,7 @@ func TestRouteCertificate(t *testing.T) {
 	if now := get(l, "demo-routes-ca", &corev1.Secret{}); now.ResourceVersion != authority.ResourceVersion {
 		t.Error("the CA was written")
 	}
-	if cluster.Status.Config.RestartReason != "a certificate is restart-only without auth.systemCredentials" {
+	if cluster.Status.Config.RestartReason != "a certificate is restart-only without a system user" {
 		t.Errorf("restartReason %q", cluster.Status.Config.RestartReason)
 	}
 }

@@ -151,7 +151,7 @@ func TestSpecAppliesWhileDeletionIsBlocked(t *testing.T) {
 	}
 	l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.(*v1beta1.NatsCluster).Spec.ServerTags = map[string]string{"a": "b"}
+		o.(*v1beta1.NatsCluster).Spec.JetStream.SyncInterval = "10s"
 	})
 	l.until("demo", "restarted", func(c *v1beta1.NatsCluster) bool {
 		return condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonRollingRestart

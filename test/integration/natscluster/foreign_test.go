@@ -38,6 +38,7 @@ func foreignObjects() map[string]client.Object {
 		"NetworkPolicy demo":      &networkingv1.NetworkPolicy{},
 		"Secret demo-routes-ca":   &corev1.Secret{StringData: map[string]string{"ca": "theirs"}},
 		"Secret demo-routes-tls":  &corev1.Secret{StringData: map[string]string{"tls": "theirs"}},
+		"Secret demo-system-user": &corev1.Secret{StringData: map[string]string{"seed": "theirs"}},
 		"ConfigMap demo-0-config": &corev1.ConfigMap{Data: map[string]string{"nats.conf": "{}"}},
 		"ConfigMap demo-2-config": &corev1.ConfigMap{Data: map[string]string{"nats.conf": "{}"}},
 		"StatefulSet demo-1": &appsv1.StatefulSet{

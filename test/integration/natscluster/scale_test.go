@@ -22,11 +22,11 @@ import (
 )
 
 // Scales from three servers to five, then checks that scaling down and changing volumes are blocked without
-// system credentials.
+// a system user.
 func TestScaleUp(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.create(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0"), 3)
@@ -49,7 +49,7 @@ func TestScaleUp(t *testing.T) {
 			t.Errorf("the first of the old servers was touched while %s", conditionsOf(first))
 		}
 	}
-	if cluster.Status.Config.RestartReason != "cluster.routes is restart-only without auth.systemCredentials" {
+	if cluster.Status.Config.RestartReason != "cluster.routes is restart-only without a system user" {
 		t.Errorf("restartReason %q", cluster.Status.Config.RestartReason)
 	}
 	if after := l.processes(); len(after) != 5 || slices.ContainsFunc([]string{"demo-0", "demo-1", "demo-2"},
@@ -117,7 +117,7 @@ func (l *lab) checkBlocked(name, why string, want []string, how func(*v1beta1.Na
 	}
 }
 
-// Scaling down deletes the server's objects, then restarts the others one at a time to drop its route.
+// Scaling down deletes the server's objects, and the others drop its route by reload.
 func TestScaleDownWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -127,10 +127,9 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 	l.change("relay", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 2 })
 	cluster := l.untilSteady("relay")
 
-	if diff := cmp.Diff([]string{"relay-2", "relay-1", "relay-0"}, l.stops(from)); diff != "" {
+	if diff := cmp.Diff([]string{"relay-2"}, l.stops(from)); diff != "" {
 		t.Error(diff)
 	}
-	l.oneAtATimeOf(from, "relay-0", "relay-1")
 	for _, object := range []client.Object{
 		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "relay-2"}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "relay-2-config"}},
@@ -147,7 +146,5 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 		t.Error("the removal was not journalled")
 	}
 	l.Eventually(func() []string { return l.steps("relay") }).Should(gomega.ConsistOf(
-		"Removing server relay-2", "Removing server relay-2",
-		"Restarting server relay-1: cluster.routes is restart-only without auth.systemCredentials",
-		"Restarting server relay-0: cluster.routes is restart-only without auth.systemCredentials"))
+		"Removing server relay-2", "Removing server relay-2"))
 }

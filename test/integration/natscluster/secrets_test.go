@@ -163,7 +163,7 @@ func TestWithdrawnGrantClosesLeafRemoteWhileBlocked(t *testing.T) {
 	t.Parallel()
 	l := startLinked(t)
 	certificate := pair(t, newAuthority(t), l.serviceHost("hub-leafnodes"), time.Hour)
-	hub, edge, open := preloading(plain("hub", 1)), trusting(plain("edge", 1)), withJetStream("open", 1)
+	hub, edge, open := preloading(plain("hub", 1)), trusting(plain("edge", 1)), withoutSystemUser(withJetStream("open", 1))
 	hub.Spec.Leafnodes = &v1beta1.AdvertisedListener{Listener: v1beta1.Listener{TLS: fromSecret("hub-tls")}}
 	ref := l.hubConnection(l.other, "hub", l.app, certificate[render.KeyCA])
 	open.Spec.JetStream.Domain, open.Spec.LeafRemotes = "open", []v1beta1.LeafRemote{{ConnectionRef: ref}}

@@ -197,7 +197,7 @@ func TestRestartWithoutPVC(t *testing.T) {
 	l.untilSteady("brief")
 	fill(t, l.clientURL("brief-0"), 1)
 	before := l.processes()
-	l.change("brief", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"disk": "fast"} })
+	l.change("brief", func(s *v1beta1.NatsClusterSpec) { s.JetStream.SyncInterval = "10s" })
 	blocked := l.until("brief", "blocked", func(c *v1beta1.NatsCluster) bool {
 		return c.Status.Rollout != nil && c.Status.Rollout.Gate != nil &&
 			c.Status.Rollout.Gate.WaitingFor == v1beta1.GateEvacuated

@@ -31,6 +31,7 @@ func natsCluster(replicas int32, jetstream bool) *v1beta1.NatsCluster {
 	}
 	cluster.Spec.Exporter.Enabled = new(false)
 	cluster.Spec.Routes.TLS.Enabled = new(false)
+	cluster.Spec.SystemUser.Enabled = new(false) // Trusting provides one
 	if jetstream {
 		cluster.Spec.JetStream = &v1beta1.JetStream{
 			VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{

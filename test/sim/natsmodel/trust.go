@@ -29,6 +29,7 @@ var resigned = sync.OnceValue(func() []string {
 
 // Trusting adds operator trust and system credentials to cluster.
 func Trusting(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
+	cluster.Spec.SystemUser = v1beta1.SystemUser{}
 	cluster.Spec.Auth = &v1beta1.Auth{
 		TrustRef: natsv1beta1.ObjectReference{Name: trustName}, SystemCredentials: systemCredentials(),
 	}

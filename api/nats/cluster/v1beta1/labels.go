@@ -65,6 +65,8 @@ const (
 	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
+	// AnnotationSystemUser is the public key of the generated system user that a Pod's server accepts.
+	AnnotationSystemUser = "cluster.nats.mikluko.io/system-user"
 	// AnnotationStandalone marks the PVC of a standalone server. A clustered server would delete the streams on that
 	// PVC, so the controller refuses to start one on it.
 	AnnotationStandalone = "cluster.nats.mikluko.io/standalone"

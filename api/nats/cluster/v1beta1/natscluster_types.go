@@ -58,6 +58,7 @@ type NatsClusterList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.leafnodes) || has(self.auth)",message="leafnodes requires auth, because the listener would admit any leaf node"
 // +kubebuilder:validation:XValidation:rule="!has(self.leafRemotes) || size(self.leafRemotes) == 0 || !has(self.jetstream) || has(self.jetstream.domain)",message="a leaf node with jetstream requires jetstream.domain"
 // +kubebuilder:validation:XValidation:rule="!has(self.mqtt) || has(self.jetstream) || has(self.gateway) || has(self.leafRemotes)",message="mqtt requires jetstream, which stores its sessions"
+// +kubebuilder:validation:XValidation:rule="!has(self.systemUser) || !has(self.auth)",message="systemUser cannot be combined with auth; use auth.systemCredentials"
 type NatsClusterSpec struct {
 	// version is the nats-server version and image tag, a semantic version of at least 2.15.0. An update can move up or
 	// down by one minor version and cannot change the major version. Changing it restarts the servers one at a time.
@@ -73,9 +74,9 @@ type NatsClusterSpec struct {
 	Image ServerImage `json:"image,omitzero"`
 
 	// replicas is the number of servers, from 1 to 64. A single server runs standalone. Scaling up creates the new
-	// servers and then updates the routes of the others, by reload if auth.systemCredentials is set and otherwise by
+	// servers and then updates the routes of the others, by reload with a system user and otherwise by
 	// rolling restart. With JetStream, scaling down moves streams and deletes the surplus PVCs, which needs
-	// auth.systemCredentials, and replicas cannot change between 1 and more than 1.
+	// a system user, and replicas cannot change between 1 and more than 1.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=64
@@ -91,7 +92,7 @@ type NatsClusterSpec struct {
 	JetStream *JetStream `json:"jetstream,omitempty"`
 
 	// serverTags are set on every server as key:value tags for stream placement. A change is reloaded if
-	// auth.systemCredentials is set, and otherwise restarts the servers one at a time.
+	// there is a system user, and otherwise restarts the servers one at a time.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=15
 	// +kubebuilder:validation:XValidation:rule="self.all(k, size(k) >= 1 && size(k) <= 63 && size(self[k]) <= 63)",message="serverTags keys must have 1 to 63 characters, and values at most 63"
@@ -112,7 +113,7 @@ type NatsClusterSpec struct {
 	Monitor Monitor `json:"monitor,omitzero"`
 
 	// tls enables TLS for client connections. Disabled by default. Changing it restarts the servers one at a time. A
-	// renewed certificate is reloaded if auth.systemCredentials is set, and otherwise also causes a rolling restart.
+	// renewed certificate is reloaded if there is a system user, and otherwise also causes a rolling restart.
 	// +optional
 	TLS *ListenerTLS `json:"tls,omitempty"`
 
@@ -130,12 +131,16 @@ type NatsClusterSpec struct {
 	// +optional
 	Auth *Auth `json:"auth,omitempty"`
 
+	// systemUser configures the system account users that the controller generates if auth is not set.
+	// +optional
+	SystemUser SystemUser `json:"systemUser,omitzero"`
+
 	// service customizes the client Service. Mutable.
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
 
 	// maxPayload is the largest message, in bytes, from 1Ki to 64Mi. Defaults to 1Mi. A change is reloaded if
-	// auth.systemCredentials is set, and otherwise restarts the servers one at a time.
+	// there is a system user, and otherwise restarts the servers one at a time.
 	// +optional
 	MaxPayload *resource.Quantity `json:"maxPayload,omitempty"`
 
@@ -150,7 +155,7 @@ type NatsClusterSpec struct {
 	Leafnodes *AdvertisedListener `json:"leafnodes,omitempty"`
 
 	// leafRemotes connects every server to hubs as a leaf node. Adding the first remote or removing the last restarts
-	// the servers one at a time. Other changes are reloaded if auth.systemCredentials is set.
+	// the servers one at a time. Other changes are reloaded if there is a system user.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -170,6 +175,16 @@ type NatsClusterSpec struct {
 	// stops at the first server that does not start.
 	// +optional
 	ExtraConfig ExtraConfig `json:"extraConfig,omitzero"`
+}
+
+// SystemUser configures the generated system account users.
+// +kubebuilder:validation:MinProperties=1
+type SystemUser struct {
+	// enabled generates a user with which the controller reloads, removes and replaces servers, in the Secret
+	// NAME-system-user, and one for balancers in NAME-balancer-user. Servers that have these users refuse a client that
+	// presents unknown credentials. Defaults to true. Changing it restarts the servers one at a time.
+	// +optional
+	Enabled *bool `json:"enabled,omitempty"`
 }
 
 // Rollout controls rolling restarts.
@@ -246,7 +261,7 @@ type JetStream struct {
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="domain cannot be renamed, because servers ignore peers in another domain"
 	Domain string `json:"domain,omitempty"`
 	// limits overrides the per-server storage limits that are derived from the memory limit and PVC size. An increase
-	// is reloaded if auth.systemCredentials is set. Other changes restart the servers one at a time.
+	// is reloaded if there is a system user. Other changes restart the servers one at a time.
 	// +optional
 	Limits JetStreamLimits `json:"limits,omitzero"`
 	// syncInterval is the time between flushes to disk, such as 10s. A power failure can lose messages acknowledged
@@ -259,7 +274,7 @@ type JetStream struct {
 	SyncInterval string `json:"syncInterval,omitempty"`
 	// volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
 	// their data with the Pod. A larger storage request expands the PVCs in place. Other changes, or a StorageClass that
-	// cannot expand, replace the servers one at a time, which needs auth.systemCredentials and at least three servers.
+	// cannot expand, replace the servers one at a time, which needs a system user and at least three servers.
 	// +optional
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
 	// encryption encrypts the stored data. Disabled by default. Adding it restarts the servers one at a time, and each
@@ -419,7 +434,7 @@ type ListenerTLS struct {
 	// certManager requests the certificate from cert-manager instead.
 	// +optional
 	CertManager *CertManager `json:"certManager,omitempty"`
-	// serverName is the host name that the controller verifies when it connects with auth.systemCredentials. Defaults
+	// serverName is the host name that the controller verifies when it connects as the system user. Defaults
 	// to NAME.NAMESPACE.svc if the certificate covers that, and otherwise to its first DNS name. Mutable.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

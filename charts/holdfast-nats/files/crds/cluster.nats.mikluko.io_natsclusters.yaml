@@ -703,7 +703,7 @@ spec:
                   limits:
                     description: |-
                       limits overrides the per-server storage limits that are derived from the memory limit and PVC size. An increase
-                      is reloaded if auth.systemCredentials is set. Other changes restart the servers one at a time.
+                      is reloaded if there is a system user. Other changes restart the servers one at a time.
                     minProperties: 1
                     properties:
                       maxFileStore:
@@ -744,7 +744,7 @@ spec:
                     description: |-
                       volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
                       their data with the Pod. A larger storage request expands the PVCs in place. Other changes, or a StorageClass that
-                      cannot expand, replace the servers one at a time, which needs auth.systemCredentials and at least three servers.
+                      cannot expand, replace the servers one at a time, which needs a system user and at least three servers.
                     properties:
                       metadata:
                         description: metadata adds labels and annotations to the PVCs.
@@ -968,7 +968,7 @@ spec:
               leafRemotes:
                 description: |-
                   leafRemotes connects every server to hubs as a leaf node. Adding the first remote or removing the last restarts
-                  the servers one at a time. Other changes are reloaded if auth.systemCredentials is set.
+                  the servers one at a time. Other changes are reloaded if there is a system user.
                 items:
                   description: LeafRemote connects one local account to a hub. With
                     spec.auth, it must select that account.
@@ -1160,7 +1160,7 @@ spec:
                 - type: string
                 description: |-
                   maxPayload is the largest message, in bytes, from 1Ki to 64Mi. Defaults to 1Mi. A change is reloaded if
-                  auth.systemCredentials is set, and otherwise restarts the servers one at a time.
+                  there is a system user, and otherwise restarts the servers one at a time.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                 x-kubernetes-int-or-string: true
               monitor:
@@ -1331,9 +1331,9 @@ spec:
               replicas:
                 description: |-
                   replicas is the number of servers, from 1 to 64. A single server runs standalone. Scaling up creates the new
-                  servers and then updates the routes of the others, by reload if auth.systemCredentials is set and otherwise by
+                  servers and then updates the routes of the others, by reload with a system user and otherwise by
                   rolling restart. With JetStream, scaling down moves streams and deletes the surplus PVCs, which needs
-                  auth.systemCredentials, and replicas cannot change between 1 and more than 1.
+                  a system user, and replicas cannot change between 1 and more than 1.
                 format: int32
                 maximum: 64
                 minimum: 1
@@ -1508,7 +1508,7 @@ spec:
                   type: string
                 description: |-
                   serverTags are set on every server as key:value tags for stream placement. A change is reloaded if
-                  auth.systemCredentials is set, and otherwise restarts the servers one at a time.
+                  there is a system user, and otherwise restarts the servers one at a time.
                 maxProperties: 15
                 type: object
                 x-kubernetes-validations:
@@ -1558,10 +1558,22 @@ spec:
                     type LoadBalancer
                   rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass)
                     && !has(self.loadBalancerSourceRanges))
+              systemUser:
+                description: systemUser configures the system account users that the
+                  controller generates if auth is not set.
+                minProperties: 1
+                properties:
+                  enabled:
+                    description: |-
+                      enabled generates a user with which the controller reloads, removes and replaces servers, in the Secret
+                      NAME-system-user, and one for balancers in NAME-balancer-user. Servers that have these users refuse a client that
+                      presents unknown credentials. Defaults to true. Changing it restarts the servers one at a time.
+                    type: boolean
+                type: object
               tls:
                 description: |-
                   tls enables TLS for client connections. Disabled by default. Changing it restarts the servers one at a time. A
-                  renewed certificate is reloaded if auth.systemCredentials is set, and otherwise also causes a rolling restart.
+                  renewed certificate is reloaded if there is a system user, and otherwise also causes a rolling restart.
                 properties:
                   certManager:
                     description: certManager requests the certificate from cert-manager
@@ -1632,7 +1644,7 @@ spec:
                     type: object
                   serverName:
                     description: |-
-                      serverName is the host name that the controller verifies when it connects with auth.systemCredentials. Defaults
+                      serverName is the host name that the controller verifies when it connects as the system user. Defaults
                       to NAME.NAMESPACE.svc if the certificate covers that, and otherwise to its first DNS name. Mutable.
                     maxLength: 253
                     minLength: 1
@@ -1795,6 +1807,8 @@ spec:
             - message: mqtt requires jetstream, which stores its sessions
               rule: '!has(self.mqtt) || has(self.jetstream) || has(self.gateway) ||
                 has(self.leafRemotes)'
+            - message: systemUser cannot be combined with auth; use auth.systemCredentials
+              rule: '!has(self.systemUser) || !has(self.auth)'
           status:
             default:
               observedGeneration: 0

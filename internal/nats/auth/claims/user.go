@@ -50,6 +50,11 @@ func Tolerated(wanted *jwt.UserClaims, preset v1beta1.UserPreset) *jwt.UserClaim
 	return wanted
 }
 
+// Subjects returns the subjects that a preset can publish and subscribe to.
+func Subjects(preset v1beta1.UserPreset) (publish []string, subscribe string) {
+	return presetSubjects[preset], inbox(preset) + ".>"
+}
+
 // inbox returns the reply prefix that a client with the preset must use.
 func inbox(preset v1beta1.UserPreset) string { return "_INBOX." + string(preset) }
 

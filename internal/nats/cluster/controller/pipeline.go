@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/systemuser"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/trust"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
@@ -96,6 +98,11 @@ func (rc *reconciliation) converge(
 	if certs, out = certificates.Run(ctx, rc.env, rc.cluster); out.Stops() {
 		return certs, out
 	}
+	if spec.generatesUsers {
+		if spec.SystemUsers, out = rc.ensureSystemUsers(ctx, &certs); out.Stops() {
+			return certs, out
+		}
+	}
 	rc.report.Waiting, spec.certs = certs.Waiting, certs
 	rendered, out := workload.Render(snap, spec.Input, certs)
 	if out.Stops() {
@@ -112,6 +119,22 @@ func (rc *reconciliation) converge(
 		return applied.Certificates, out
 	}
 	return certs, rc.update(ctx, snap, spec, rendered)
+}
+
+// ensureSystemUsers adds a name conflict to certs, so that package workload reports all foreign objects together.
+func (rc *reconciliation) ensureSystemUsers(
+	ctx context.Context, certs *certificates.Result,
+) (render.SystemUsers, outcome.Outcome) {
+	users, err := systemuser.Ensure(ctx, rc.env, rc.cluster)
+	switch {
+	case len(apply.Foreign(err)) == 0:
+		return users, step.Fail(rc.cluster, err)
+	case rc.env.DryRun:
+		return users, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
+	}
+	certs.Conflict = errors.Join(certs.Conflict, err)
+	certs.Waiting = append(certs.Waiting, certificates.Wait{Reason: v1beta1.ReasonReconcileFailed, Message: err.Error()})
+	return users, outcome.Continue()
 }
 
 // protect runs before the steps that can block. Evictions do not wait for a valid spec, and the record of encryption
@@ -131,8 +154,9 @@ func (rc *reconciliation) protect(ctx context.Context, snap observe.Snapshot) (a
 // resolved is the spec together with the contents of its references.
 type resolved struct {
 	render.Input
-	supercluster workload.Supercluster
-	certs        certificates.Result
+	supercluster   workload.Supercluster
+	certs          certificates.Result
+	generatesUsers bool
 }
 
 // resolve reads the references. It rejects an unsupported change before any object, even a certificate, is written.
@@ -167,6 +191,7 @@ func (rc *reconciliation) resolve(ctx context.Context, snap observe.Snapshot) (s
 	if out.Stops() {
 		return spec, out
 	}
+	spec.generatesUsers = rendered.GeneratesUsers
 	return spec, rc.plan(snap, spec, *rendered).Blocker.Outcome()
 }
 
@@ -211,7 +236,7 @@ func (rc *reconciliation) update(
 	}
 	restarter.Removal, out = removal.Actor{
 		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(snap, changes), Changes: changes,
-		Reread: reread, Journal: rc.journalRemoval,
+		NoSystemUser: rendered.NoSystemUser, Reread: reread, Journal: rc.journalRemoval,
 	}.Run(ctx, snap)
 	if rc.setRemoval(restarter.Removal); out.Stops() {
 		return out

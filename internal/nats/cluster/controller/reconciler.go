@@ -37,7 +37,7 @@ type Reconciler struct {
 	Live client.Reader
 	// Monitor queries the HTTP monitoring ports of clusters without spec.auth.systemCredentials.
 	Monitor settled.MonitorAPI
-	// System connects to clusters with spec.auth.systemCredentials.
+	// System connects to the system account of a cluster.
 	System observe.SystemAccounts
 	// Disconnect, if set, closes the System connections of a deleted cluster. Their keys start with keyPrefix.
 	Disconnect func(keyPrefix string)

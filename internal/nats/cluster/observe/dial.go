@@ -80,29 +80,34 @@ func ConnectionPrefix(cluster client.ObjectKey) string { return cluster.String()
 
 // connect connects to the system account with the credentials in the spec.
 func (o *Observer) connect(ctx context.Context, servers Servers) (System, error) {
-	dial := func(ctx context.Context, key, cluster string, to Servers) (System, error) {
-		target, err := o.dialConfigFor(ctx, to)
-		if err != nil {
-			return nil, err
-		}
-		target.options.Cluster = cluster
-		system, err := o.Accounts(ctx, key, target.options, target.trust)
-		if err != nil && target.missingSecret != nil {
-			err = fmt.Errorf("%w; %w", target.missingSecret, err)
-		}
-		return system, err
-	}
-	key := ConnectionPrefix(client.ObjectKeyFromObject(o.Cluster)) + string(o.Cluster.UID)
+	key := o.connectionKey()
 	if o.Cluster.Spec.Replicas == 1 {
-		return dial(ctx, key, "", servers.Running())
+		return o.dial(ctx, key, "", servers.Running())
 	}
-	system, err := dial(ctx, key, o.Cluster.Name, servers.Running())
+	system, err := o.dial(ctx, key, o.Cluster.Name, servers.Running())
 	if err != nil || o.Cluster.Spec.JetStream != nil {
 		return system, err
 	}
 	return perServerSystem{system, func(ctx context.Context, server string) (System, error) {
-		return dial(ctx, key+"/"+server, "", Servers{servers.Get(server)})
+		return o.dial(ctx, key+"/"+server, "", Servers{servers.Get(server)})
 	}}, nil
+}
+
+func (o *Observer) connectionKey() string {
+	return ConnectionPrefix(client.ObjectKeyFromObject(o.Cluster)) + string(o.Cluster.UID)
+}
+
+func (o *Observer) dial(ctx context.Context, key, cluster string, to Servers) (System, error) {
+	target, err := o.dialConfigFor(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	target.options.Cluster = cluster
+	system, err := o.Accounts(ctx, key, target.options, target.trust)
+	if err != nil && target.missingSecret != nil {
+		err = fmt.Errorf("%w; %w", target.missingSecret, err)
+	}
+	return system, err
 }
 
 // perServerSystem queries each server over its own connection. Without JetStream a single server can be scaled up, and
@@ -192,13 +197,13 @@ func withCertificate(servers Servers, secret string) Servers {
 
 // loadDialConfig reads the credentials and the CA for the given certificate Secret. It sets no addresses.
 func (o *Observer) loadDialConfig(ctx context.Context, certificate string) (dialConfig, error) {
-	ref := o.Cluster.Spec.Auth.SystemCredentials.SecretKeyRef
-	credentials, err := o.secretKey(ctx, ref.Name, ref.Key)
+	options, err := o.credentials(ctx)
 	if err != nil || certificate == "" {
-		return dialConfig{options: sysapi.Options{Credentials: credentials}}, err
+		return dialConfig{options: options}, err
 	}
 	config, ca, err := o.clientTLS(ctx, certificate)
-	return dialConfig{options: sysapi.Options{Credentials: credentials, TLS: config}, trust: ca}, err
+	options.TLS = config
+	return dialConfig{options: options, trust: ca}, err
 }
 
 // clientTLS verifies servers with the Secret's CA, or the system roots if it has none. It expects a host name because

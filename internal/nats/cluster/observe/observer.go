@@ -17,6 +17,9 @@ import (
 // An Observer queries the servers of one NatsCluster during one reconcile. It uses the system account if the spec has
 // credentials, and the monitoring ports otherwise. It does not fall back: the ports may be closed, and a credentials
 // problem would then be reported as unresponsive servers.
+//
+// A generated system user only sends commands, so that the rollout that adds or replaces it can be observed. The
+// exception is a JetStream supercluster, where the user is preferred because it also reaches the other members.
 type Observer struct {
 	Cluster  *v1beta1.NatsCluster
 	OwnerID  owner.ID
@@ -26,7 +29,8 @@ type Observer struct {
 	// QueryTime limits each observation, and ReloadTime all reload requests together. Zero means no limit.
 	QueryTime, ReloadTime time.Duration
 
-	system System // nil until connected to the system account
+	system  System  // nil until connected to the system account
+	queried Servers // the servers of the last query
 }
 
 // Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
@@ -112,7 +116,7 @@ func (o *Observer) Check(ctx context.Context, servers Servers) (verdict settled.
 
 // CheckAnyway is like Check, but uses the monitoring ports if the system account fails. The Reloader is then nil.
 func (o *Observer) CheckAnyway(ctx context.Context, servers Servers) (settled.Verdict, Reloader) {
-	if verdict := o.Check(ctx, servers); verdict.Known || !o.HasSystemUser() {
+	if verdict := o.Check(ctx, servers); verdict.Known || !o.hasCredentials() {
 		return verdict, o.Reloader(len(servers))
 	}
 	return settled.Check(ctx, o.Monitor, targetsOf(servers, false), o.Cluster.Spec.JetStream != nil), nil
@@ -129,7 +133,7 @@ func (o *Observer) Groups(ctx context.Context, servers Servers) (observed settle
 // GroupsAnyway is like Groups, but uses the monitoring ports if the system account fails.
 func (o *Observer) GroupsAnyway(ctx context.Context, servers Servers) (settled.Observation, error) {
 	observed, err := o.Groups(ctx, servers)
-	if _, known := observed.Streams().Get(); err == nil && known || !o.HasSystemUser() {
+	if _, known := observed.Streams().Get(); err == nil && known || !o.hasCredentials() {
 		return observed, err
 	}
 	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
@@ -147,15 +151,21 @@ func (o *Observer) Query(
 ) error {
 	ctx, cancel := WithTimeout(ctx, o.QueryTime)
 	defer cancel()
-	api := o.Monitor
-	if o.HasSystemUser() {
+	o.queried = servers
+	if spec := o.Cluster.Spec; o.hasCredentials() {
 		system, err := o.connect(ctx, servers)
 		if err != nil {
 			return err
 		}
-		o.system, api = system, system
+		o.system = system
+	} else if o.system = nil; spec.Gateway != nil && spec.JetStream != nil {
+		_ = o.Connect(ctx) // the monitoring ports are used until a server has the user
 	}
-	query(ctx, api, targetsOf(servers, o.HasSystemUser()))
+	if o.system == nil {
+		query(ctx, o.Monitor, targetsOf(servers, false))
+	} else {
+		query(ctx, o.system, targetsOf(servers, true))
+	}
 	return nil
 }
 
@@ -170,8 +180,8 @@ func targetsOf(servers Servers, byName bool) (targets []settled.Target) {
 	return targets
 }
 
-// HasSystemUser reports whether the spec has system account credentials.
-func (o *Observer) HasSystemUser() bool {
+// hasCredentials reports whether the spec has system account credentials.
+func (o *Observer) hasCredentials() bool {
 	return o.Cluster.Spec.Auth != nil && o.Cluster.Spec.Auth.SystemCredentials != nil
 }
 
@@ -181,16 +191,21 @@ func (o *Observer) Membership() (Membership, bool) {
 	return membership, ok
 }
 
-// Reloader returns the connection of the last query, or nil without one. It limits the wait for each reply, so that all
-// of the given number of servers get their request. A server completes its reload even if the wait ends first.
+// Reloader reloads the servers of the last query. With spec.auth, it is nil unless that query used the system account.
+// It limits the wait for each reply, so that all of the given number of servers get their request. A server completes
+// its reload even if the wait ends first.
 func (o *Observer) Reloader(servers int) Reloader {
-	if o.system == nil {
-		return nil
+	reload := o.reloadAsGeneratedUser
+	if o.Cluster.Spec.Auth != nil {
+		if o.system == nil {
+			return nil
+		}
+		reload = o.system.Reload
 	}
 	return func(ctx context.Context, id string) error {
 		ctx, cancel := WithTimeout(ctx, o.ReloadTime/time.Duration(max(1, servers)))
 		defer cancel()
-		return o.system.Reload(ctx, id)
+		return reload(ctx, id)
 	}
 }
 

@@ -49,6 +49,7 @@ func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, sha
 func inventory(cluster *v1beta1.NatsCluster, found []client.Object) []string {
 	entries := slices.Clone(cluster.Status.Inventory)
 	required := []string{
+		"Secret/" + render.SystemUserSecretName(cluster.Name), "Secret/" + render.BalancerSecretName(cluster.Name),
 		"Secret/" + render.RoutesCASecretName(cluster.Name), "Secret/" + render.RoutesSecretName(cluster.Name),
 	}
 	for _, object := range found {

@@ -126,6 +126,7 @@ func findUncached(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluste
 		corev1.SchemeGroupVersion.WithKind("Secret"): {
 			render.RoutesCASecretName(cluster.Name), render.RoutesSecretName(cluster.Name),
 			render.ExtraSecretName(cluster.Name), render.LeafSecretName(cluster),
+			render.SystemUserSecretName(cluster.Name), render.BalancerSecretName(cluster.Name),
 		},
 		render.CertificateKind: {
 			name + render.Client, name + render.Routes, name + render.Gateway, name + render.Leafnodes,

@@ -14,6 +14,9 @@ type rule func(old, next any) bool
 
 func always(any, any) bool { return true }
 
+// kept allows a change to a setting that is neither added nor removed.
+func kept(old, next any) bool { return old != nil && next != nil }
+
 // raised allows a limit that stays set and does not shrink, so existing data still fits.
 func raised(old, next any) bool {
 	before, ok := old.(json.Number)
@@ -37,6 +40,7 @@ var allowed = map[string]map[string]rule{
 		"jetstream.max_file_store":   raised,
 		"max_payload":                always,
 		"leafnodes.remotes":          always,
+		"accounts.$SYS":              kept,
 		ListenerCertificate:          always,
 		ClientCertificate:            always,
 		RouteCertificate:             always,

@@ -73,7 +73,7 @@ func TestDecideOnCertificates(t *testing.T) {
 		},
 		"no credentials": {
 			world: func() Input { in := newInput(t, renewed); in.Credentials = false; return in }(), want: Restart,
-			reason: "a certificate is restart-only without auth.systemCredentials",
+			reason: "a certificate is restart-only without a system user",
 		},
 		"unknown version": {
 			world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.Version = "2.16.0" }),

@@ -137,6 +137,10 @@ func (in Input) podReason(wanted render.Server, server observe.Server) string {
 	if from != to {
 		return fmt.Sprintf("version %s -> %s is restart-only", from, to)
 	}
+	if wanted.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser] !=
+		server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser] {
+		return "the generated system user is restart-only"
+	}
 	return "the StatefulSet spec is restart-only"
 }
 
@@ -163,7 +167,7 @@ func (in Input) certificateReason(wanted render.Server, server observe.Server) s
 		case !CanReload(in.version(server), of.path, nil, nil):
 			return "a certificate is restart-only"
 		case !in.Credentials:
-			return "a certificate is restart-only without auth.systemCredentials"
+			return "a certificate is restart-only without a system user"
 		// otherwise already reloaded
 		case answers && of.isCurrent() &&
 			(has[of.expiryAnnotation] == "" || has[of.expiryAnnotation] == next[of.expiryAnnotation]):
@@ -233,7 +237,7 @@ func (in Input) configReason(server observe.Server, changed []difference) string
 	case len(restartOnly) > 0:
 		return paths(restartOnly, "restart-only")
 	case len(all) > 0 && !in.Credentials:
-		return paths(all, "restart-only without auth.systemCredentials")
+		return paths(all, "restart-only without a system user")
 	}
 	return ""
 }

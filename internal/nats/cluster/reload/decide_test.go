@@ -215,7 +215,7 @@ func TestDecide(t *testing.T) {
 
 		"tags without credentials": {
 			world: func() Input { in := newInput(t, tags); in.Credentials = false; return in }(), want: Restart,
-			reason: "server_tags is restart-only without auth.systemCredentials",
+			reason: "server_tags is restart-only without a system user",
 		},
 		"tags on an unknown minor version": {world: func() Input {
 			in := newInput(t, tags)

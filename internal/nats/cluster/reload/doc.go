@@ -3,7 +3,7 @@
 //
 // A server is reloaded only if every changed key is on the allowlist for its minor version, because nats-server applies
 // a configuration atomically. Everything else needs a restart, including Pod changes, new route CAs, and any change to
-// a cluster without system credentials.
+// a cluster without a system user.
 //
 // # Confirming a reload
 //

@@ -19,7 +19,7 @@ type Input struct {
 	Pods, Configs map[string]bool
 	// Processes holds the state reported by each responding server, by name.
 	Processes map[string]settled.ServerFacts
-	// Credentials is true if spec.auth.systemCredentials is set.
+	// Credentials is true if the controller has a system user.
 	Credentials bool
 }
 
@@ -27,8 +27,8 @@ type Input struct {
 // difference; the following write reports the error.
 func NewInput(env step.Env, snap observe.Snapshot, rendered render.Output) Input {
 	in := Input{
-		Rendered: rendered, Servers: snap.Known(), Processes: snap.Settled.Servers, Credentials: env.NATS.HasSystemUser(),
-		Pods: map[string]bool{}, Configs: map[string]bool{},
+		Rendered: rendered, Servers: snap.Known(), Processes: snap.Settled.Servers,
+		Credentials: rendered.NoSystemUser == "", Pods: map[string]bool{}, Configs: map[string]bool{},
 	}
 	for _, wanted := range rendered.Servers {
 		server := in.Servers.Get(wanted.Name)

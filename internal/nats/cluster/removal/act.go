@@ -22,10 +22,11 @@ import (
 // An Actor advances a scale-down or replacement.
 type Actor struct {
 	step.Env
-	// Outdated and RestartDue are those of Input, and Changes is the result of the reload step.
-	Outdated   []string
-	RestartDue bool
-	Changes    reload.Plan
+	// Outdated, RestartDue and NoSystemUser are those of Input, and Changes is the result of the reload step.
+	Outdated     []string
+	RestartDue   bool
+	NoSystemUser string
+	Changes      reload.Plan
 	// Reread takes a snapshot from the API server.
 	Reread func(context.Context) observe.Snapshot
 	// Journal writes the plan to the cluster's status.
@@ -87,7 +88,7 @@ func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (
 func (a Actor) input(snap observe.Snapshot) Input {
 	return Input{
 		Cluster: snap.Cluster, Servers: slices.Clone(snap.Known()), Surplus: snap.Surplus(), Outdated: a.Outdated,
-		Settled: snap.Settled,
+		Settled: snap.Settled, NoSystemUser: a.NoSystemUser,
 	}
 }
 
@@ -96,6 +97,9 @@ func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
 	in := a.input(snap)
 	observed, _ := a.NATS.Groups(ctx, in.Servers) // after an error there is no meta leader, and the verdict has the cause
 	in.Placement = observed.Placement()
+	if err := a.NATS.Connect(ctx); err != nil {
+		in.NotConnected = err.Error()
+	}
 	return in
 }
 

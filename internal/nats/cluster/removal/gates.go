@@ -22,21 +22,25 @@ func Unsupported(cluster *v1beta1.NatsCluster, server string) string {
 		return "a server without JetStream has no volume to replace; delete its Pod instead"
 	case spec.Replicas == 1:
 		return "a standalone server has no peer to move its streams to; back them up and restore them in a new NatsCluster"
-	case spec.Auth == nil:
-		return "moving streams needs system account credentials, and spec.auth cannot be added to a running cluster; " +
-			"to get them, migrate to a new NatsCluster with spec.auth.systemCredentials"
-	case spec.Auth.SystemCredentials == nil:
-		return "moving streams needs system account credentials; create a user in the system account, store its " +
-			"credentials file in a Secret, and name that in spec.auth.systemCredentials"
+	case render.NoSystemUser(spec) != "":
+		return NeedsSystemUser(render.NoSystemUser(spec))
 	case spec.Replicas == 2 && slices.Contains(render.ServerNames(cluster), server):
 		return "a replacement needs at least three servers; raise spec.replicas first"
 	}
 	return ""
 }
 
+// NeedsSystemUser turns render.Output.NoSystemUser into the reason why no server can be removed, or "".
+func NeedsSystemUser(advice string) string {
+	if advice == "" {
+		return ""
+	}
+	return "moving streams needs a system user; " + advice
+}
+
 // CannotReplace returns why the cluster's servers cannot be replaced, or "".
-func CannotReplace(cluster *v1beta1.NatsCluster) string {
-	return Unsupported(cluster, render.ServerName(cluster.Name, 0))
+func CannotReplace(cluster *v1beta1.NatsCluster, rendered render.Output) string {
+	return cmp.Or(Unsupported(cluster, render.ServerName(cluster.Name, 0)), NeedsSystemUser(rendered.NoSystemUser))
 }
 
 func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Cluster), v.server.Name) }

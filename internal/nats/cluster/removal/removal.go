@@ -26,6 +26,7 @@
 package removal
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,6 +55,8 @@ type Input struct {
 	Placement settled.Placement
 	// RestartDue is true if the rollout can restart a server now. Restarts precede replacements.
 	RestartDue bool
+	// NoSystemUser is that of render.Output. NotConnected explains why the generated user cannot connect, or is "".
+	NoSystemUser, NotConnected string
 }
 
 // Action is one request to NATS or Kubernetes.
@@ -170,11 +173,14 @@ func (v *view) choose() string {
 }
 
 func (v *view) step() Plan {
-	if why := Unsupported(v.Cluster, v.server.Name); why != "" {
+	if why := cmp.Or(Unsupported(v.Cluster, v.server.Name), NeedsSystemUser(v.NoSystemUser)); why != "" {
 		return Plan{Waiting: why, Blocked: true}
 	}
 	if v.Placement.MetaLeader == "" {
 		return Plan{Waiting: "waiting for a meta leader: " + v.Settled.Message}
+	}
+	if v.NotConnected != "" {
+		return Plan{Waiting: "waiting for the system user: " + v.NotConnected}
 	}
 	entry := Find(v.journal, v.server.Name)
 	switch {

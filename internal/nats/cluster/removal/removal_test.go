@@ -168,6 +168,7 @@ func TestDecide(t *testing.T) {
 		"too late to cancel":  {given(removed, requested("")), "q-3 Removed RemovePeer", ""},
 		"paused":              {given(paused), "q-3", "paused"},
 		"no credentials":      {given(func(in *Input) { in.Cluster.Spec.Auth = &v1beta1.Auth{} }), "q-3", "create a user"},
+		"user not added yet":  {given(func(in *Input) { in.NotConnected = "no server" }), "q-3", "system user"},
 		"two servers": {
 			given(requested("q-1"), func(in *Input) { in.Cluster.Spec.Replicas = 2 }), "q-1 Requested", "three",
 		},
@@ -255,7 +256,7 @@ func TestEachPhaseChecksItsPreconditions(t *testing.T) {
 	terminating := func(in *Input) { in.Servers[3].PVC.DeletionTimestamp = &now }
 	testDecide(t, map[string]decideCase{
 		"no JetStream":            {given(func(in *Input) { in.Cluster.Spec.JetStream = nil }), "q-3", "no volume"},
-		"no auth":                 {given(func(in *Input) { in.Cluster.Spec.Auth = nil }), "q-3", "migrate"},
+		"no generated user":       {given(func(in *Input) { in.NoSystemUser = "no token" }), "q-3", "no token"},
 		"standalone":              {given(requested("q-0"), size(1)), "q-0 Requested", "standalone"},
 		"scale-down to two":       {given(size(2), stream(1, "q-0")), "q-3 Evacuating", ""},
 		"own replica lags":        {given(lagging("q-3")), "q-3 Evacuating", ""},

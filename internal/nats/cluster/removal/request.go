@@ -29,7 +29,7 @@ type Requests struct {
 func ReadRequests(in Input, now metav1.Time) Requests {
 	r := Requests{Journal: slices.Clone(in.Cluster.Status.Removals), Ignored: map[string]string{}}
 	if name, requested := in.Cluster.Annotations[v1beta1.AnnotationReplaceServer]; requested {
-		switch why := Unsupported(in.Cluster, name); {
+		switch why := cmp.Or(Unsupported(in.Cluster, name), NeedsSystemUser(in.NoSystemUser)); {
 		case name != "" && in.Servers.Get(name) == observe.Server{Name: name}:
 			r.Ignored["ReplaceServerIgnored"] = fmt.Sprintf("Ignored and removed %s: server %q does not exist.",
 				v1beta1.AnnotationReplaceServer, name)

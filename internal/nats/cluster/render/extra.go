@@ -74,10 +74,11 @@ func (p *plan) planSections(in Input) error {
 		if err := p.addSecretConfig(secret, in.SecretConfig); err != nil {
 			return err
 		}
-	} else if len(secret) == 0 && p.keys == (Keys{}) {
-		return nil
 	}
-	p.planSecretFile(secret)
+	p.planSystemUsers(in.SystemUsers, secret)
+	if spec.ExtraConfig.SecretKeyRef.Name != "" || len(secret) > 0 || p.keys != (Keys{}) {
+		p.planSecretFile(secret)
+	}
 	return nil
 }
 

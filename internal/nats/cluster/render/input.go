@@ -44,6 +44,8 @@ type Input struct {
 	ExtraFiles map[string][]byte
 	// Keys are the values that spec.jetstream.encryption selects.
 	Keys Keys
+	// SystemUsers must be set if Output.GeneratesUsers is true, or the revision is incomplete.
+	SystemUsers SystemUsers
 }
 
 // Trust is a NATS operator and its system account.
@@ -96,6 +98,10 @@ type Output struct {
 	KeyFingerprints Keys
 	// Authenticated is true if accounts come from JWTs.
 	Authenticated bool
+	// GeneratesUsers is true if the configuration takes Input.SystemUsers.
+	GeneratesUsers bool
+	// NoSystemUser explains how to provide the controller with a system user. It is "" if there is one.
+	NoSystemUser string
 }
 
 // Server returns the named server and whether it is planned.

@@ -44,6 +44,9 @@ type plan struct {
 	remotes string
 	// keys are the encryption keys, from Input.Keys or the inline configuration.
 	keys Keys
+	// generatesUsers and noSystemUser are those of Output. systemUser is the value of AnnotationSystemUser.
+	generatesUsers           bool
+	noSystemUser, systemUser string
 }
 
 // clustered reports whether there is more than one server. A single server must run standalone, because clustered
@@ -110,6 +113,8 @@ func Render(in Input) (Output, error) {
 
 		KeyFingerprints: p.keys.Fingerprints(),
 		Authenticated:   p.trust != nil,
+		GeneratesUsers:  p.generatesUsers,
+		NoSystemUser:    p.noSystemUser,
 	}, nil
 }
 

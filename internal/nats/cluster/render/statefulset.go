@@ -81,6 +81,9 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	if key := p.keys.Fingerprints().Current; key != "" {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationEncryptionKey, key)
 	}
+	if p.systemUser != "" { // a server that lacks the user cannot be asked to reload it
+		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationSystemUser, p.systemUser)
+	}
 	if p.pvc() != nil {
 		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{pvcTemplate(p, server)}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // Plan is the next rollout step, or the gates that block it.
@@ -268,7 +269,19 @@ var checks = []gates.Check[view]{
 	{Name: string(v1beta1.GateSettled), Blocks: notSettled},
 	{Name: string(v1beta1.GateReady), Blocks: notReady},
 	{Name: string(v1beta1.GateTargetRevision), Blocks: notReported},
-	{Name: string(v1beta1.GateEvacuated), Blocks: notEvacuated},
+	{Name: string(v1beta1.GateEvacuated), Blocks: losesStreams},
+}
+
+// losesStreams extends notEvacuated to memory streams if the restart adds or replaces the generated system user,
+// because no edit of the spec has asked for that.
+func losesStreams(v view) (string, bool) {
+	why, blocks := notEvacuated(v)
+	sole := v.Settled.Servers[v.next].InMemory.Names()
+	if blocks || len(sole) == 0 || v.SystemUser == "" || v.SystemUser == render.SystemUserOf(v.servers.Get(v.next).Pod) {
+		return why, blocks
+	}
+	return fmt.Sprintf("%s needs a restart for spec.systemUser, but has the only replica of %s in memory",
+		v.next, msgfmt.Names(sole)), true
 }
 
 // notEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for

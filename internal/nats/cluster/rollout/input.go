@@ -37,6 +37,8 @@ type Input struct {
 	Ephemeral bool
 	// AccountSyncTime is the uptime that a server needs to fetch account JWTs from its peers, or 0.
 	AccountSyncTime time.Duration
+	// SystemUser is the public key of the target's generated system user, or "".
+	SystemUser string
 	// Leaving lists the servers that package removal takes out. They get no step here.
 	Leaving []string
 	// Removing names the server whose removal or replacement is in progress, or is "".
@@ -63,6 +65,7 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 	}
 	for _, wanted := range a.Rendered.Servers {
 		in.Planned = append(in.Planned, wanted.Name)
+		in.SystemUser = wanted.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser]
 	}
 	for _, server := range snap.Known() {
 		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name))

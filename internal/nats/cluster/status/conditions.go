@@ -286,7 +286,8 @@ func blockedByDataLoss(r Report) bool {
 	if len(r.Rollout.Gates) == 0 || r.Rollout.Gates[0].Name != string(v1beta1.GateEvacuated) || r.Rollout.Next == nil {
 		return false
 	}
-	return len(r.Settled.Servers[r.Rollout.Next.Server].Unreplicated) > 0 // otherwise the loss is only possible
+	process := r.Settled.Servers[r.Rollout.Next.Server]
+	return len(process.Unreplicated)+len(process.InMemory) > 0 // otherwise the loss is only possible
 }
 
 func dataLossAdvice(r Report) string {

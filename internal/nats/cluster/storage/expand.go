@@ -63,7 +63,7 @@ func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output,
 ) (Expansion, outcome.Outcome) {
 	cluster, result := snap.Cluster, Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
-	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster) == ""
+	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster, rendered) == ""
 	size, found := undersized(cluster, slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		return slices.Contains(result.Outdated, s.Name)
 	}))

@@ -41,7 +41,7 @@ func decide(
 			continue
 		}
 		p.open = append(p.open, server)
-		mayReload := hasSystemUser(cluster) && now.Sub(since) <= reload.Window
+		mayReload := hasSystemUser(cluster, server) && now.Sub(since) <= reload.Window
 		if mayReload || server.Stopped() {
 			continue
 		}

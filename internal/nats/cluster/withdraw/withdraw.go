@@ -90,7 +90,7 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 		if server.ConfigMap == nil {
 			continue
 		}
-		if err := s.removeRemotes(ctx, server.ConfigMap, withdrawn, now); err != nil {
+		if err := s.removeRemotes(ctx, server, withdrawn, now); err != nil {
 			errs = append(errs, err)
 		} else if server.ConfigMap.Annotations[v1beta1.AnnotationWithdrawn] != "" {
 			marked = append(marked, server)
@@ -157,15 +157,16 @@ func (s Step) deleteCredentials(ctx context.Context) error {
 // fieldOwner differs from the Applier's, so that other steps keep the mark.
 func (s Step) fieldOwner() client.FieldOwner { return client.FieldOwner(s.Applier.Owner + "-withdraw") }
 
-// removeRemotes marks the ConfigMap and removes the withdrawn remotes from it. It updates config in place.
+// removeRemotes marks the server's ConfigMap and removes the withdrawn remotes from it, in place.
 func (s Step) removeRemotes(
-	ctx context.Context, config *corev1.ConfigMap, withdrawn func(client.ObjectKey) bool, now time.Time,
+	ctx context.Context, server observe.Server, withdrawn func(client.ObjectKey) bool, now time.Time,
 ) error {
+	config := server.ConfigMap
 	next, removed := render.WithoutRemotes(config, withdrawn)
 	if len(removed) == 0 {
 		return nil
 	}
-	if hasSystemUser(s.Cluster) {
+	if hasSystemUser(s.Cluster, server) {
 		next = reload.ToReload(next, now)
 	}
 	_, earlier := parseMark(config)
@@ -193,8 +194,8 @@ func parseMark(config *corev1.ConfigMap) (since time.Time, remotes []string) {
 	return since, strings.Fields(rest)
 }
 
-func hasSystemUser(cluster *v1beta1.NatsCluster) bool {
-	return cluster.Spec.Auth != nil && cluster.Spec.Auth.SystemCredentials != nil
+func hasSystemUser(cluster *v1beta1.NatsCluster, server observe.Server) bool {
+	return cluster.Spec.Auth != nil && cluster.Spec.Auth.SystemCredentials != nil || render.SystemUserOf(server.Pod) != ""
 }
 
 // closeConnections reloads or restarts the marked servers, and returns Result.Open.

@@ -90,7 +90,7 @@ func (s Supercluster) foundingBlocker(members []string, gossip bool) string {
 			". If it has no leader, recover its quorum."
 	case len(byState[memberUnknown]) > 0:
 		return "The controller cannot tell whether " + msgfmt.Names(byState[memberUnknown]) +
-			" has one, which needs auth.systemCredentials or a NatsCluster in this namespace."
+			" has one, which needs a system user or a NatsCluster in this namespace."
 	case gossip && len(byState[memberCore]) > 0:
 		return msgfmt.Names(byState[memberCore]) + " has no JetStream, and can lead to members that are not connected yet."
 	case founder != s.Name:

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -67,8 +68,9 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 	cluster := snap.Cluster
 	in := Input{
 		Rendered: rendered, JetStream: cluster.Spec.JetStream != nil, Servers: snap.Servers, NeverReady: snap.NeverReady(),
-		Deleting: snap.InPhase(v1beta1.RemovalDeleting), CannotRemove: removal.Unsupported(cluster, ""),
-		CannotReplace: removal.CannotReplace(cluster), Routes: render.RoutesSecret(cluster),
+		Deleting:      snap.InPhase(v1beta1.RemovalDeleting),
+		CannotRemove:  cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
+		CannotReplace: removal.CannotReplace(cluster, rendered), Routes: render.RoutesSecret(cluster),
 		Created: cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
 		RolloutMinors: ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
 		Unfinished:    map[string]bool{}, Edited: map[string]bool{},

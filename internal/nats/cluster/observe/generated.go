@@ -1,0 +1,84 @@
+package observe
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+)
+
+// Connect makes Membership available for the servers of the last query. With spec.auth, that query has done so.
+func (o *Observer) Connect(ctx context.Context) error {
+	if o.system != nil || o.Cluster.Spec.Auth != nil {
+		return nil
+	}
+	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+	defer cancel()
+	accepting, err := o.acceptingGeneratedUser(ctx)
+	if err != nil {
+		return err
+	}
+	cluster := o.Cluster.Name
+	if o.Cluster.Spec.Replicas == 1 {
+		cluster = ""
+	}
+	system, err := o.dial(ctx, o.connectionKey(), cluster, accepting)
+	if err == nil {
+		o.system = system
+	}
+	return err
+}
+
+// acceptingGeneratedUser returns the servers whose Pod started with the current key. They route requests to the others.
+func (o *Observer) acceptingGeneratedUser(ctx context.Context) (Servers, error) {
+	name := render.SystemUserSecretName(o.Cluster.Name)
+	accepting := slices.Clone(o.queried)
+	accepting = slices.DeleteFunc(accepting, func(s Server) bool { return render.SystemUserOf(s.Pod) == "" })
+	if len(accepting) > 0 {
+		seed, err := o.secretKey(ctx, name, render.KeySeed)
+		if err != nil {
+			return nil, err
+		}
+		key := sysapi.PublicKey(seed)
+		accepting = slices.DeleteFunc(accepting, func(s Server) bool { return render.SystemUserOf(s.Pod) != key })
+	}
+	if len(accepting) == 0 {
+		return nil, fmt.Errorf("no server has restarted with the user in Secret %s yet. If the rollout cannot proceed, "+
+			"restart a healthy server with the annotation %s", name, v1beta1.AnnotationForceStep)
+	}
+	return accepting, nil
+}
+
+// credentials returns the options that log in as the system user.
+func (o *Observer) credentials(ctx context.Context) (options sysapi.Options, err error) {
+	if auth := o.Cluster.Spec.Auth; auth != nil {
+		ref := auth.SystemCredentials.SecretKeyRef
+		options.Credentials, err = o.secretKey(ctx, ref.Name, ref.Key)
+	} else {
+		options.Seed, err = o.secretKey(ctx, render.SystemUserSecretName(o.Cluster.Name), render.KeySeed)
+	}
+	return options, err
+}
+
+// reloadAsGeneratedUser connects and reloads. A failed login or certificate check counts as a refusal, because waiting
+// would not help.
+func (o *Observer) reloadAsGeneratedUser(ctx context.Context, id string) error {
+	err := o.Connect(ctx)
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted ||
+		errors.Is(err, nats.ErrAuthorization) {
+		return fmt.Errorf("%w: %w", sysapi.ErrRefused, err)
+	} else if err != nil {
+		return err
+	}
+	if err = o.system.Reload(ctx, id); err != nil && !errors.Is(err, sysapi.ErrRefused) {
+		o.system.MarkSuspect() // the connected server may be the one without routes
+	}
+	return err
+}

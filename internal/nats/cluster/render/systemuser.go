@@ -1,0 +1,143 @@
+package render
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+)
+
+// DefaultSystemAccount is the system account of a server whose configuration names none. Its name is part of the path
+// of the JetStream Raft logs, so users are added to it instead of to a new account.
+const DefaultSystemAccount = "$SYS"
+
+// KeySeed is the key of the NKey seed in the Secret of a generated system user.
+const KeySeed = "seed"
+
+// SystemUsers are the public keys of the generated system users.
+type SystemUsers struct{ Controller, Balancer string }
+
+// SystemUserSecretName returns the name of the Secret with the seed of the cluster controller's generated user.
+func SystemUserSecretName(cluster string) string { return cluster + "-system-user" }
+
+// BalancerSecretName returns the name of the Secret with the seed of the generated user for balancers.
+func BalancerSecretName(cluster string) string { return cluster + "-balancer-user" }
+
+// SystemUserOf returns the public key of the generated user that the Pod's server accepts, or "". pod may be nil.
+func SystemUserOf(pod *corev1.Pod) string {
+	if pod == nil {
+		return ""
+	}
+	return pod.Annotations[v1beta1.AnnotationSystemUser]
+}
+
+// NoSystemUser returns why the controller has no system user and how to provide one, or "". It does not consider
+// spec.extraConfig, as Output.NoSystemUser does.
+func NoSystemUser(spec v1beta1.NatsClusterSpec) string {
+	switch {
+	case spec.Auth != nil && spec.Auth.SystemCredentials == nil:
+		return "create a user in the system account, store its credentials file in a Secret, and name that in " +
+			"spec.auth.systemCredentials"
+	case spec.Auth == nil && !defaultTrue(spec.SystemUser.Enabled):
+		return "set spec.systemUser.enabled to true"
+	}
+	return ""
+}
+
+// entries returns the users for the configuration of the system account.
+func (u SystemUsers) entries() []any {
+	entry := func(key string, preset authv1beta1.UserPreset) any {
+		publish, subscribe := claims.Subjects(preset)
+		return object{
+			"nkey": key, "permissions": object{"publish": publish, "subscribe": []string{subscribe}},
+			"allowed_connection_types": []string{"STANDARD"},
+		}
+	}
+	return []any{
+		entry(u.Controller, authv1beta1.PresetClusterController), entry(u.Balancer, authv1beta1.PresetJetStreamController),
+	}
+}
+
+// planSystemUsers adds the generated users to the system account, wherever the extra configuration has put the
+// accounts. If there is no other account and no authorization, nats-server keeps admitting clients without credentials.
+func (p *plan) planSystemUsers(users SystemUsers, secret object) {
+	if p.noSystemUser = NoSystemUser(p.cluster.Spec); p.noSystemUser != "" || p.cluster.Spec.Auth != nil {
+		return
+	}
+	if setting := conflictingSetting(p.sections, secret); setting != "" {
+		p.noSystemUser = "the controller cannot add one beside " + setting + " in spec.extraConfig, so configure " +
+			"users with passwords or NKeys instead"
+		return
+	}
+	if p.generatesUsers = true; users.Controller == "" {
+		return
+	}
+	p.systemUser = users.Controller
+	file := p.sections
+	if secret["accounts"] != nil {
+		file = secret
+	}
+	account := child(child(file, "accounts"), DefaultSystemAccount)
+	existing, _ := account["users"].([]any)
+	account["users"] = append(existing, users.entries()...)
+}
+
+// child returns the object under key, which it creates if necessary.
+func child(parent object, key string) object {
+	if _, is := parent[key].(object); !is {
+		parent[key] = object{}
+	}
+	return parent[key].(object)
+}
+
+// conflictingSetting names a setting of the extra configuration with which a server would reject a further user, lock
+// it out, or stop admitting other clients. It returns "" if there is none.
+func conflictingSetting(inline, secret object) string {
+	for _, path := range strings.Fields(`authorization.token authorization.user authorization.username
+		authorization.auth_callout authorization.auth_hook authorization.proxy_required
+		websocket.authorization mqtt.authorization websocket.authentication mqtt.authentication
+		tls.verify tls.verify_and_map tls.handshake_first tls.first tls.immediate`) {
+		if slices.ContainsFunc(lookUp([]any{inline, secret}, strings.Split(path, ".")...), func(v any) bool {
+			return v != false
+		}) {
+			return path
+		}
+	}
+	all := maps.Clone(inline)
+	maps.Copy(all, secret)
+	accounts, isMap := all["accounts"].(object)
+	system, _ := accounts[DefaultSystemAccount].(object)
+	switch {
+	case all["accounts"] != nil && !isMap, len(lookUp([]any{system}, "users")) > 0 && system["users"] == nil:
+		return "this form of accounts"
+	case all["accounts"] == nil && all["authorization"] == nil:
+		return ""
+	}
+	users := lookUp(append(slices.Collect(maps.Values(accounts)), all["authorization"]), "users")
+	if !slices.ContainsFunc(users, func(v any) bool { list, _ := v.([]any); return len(list) > 0 }) {
+		return "accounts or authorization without users"
+	}
+	return ""
+}
+
+// lookUp returns the values at path in the objects among from. Like nats-server, it ignores the case of keys.
+func lookUp(from []any, path ...string) []any {
+	if len(path) == 0 {
+		return from
+	}
+	var found []any
+	for _, value := range from {
+		section, _ := value.(object)
+		for key, inner := range section {
+			if strings.EqualFold(key, path[0]) {
+				found = append(found, inner)
+			}
+		}
+	}
+	return lookUp(found, path[1:]...)
+}

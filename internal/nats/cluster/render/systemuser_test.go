@@ -1,0 +1,58 @@
+package render_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+// files returns the first server's configuration, followed by the content of the rendered Secrets.
+func files(out render.Output) string {
+	text := string(out.Servers[0].Config)
+	for _, object := range out.Optional {
+		if secret, is := object.(*corev1.Secret); is {
+			text += fmt.Sprintf("%s", secret.Data)
+		}
+	}
+	return text
+}
+
+// The users are added only where they change nothing for other clients. Otherwise no server is touched.
+func TestSystemUsersBesideExtraConfig(t *testing.T) {
+	const user = `{"users": [{"user": "a", "password": "b"}]}`
+	for extra, conflict := range map[string]string{
+		`{"max_connections": 5}`:                               "",
+		`{"authorization": ` + user + `}`:                      "",
+		`{"accounts": {"A": ` + user + `}}`:                    "",
+		`{"accounts": {"$SYS": ` + user + `}}`:                 "",
+		`{"accounts": {"$SYS": {"users": [{"nkey": "UA"}]}}}`:  "",
+		`{"accounts": {"$SYS": {"Users": [{"nkey": "UA"}]}}}`:  "this form of accounts",
+		`{"accounts": ["A"]}`:                                  "this form of accounts",
+		`{"accounts": {"A": {}}}`:                              "without users",
+		`{"authorization": {"timeout": 5}}`:                    "without users",
+		`{"authorization": {"Token": "a"}}`:                    "authorization.token",
+		`{"authorization": {"user": "a", "password": "b"}}`:    "authorization.user",
+		`{"authorization": {"auth_callout": {"issuer": "A"}}}`: "authorization.auth_callout",
+		`{"mqtt": {"authorization": {"token": "a"}}}`:          "mqtt.authorization",
+	} {
+		in := with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+			spec.MQTT, spec.ExtraConfig.Inline = &v1beta1.Listener{}, patch(extra)
+		})
+		before := mustRender(t, in)
+		in.SystemUsers = render.SystemUsers{Controller: "UCONTROLLER", Balancer: "UBALANCER"}
+		out, added := mustRender(t, in), conflict == ""
+		if !strings.Contains(out.NoSystemUser, conflict) || out.GeneratesUsers != added ||
+			strings.Contains(files(out), "UCONTROLLER") != added || (out.Revision != before.Revision) != added {
+			t.Errorf("%s: got %q, want %q, in %s", extra, out.NoSystemUser, conflict, files(out))
+		}
+		if strings.Count(files(out), `"users"`) < strings.Count(extra, `"users"`) ||
+			strings.Count(files(out), `"accounts"`) > 1 {
+			t.Errorf("%s: the accounts are not merged: %s", extra, files(out))
+		}
+	}
+}
