@@ -36,6 +36,9 @@ cluster:
     pullPolicy: IfNotPresent
   # Accept gateways without TLS. Any host that reaches such a gateway can join the supercluster.
   allowGatewayWithoutTLS: false
+  # Run this image as an init container of clustered servers, so that none starts on a volume whose streams it would
+  # delete. If the image needs a pull Secret, add that to each NatsCluster's podTemplate.
+  storeCheck: true
   # Default image of the Prometheus exporter sidecar. To pin it, set the digest that your registry reports.
   exporter:
     image:

@@ -133,7 +133,7 @@ spec:
     summary: {{ .program }} keeps failing to reconcile a {{ "{{ $labels.controller }}" }}.
 {{- if .revokes }}
 - alert: HoldfastCredentialNotRevoked
-  expr: sum by (namespace, service) (increase(holdfast_unrevoked_credentials_total{ {{- $target -}} }[1d])) > 0
+  expr: max by (namespace, service) (holdfast_unrevoked_credentials{ {{- $target -}} }) > 0
   for: 1m
   labels: {severity: critical}
   annotations:

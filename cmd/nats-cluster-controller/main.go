@@ -1,7 +1,8 @@
 // Command nats-cluster-controller reconciles NatsCluster resources.
 //
-//	nats-cluster-controller [flags]     run the controller
-//	nats-cluster-controller check URL   request URL once and exit 0 if it returns HTTP 200
+//	nats-cluster-controller [flags]            run the controller
+//	nats-cluster-controller check URL          request URL once and exit 0 if it returns HTTP 200
+//	nats-cluster-controller check-store FILE   exit 0 if a server with this configuration can start on its volume
 package main
 
 import (
@@ -24,9 +25,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
@@ -40,6 +43,9 @@ const (
 func main() { manager.Main("nats-cluster-controller", run) }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) == 2 && args[0] == storecheck.Command {
+		return storecheck.Check("/", args[1])
+	}
 	options, own, err := parse(args)
 	if err != nil {
 		return err
@@ -62,15 +68,18 @@ func run(ctx context.Context, args []string) error {
 
 			ResyncPeriod:           options.ResyncPeriod,
 			OwnerID:                options.OwnerID,
+			StoreCheckImage:        own.storeCheckImage,
 			AllowGatewayWithoutTLS: own.allowGatewayWithoutTLS,
 		}
-		return reconciler.Setup(mgr, options.Controller())
+		records := unrevoked.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsCluster)
+		return errors.Join(metrics.Registry.Register(records), reconciler.Setup(mgr, options.Controller()))
 	})
 }
 
 // settings holds the flags that only this controller has.
 type settings struct {
 	exporter               render.ExporterDefaults
+	storeCheckImage        string
 	allowGatewayWithoutTLS bool
 }
 
@@ -87,6 +96,8 @@ func parse(args []string) (manager.Options, settings, error) {
 	flags.StringVar(&own.exporter.Tag, "exporter-tag", exporterTag, "tag of the Prometheus exporter's image")
 	flags.StringVar(&own.exporter.Digest, "exporter-digest", "",
 		"digest of the Prometheus exporter's image (default none)")
+	flags.StringVar(&own.storeCheckImage, "store-check-image", "",
+		"this program's image, which checks a server's volume before it starts (default: no check)")
 	flags.BoolVar(&own.allowGatewayWithoutTLS, "allow-gateway-without-tls", false,
 		"accept gateways without TLS, which have no authentication")
 	if err := flags.Parse(args); err != nil {

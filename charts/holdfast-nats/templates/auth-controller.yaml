@@ -8,6 +8,6 @@
 {{- end }}
 {{- include "holdfast.controller" (dict
   "root" $ "values" .Values.auth "program" "nats-auth-controller" "suffix" "auth-controller" "lease" "auth.nats.mikluko.io" "args" $args
-  "revokes" true
+  "revokes" true "resolves" true
 ) }}
 {{- end }}

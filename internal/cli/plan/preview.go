@@ -133,6 +133,7 @@ func (p Planner) previewNATS(
 	}
 	flags := operator.Flags
 	r.Namespace, r.AllowGatewayWithoutTLS = operator.Namespace, flags["allow-gateway-without-tls"] == "true"
+	r.StoreCheckImage = flags["store-check-image"]
 	r.Exporter = render.ExporterDefaults{
 		Repository: flags["exporter-repository"], Tag: flags["exporter-tag"], Digest: flags["exporter-digest"],
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
 const defaultImage = "dxflrs/garage:v2.4.1"
@@ -76,7 +77,9 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 				return err
 			}
 		}
+		records := unrevoked.Recorder{}.Gauge(reconciler.Live, v1beta1.KindGarageKey, v1beta1.KindGarageAdminToken)
 		return errors.Join(
+			metrics.Registry.Register(records),
 			reconciler.Setup(mgr, options.Controller()),
 			conversion.Setup(mgr, options.Controller()),
 			SetupResources(ctx, mgr, options.Controller(), reconciler, settings.driftPeriod, options.WatchNamespaces...),

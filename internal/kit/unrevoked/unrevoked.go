@@ -1,8 +1,8 @@
 // Package unrevoked reports credentials that stay valid after their resource is gone.
 //
 // A condition disappears with its resource, and no event can be created in a namespace that is being deleted. Each
-// credential therefore gets a ConfigMap in the operator's namespace. The administrator revokes the credential by hand
-// and then deletes the ConfigMap. The operator only needs permission to create ConfigMaps there.
+// credential therefore gets a ConfigMap in the operator's namespace. The operator deletes it if it can complete the
+// revocation later. Otherwise, the administrator revokes the credential by hand and then deletes the ConfigMap.
 package unrevoked
 
 import (
@@ -10,15 +10,14 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promauto"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -37,11 +36,6 @@ const (
 	namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 )
 
-var recorded = promauto.With(metrics.Registry).NewCounter(prometheus.CounterOpts{
-	Name: "holdfast_unrevoked_credentials_total",
-	Help: "Number of credentials that stayed valid when their resource was deleted.",
-})
-
 // A Credential is a key that a server may still accept. No field may contain a secret.
 type Credential struct {
 	// Kind, Namespace and Name identify the resource that issued the credential.
@@ -50,6 +44,8 @@ type Credential struct {
 	ID string
 	// Holder, if set, is the incarnation of the resource whose deletion is still to be carried out.
 	Holder string
+	// IssuedUntil, if set, is the time up to which a revocation must cover the key's JWTs.
+	IssuedUntil time.Time
 	// Server names the cluster or account that accepts the credential.
 	Server string
 	// Cause is a clause that explains why the credential was not revoked.
@@ -70,6 +66,8 @@ type Recorder struct {
 // Record creates the record of a credential, unless it exists. Call it before removing the resource's finalizer, and
 // keep the finalizer if it returns an error.
 func (r Recorder) Record(ctx context.Context, c Credential) error {
+	// List derives the name from the stored values.
+	c.ID, c.Server = clean(c.ID), clean(c.Server)
 	record := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: r.namespace(), Labels: map[string]string{Label: c.Namespace},
@@ -82,28 +80,32 @@ func (r Recorder) Record(ctx context.Context, c Credential) error {
 	if c.Holder != "" {
 		record.Data["holder"] = c.Holder
 	}
+	if !c.IssuedUntil.IsZero() {
+		record.Data["issuedUntil"] = c.IssuedUntil.UTC().Format(time.RFC3339)
+	}
 	for key, value := range record.Data {
-		record.Data[key] = msgfmt.Truncate(redact.Text(value), maxValue)
+		record.Data[key] = clean(value)
 	}
 	if err := r.Client.Create(ctx, record); apierrors.IsAlreadyExists(err) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("recording in namespace %s that key %s stays valid: %w", record.Namespace, c.ID, err)
 	}
-	recorded.Inc()
 	r.Events.Warning(record, nil, Reason, "Revoke", fmt.Sprintf(
 		"Key %s of %s %s/%s may still be valid on %s. Revoke it by hand, then delete this ConfigMap. Cause: %s",
 		c.ID, c.Kind, c.Namespace, c.Name, c.Server, c.Cause))
 	return nil
 }
 
+func clean(value string) string { return msgfmt.Truncate(redact.Text(value), maxValue) }
+
 func (c Credential) recordName() string {
 	hash := digest.Of([]string{c.Namespace, c.Name, c.ID + c.Holder, c.Server})[:16]
 	return "unrevoked-" + strings.ToLower(c.Kind) + "-" + hash
 }
 
-// List returns the recorded credentials of one kind.
-func (r Recorder) List(ctx context.Context, live client.Reader, kind string) ([]Credential, error) {
+// List returns the recorded credentials of the given kinds.
+func (r Recorder) List(ctx context.Context, live client.Reader, kinds ...string) ([]Credential, error) {
 	var records corev1.ConfigMapList
 	if err := live.List(ctx, &records, client.InNamespace(r.namespace()), client.HasLabels{Label}); err != nil {
 		return nil, fmt.Errorf("listing the records of unrevoked credentials: %w", err)
@@ -115,7 +117,8 @@ func (r Recorder) List(ctx context.Context, live client.Reader, kind string) ([]
 			Kind: data["kind"], Namespace: data["namespace"], Name: data["name"], ID: data["id"], Holder: data["holder"],
 			Server: data["server"], Cause: data["cause"], Recorded: record.CreationTimestamp,
 		}
-		if c.Kind == kind && c.recordName() == record.Name {
+		c.IssuedUntil, _ = time.Parse(time.RFC3339, data["issuedUntil"]) // it is optional
+		if slices.Contains(kinds, c.Kind) && c.recordName() == record.Name {
 			found = append(found, c)
 		}
 	}

@@ -1,10 +1,12 @@
 package unrevoked_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	corev1 "k8s.io/api/core/v1"
 	clientevents "k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -38,5 +40,21 @@ func TestRecordIsWrittenOnceInTheOperatorNamespace(t *testing.T) {
 	}
 	if event := <-sent.Events; !strings.Contains(event, "GK1") || strings.Contains(event, "secret") {
 		t.Error(event)
+	}
+}
+
+func TestGaugeFollowsTheRecords(t *testing.T) {
+	api := fake.NewFakeClient()
+	recorder := unrevoked.Recorder{Client: api, Events: events.Recorder{Events: clientevents.NewFakeRecorder(10)}}
+	own := unrevoked.Credential{Kind: "NatsCluster", Namespace: "eve", Name: "leaf", ID: strings.Repeat("remote ", 200)}
+	other := unrevoked.Credential{Kind: "GarageKey", Namespace: "eve", Name: "app", ID: "GK1"}
+	err := errors.Join(recorder.Record(t.Context(), own), recorder.Record(t.Context(), other))
+	gauge := recorder.Gauge(api, own.Kind)
+	if got := testutil.ToFloat64(gauge); got != 1 || err != nil {
+		t.Fatal(got, err)
+	}
+	listed, err := recorder.List(t.Context(), api, own.Kind)
+	if err := errors.Join(err, recorder.Resolve(t.Context(), listed[0])); err != nil || testutil.ToFloat64(gauge) != 0 {
+		t.Error("the deleted record still counts:", err)
 	}
 }

@@ -87,13 +87,15 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 		return as.Patch(t.Context(), foreign, client.RawPatch(types.MergePatchType, []byte("{}")), client.DryRunAll)
 	}).Should(gomega.MatchError(gomega.ContainSubstring("outside its watchNamespaces")))
 
-	options, registry := controller.ManagerOptions(), prometheus.NewRegistry()
+	options := controller.ManagerOptions()
 	options.WatchNamespaces = []string{watched}
-	env.Run(t, config, options, func(mgr ctrlmanager.Manager, o ctrl.Options) error {
+	setup := func(mgr ctrlmanager.Manager, o ctrl.Options) error {
+		registry := prometheus.NewRegistry()
 		return (&controller.Controller{
 			ResyncPeriod: time.Minute, Metrics: metrics.New(registry, "nats"), Registry: registry, Transport: jsapi.Over,
 		}).Setup(t.Context(), mgr, o)
-	})
+	}
+	stop := env.Run(t, config, options, setup)
 	get := func(c client.Client) error { return c.Get(t.Context(), client.ObjectKeyFromObject(stream), stream) }
 	in.Eventually(func() ([]metav1.Condition, error) {
 		err := get(in.env.Client)
@@ -103,6 +105,8 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 	in.must(in.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: watched}}))
 	in.must(in.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(watched)))
 	in.Eventually(get).WithArguments(as).Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
+	stop()
 	in.must(in.env.Client.Delete(t.Context(), stream))
+	env.Run(t, config, options, setup)
 	in.Eventually(get).WithArguments(in.env.Client).Should(gomega.MatchError(apierrors.IsNotFound, "IsNotFound"))
 }

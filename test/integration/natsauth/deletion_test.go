@@ -3,6 +3,8 @@
 package natsauth
 
 import (
+	"errors"
+	"os"
 	"testing"
 
 	"github.com/nats-io/jwt/v2"
@@ -13,6 +15,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -61,6 +64,52 @@ func TestAccountIsDisabledWhenItsNamespaceLosesTheRoleBinding(t *testing.T) {
 	l.awaitLockedOut(conn, owner)
 	l.awaitLockedOut(guestConn, guest)
 	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))
+}
+
+func TestWatchedNamespaceIsDeletedAcrossARestart(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	role := &rbacv1.ClusterRole{}
+	rules, err := os.ReadFile("../../../charts/holdfast-nats/files/finalizers/auth-controller.yaml")
+	if err := errors.Join(err, yaml.UnmarshalStrict(rules, &role.Rules)); err != nil {
+		t.Fatal(err)
+	}
+	role.Rules = append(role.Rules,
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"namespaces"}, Verbs: []string{"get"}})
+	l := newLab(t, 2, 1, role)
+	l.start()
+	l.bootstrap()
+	team := l.tenant(1)
+	l.grant("accounts", team, accountKind, operatorKind)
+	l.grant("users", team, userKind, accountKind)
+	team.create(userKind, "guest", l.accountRef("orders"))
+	team.addAccount("data", withJetStream)
+	team.addAccount("plain")
+	owner, member, guest := team.addUser("owner", "data"), team.addUser("member", "plain"), team.credentials("guest")
+	conn, memberConn, guestConn := l.connect(0, owner), l.connect(0, member), l.connect(0, guest)
+	l.addStream(conn, jetstream.FileStorage)
+
+	l.stop()
+	team.terminate()
+	l.must(l.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(team.namespace)))
+	controller, err := client.New(l.config, client.Options{})
+	l.must(err)
+	l.Eventually(func() error { return controller.Get(t.Context(), team.key("x"), &corev1.Secret{}) }).
+		Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
+	objects := team.backup().without("^Secret/")
+	for _, object := range objects {
+		team.remove(object.GetKind(), object.GetName())
+	}
+	l.start()
+	l.awaitLockedOut(conn, owner)
+	l.awaitLockedOut(memberConn, member)
+	l.awaitLockedOut(guestConn, guest)
+	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
+	team.annotate(accountKind, "data", v1beta1.AnnotationForceDelete, "true")
+	for _, object := range objects {
+		team.awaitGone(object.GetKind(), object.GetName())
+	}
+	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())
 }
 
 func TestAccountIsNotEmptyWithoutASystemConnection(t *testing.T) {

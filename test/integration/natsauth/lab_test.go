@@ -70,12 +70,11 @@ type lab struct {
 	namespace string
 }
 
-// newLab prepares the given number of namespaces and servers, and starts nothing.
-func newLab(tb testing.TB, namespaces, servers int) *lab {
+// newLab prepares the given number of namespaces and servers, and starts nothing. The controller also gets roles.
+func newLab(tb testing.TB, namespaces, servers int, roles ...client.Object) *lab {
 	tb.Helper()
 	d := &deployment{env: env.Start(tb), logFile: filepath.Join(tb.TempDir(), "log")}
 	rules, _ := env.ControllerRules(tb, "holdfast-nats", "auth")
-	var roles []client.Object
 	for i := range namespaces {
 		d.namespaces = append(d.namespaces, d.env.Namespace(tb))
 		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.namespaces[i]}, Rules: rules})
@@ -83,7 +82,7 @@ func newLab(tb testing.TB, namespaces, servers int) *lab {
 	// The chart grants this in the controller's own namespace.
 	d.home = d.env.Namespace(tb)
 	roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.home}, Rules: []rbacv1.PolicyRule{
-		{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}},
+		{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"}},
 		{APIGroups: []string{"events.k8s.io"}, Resources: []string{"events"}, Verbs: []string{"create", "patch"}},
 	}})
 	d.config = d.env.UserWithRole(tb, roles...)

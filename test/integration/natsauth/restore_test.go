@@ -282,9 +282,34 @@ func TestPruneAndApplyLeavesNoOldCredentials(t *testing.T) {
 			l.awaitStream(l.connect(0, l.credentials("orders-admin")))
 			l.Eventually(l.checkRejected).WithArguments(old).Should(gomega.Succeed())
 			l.Eventually(l.checkRejected).WithArguments(system).Should(gomega.Succeed())
+			l.Eventually(l.unrevokedKeys).Should(gomega.BeEmpty())
 			l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
 		})
 	}
+}
+
+func TestRecordsOfUnrevokedKeysEndWithTheRecovery(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := runningLab(t, 1, 1)
+	l.addAccount("removed")
+	l.awaitRecorded("orders", "shop", "orders-admin")
+	l.awaitAccountRecorded(l.account("removed").PublicKey, gomega.HaveField("Removal", gomega.BeNil()))
+	revoked, saved, lost := l.credentials("shop"), l.backup(), l.account("removed").PublicKey
+	l.remove(operatorKind, "demo")
+	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
+	l.removeAndWait(userKind, "shop")
+	l.removeAndWait(accountKind, "orders")
+	l.removeAndWait(accountKind, "removed")
+	l.Consistently(l.unrevokedKeys, 4*time.Second).Should(gomega.HaveLen(3))
+
+	l.restore(saved.only("^NatsOperator/|^NatsAccount/orders"))
+	l.Eventually(l.unrevokedKeys).Should(gomega.ConsistOf(lost), "an account stays valid during its grace period")
+	l.must(l.checkRejected(revoked))
+	l.stop()
+	l.options.OrphanGrace = time.Second
+	l.start()
+	l.Eventually(l.unrevokedKeys).Should(gomega.BeEmpty())
 }
 
 func TestAccountWithAStreamOutlastsTheSystemUser(t *testing.T) {
@@ -362,6 +387,8 @@ func TestLostSeedsAreNotReplaced(t *testing.T) {
 	l.rebuild(saved.without("-identity|-signing-1|-records"))
 	expectLost(systemKind, "sys", "sys-systemaccount-identity")
 	expectLost(operatorKind, "demo", "demo-operator-identity")
+	l.rebuild(saved.without("sys-systemaccount-|-controller-creds"))
+	expectLost(systemKind, "sys", "sys-systemaccount-identity")
 	l.rebuild(saved.without("orders-account-signing-1"))
 	expectLost(accountKind, "orders", "orders-account-signing-1")
 

@@ -100,6 +100,8 @@ type controllerOptions struct {
 	everywhere bool
 	// ownerID is the installation.
 	ownerID owner.ID
+	// storeCheckImage enables the check of volumes.
+	storeCheckImage string
 	// also is an additional namespace to watch.
 	also string
 	// monitor, clock and transport replace the real ones.
@@ -156,7 +158,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: l.log.logger()},
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,
-		Exporter:  exporter,
+		Exporter:  exporter, StoreCheckImage: o.storeCheckImage,
 	}
 	if o.system != nil {
 		reconciler.System = o.system(reconciler.System)

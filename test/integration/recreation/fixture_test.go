@@ -141,7 +141,7 @@ func (f *fixture) run(
 	if f.users[options.FieldOwner] == nil {
 		// The charts grant this rule in the operator's namespace, for the records of unrevoked credentials.
 		role := &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
-			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create"}},
+			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"}},
 		}}
 		for _, name := range rules {
 			namespaced, clusterWide := env.ControllerRules(f.root, chart, name)

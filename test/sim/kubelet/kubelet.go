@@ -40,6 +40,10 @@ type Options struct {
 	Servers map[string]string
 	// Job runs in place of every Pod with restartPolicy Never.
 	Job Job
+	// Init, if set, runs in place of each init container, before every start of the server. root has the server's mounts.
+	Init func(container corev1.Container, root string) error
+	// ReuseVolumes binds a PVC to the volume of the previous PVC with its name.
+	ReuseVolumes bool
 	// NodeOf, if set, names the Node that a Pod is bound to. All Pods still run on this host.
 	NodeOf func(pod string) string
 }
@@ -52,6 +56,8 @@ type Kubelet struct {
 	namespace string
 	servers   map[string]string
 	job       Job
+	init      func(container corev1.Container, root string) error
+	reserved  map[string]string // volumes by PVC name, or nil; only the loop touches it
 	nodeOf    func(pod string) string
 	dir       string
 	kick      chan struct{}
@@ -73,9 +79,12 @@ func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 	tb.Helper()
 	k := &Kubelet{
 		t: tb, namespace: options.Namespace, servers: options.Servers, job: options.Job, dir: tb.TempDir(),
-		kick: make(chan struct{}, 1), nodeOf: options.NodeOf,
+		kick: make(chan struct{}, 1), nodeOf: options.NodeOf, init: options.Init,
 		workers: map[types.UID]*worker{}, troubles: map[string]string{},
 		growing: map[types.UID]expansion{}, disks: map[types.UID]string{}, unschedulable: map[string]bool{},
+	}
+	if options.ReuseVolumes {
+		k.reserved = map[string]string{}
 	}
 	scheme := runtime.NewScheme()
 	err := clientgoscheme.AddToScheme(scheme)

@@ -28,6 +28,7 @@ func (w *worker) status() corev1.PodStatus {
 	status := corev1.PodStatus{
 		Phase: corev1.PodPending, PodIP: w.box.ip, PodIPs: []corev1.PodIP{{IP: w.box.ip}},
 		HostIP: nodeAddress, HostIPs: []corev1.HostIP{{IP: nodeAddress}}, StartTime: &w.begun,
+		InitContainerStatuses: w.inits,
 		Conditions: []corev1.PodCondition{
 			condition(corev1.PodScheduled, true, w.begun), condition(corev1.PodInitialized, true, w.begun),
 			condition(corev1.ContainersReady, w.ready, w.since), condition(corev1.PodReady, w.ready, w.since),

@@ -113,6 +113,13 @@ func (k *Kubelet) inUse(claim string, w *snapshot) bool {
 }
 
 func (k *Kubelet) bindClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
+	if previous := k.reserved[claim.Name]; previous != "" {
+		k.mu.Lock()
+		k.disks[claim.UID] = previous
+		k.mu.Unlock()
+	} else if k.reserved != nil {
+		k.reserved[claim.Name] = k.disk(claim.UID)
+	}
 	if err := os.Mkdir(k.disk(claim.UID), 0o777); err != nil && !os.IsExist(err) {
 		return err
 	}

@@ -43,6 +43,7 @@ type worker struct {
 	restarts       int32
 	waiting        *corev1.ContainerStateWaiting
 	last           *corev1.ContainerStateTerminated
+	inits          []corev1.ContainerStatus
 	begun          metav1.Time
 	since          metav1.Time // last readiness transition
 }
@@ -143,6 +144,9 @@ func (w *worker) start(ctx context.Context) *process {
 		err := w.box.prepare(ctx)
 		var p *process
 		if err == nil {
+			err = w.initialize()
+		}
+		if err == nil {
 			p, err = launch(ctx, w.box, &w.log)
 		}
 		if err == nil {
@@ -161,6 +165,27 @@ func (w *worker) start(ctx context.Context) *process {
 	}
 }
 
+var errInit = errors.New("an init container failed")
+
+// initialize runs the init containers until one fails.
+func (w *worker) initialize() error {
+	if w.inits = nil; w.k.init == nil {
+		return nil
+	}
+	for _, container := range w.pod.Spec.InitContainers {
+		status := corev1.ContainerStatus{Name: container.Name, Image: container.Image, ImageID: container.Image}
+		if err := w.k.init(container, w.box.root); err != nil {
+			status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
+			status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: err.Error()}
+			w.inits = append(w.inits, status)
+			return errInit
+		}
+		status.Ready, status.State.Terminated = true, &corev1.ContainerStateTerminated{Reason: "Completed"}
+		w.inits = append(w.inits, status)
+	}
+	return nil
+}
+
 // waitingReason maps a start error to the container's waiting reason.
 func waitingReason(err error) string {
 	if _, ok := errors.AsType[noProgramError](err); ok {
@@ -168,6 +193,9 @@ func waitingReason(err error) string {
 	}
 	if errors.Is(err, errEnvironment) {
 		return "CreateContainerConfigError"
+	}
+	if errors.Is(err, errInit) {
+		return "PodInitializing"
 	}
 	return "ContainerCreating"
 }

@@ -101,7 +101,7 @@ rules:
   {{- if .revokes }}
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [create{{ if .resolves }}, list, delete{{ end }}]
+    verbs: [create, list{{ if .resolves }}, delete{{ end }}]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/watch"
 )
 
@@ -223,7 +223,7 @@ func (a *accountRun) reportValid(ctx context.Context, cause string) error {
 	if a.Status.Distribution == nil {
 		return nil
 	}
-	return a.recordUnrevoked(ctx, a.ID(), a.Status.PublicKey, a.Operator(), cause)
+	return a.unrevoked.Record(ctx, a.ID(), v1beta1.RevokedKey{PublicKey: a.Status.PublicKey}, a.Operator(), cause)
 }
 
 // reportUnadoptedUsers reports the users that were signed before the adoption of their account was blocked.
@@ -234,16 +234,10 @@ func (a *accountRun) reportUnadoptedUsers(ctx context.Context) error {
 	err := a.listUsers(ctx)
 	for i := range a.users.Items {
 		if user := &a.users.Items[i]; user.Status.PublicKey != "" {
-			err = errors.Join(err, a.recordUnrevoked(ctx, refs.Of(user), user.Status.PublicKey, a.ID(),
+			key := revocation.Recorded(user.Status, a.Clock.Now())
+			err = errors.Join(err, a.unrevoked.Record(ctx, refs.Of(user), key, a.ID(),
 				"The account was never adopted, and stays on the servers."))
 		}
 	}
 	return err
-}
-
-func (r *shared) recordUnrevoked(ctx context.Context, id refs.ID, key string, parent refs.ID, cause string) error {
-	return r.unrevoked.Record(ctx, unrevoked.Credential{
-		Kind: id.Kind, Namespace: id.Namespace, Name: id.Name, ID: key, Cause: cause,
-		Server: "the servers of " + parent.String(),
-	})
 }

@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/capacity"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/pending"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
@@ -84,7 +85,7 @@ type Options struct {
 type shared struct {
 	watch.Mapper
 	systemConnection client.ObjectKey
-	unrevoked        unrevoked.Recorder
+	unrevoked        *pending.Tracker
 	expiry           *report.Expiry
 	keys             *keys.Store
 	records          *history.Keeper
@@ -126,9 +127,8 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	}
 	r := &shared{
 		Mapper: watch.Mapper{Cache: env.Client}, systemConnection: options.SystemConnection,
-		unrevoked: unrevoked.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
-		expiry:    report.NewExpiry(),
-		keys:      keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
+		expiry: report.NewExpiry(),
+		keys:   keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
 		pool: &connect.Pool{
 			Preset: string(v1beta1.PresetAuthController), Secrets: mgr.GetAPIReader(),
 			TryHeadless: true, // a server with streams of an unknown account is not ready until it gets the JWT
@@ -142,6 +142,10 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		Period: cmp.Or(options.PollPeriod, defaultPollPeriod), Grace: cmp.Or(options.ServerGrace, defaultServerGrace),
 	})
 	r.records = history.NewKeeper(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
+	r.unrevoked = &pending.Tracker{
+		Records: unrevoked.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
+		Cache:   env.Client, Live: env.Live, Lookup: r.roster.Lookup, Period: 3 * env.RetryPeriod,
+	}
 	r.capacity = capacity.NewChecker(env.Client, r.roster)
 	for kind := range Cached() {
 		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, refs.Index, refs.IndexValues); err != nil {
@@ -151,6 +155,7 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	return errors.Join(
 		options.Registry.Register(r.expiry),
 		r.addControllers(mgr, workers, env),
+		mgr.Add(r.unrevoked),
 		mgr.Add(ctrlmanager.RunnableFunc(func(ctx context.Context) error {
 			defer r.pool.Close()
 			return r.roster.Start(ctx)

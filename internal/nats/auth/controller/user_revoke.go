@@ -80,7 +80,7 @@ func (u *userRun) isLockedOutBy(ctx context.Context) bool {
 // reportJournal records that servers may still accept the journalled keys.
 func (u *userRun) reportJournal(ctx context.Context) (err error) {
 	for _, key := range u.User.Status.ReplacedKeys {
-		err = errors.Join(err, u.recordUnrevoked(ctx, refs.Of(u.User), key.PublicKey, u.accountID,
+		err = errors.Join(err, u.unrevoked.Record(ctx, refs.Of(u.User), key, u.accountID,
 			"The account, its NatsOperator or the system connection no longer exists."))
 	}
 	return err

@@ -89,13 +89,15 @@ func (b *Book) AccountKeys(
 func (b *Book) knownToOperator(
 	ctx context.Context, view refs.Account, operator *v1beta1.NatsOperator, identity string,
 ) (known []string, err error) {
+	parent, err := b.keeper.store.Cached(ctx, operator)
 	if view.IsSystem {
 		if system := operator.Status.SystemAccount; system.JWT != "" && system.Name == view.ID().Name {
 			known = append(known, system.PublicKey)
+		} else if parent.SystemOwner == record.AccountOwner(b.object) {
+			known = append(known, parent.System)
 		}
-		return known, nil
+		return known, err
 	}
-	parent, err := b.keeper.store.Cached(ctx, operator)
 	return slices.DeleteFunc(parent.KeysOf(record.AccountOwner(b.object)), func(key string) bool {
 		removal := parent.Keys[key].Removal
 		return removal != nil && (identity != "" || removal.State != v1beta1.DeletedAccountDisabled)
@@ -122,11 +124,7 @@ func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) (know
 
 // lookup returns the newest JWT that a server has for an account, or nil, and reports whether every server replied.
 func (k *Keeper) lookup(ctx context.Context, key string) (newest *jwt.AccountClaims, complete bool) {
-	servers, err := k.roster.Servers(ctx)
-	if err != nil {
-		return nil, false
-	}
-	stored, _ := servers.Lookup(ctx, key) // an error makes it incomplete
+	stored := k.roster.Lookup(ctx, key)
 	for _, token := range stored.JWTs {
 		if found := claims.DecodeAccount(token, key); found != nil && (newest == nil || found.IssuedAt > newest.IssuedAt) {
 			newest = found

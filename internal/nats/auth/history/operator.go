@@ -74,6 +74,9 @@ func (b *Book) SaveOperator(ctx context.Context, operator *v1beta1.NatsOperator,
 			return b.keeper.lookup(ctx, key)
 		},
 	}, b.grace())
+	if id := refs.SystemAccountOf(operator); status.SystemAccount.JWT != "" && status.SystemAccount.Name == id.Name {
+		b.next.System, b.next.SystemOwner = status.SystemAccount.PublicKey, record.AccountOwner(refs.NamedAccount(id))
+	}
 	if b.next.Keys = b.review.Keys; b.next.Gap.Reason == "" {
 		b.next.Gap = record.Gap{} // nothing shows whether supplied keys were used before
 	}

@@ -40,18 +40,27 @@ func CredentialsOf(user *v1beta1.NatsUser) v1beta1.SeedSecretKeySelector {
 	return v1beta1.SeedSecretKeySelector{Name: cmp.Or(ref.Name, user.Name+"-creds"), Key: cmp.Or(ref.Key, "user.creds")}
 }
 
-// Get returns nil if the Secret does not exist or cannot have that name.
+// Get returns nil if the Secret does not exist, cannot have that name, or is deleted with its namespace.
 func (s *Store) Get(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, nil
 	}
 	var secret corev1.Secret
-	if err := s.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); apierrors.IsNotFound(err) {
+	err := s.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret)
+	if apierrors.IsNotFound(err) || s.IsClosed(ctx, namespace, err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("reading Secret %s: %w", name, err)
 	}
 	return &secret, nil
+}
+
+// IsClosed reports whether a request was refused because the namespace is being deleted, with its Secrets. With
+// watchNamespaces, the controller's RoleBinding can go first.
+func (s *Store) IsClosed(ctx context.Context, namespace string, err error) bool {
+	var found corev1.Namespace
+	return apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) || apierrors.IsForbidden(err) &&
+		s.reader.Get(ctx, client.ObjectKey{Name: namespace}, &found) == nil && found.DeletionTimestamp != nil
 }
 
 // ReadCredentials reads a user's Secret. Malformed content counts as absent. If the Secret does not belong to the user

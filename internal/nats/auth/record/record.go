@@ -45,6 +45,9 @@ type Record struct {
 	Holder string `json:"holder,omitempty"`
 	// Operator is the identity of an account's NATS operator.
 	Operator string `json:"operator,omitempty"`
+	// System is the key of a NATS operator's system account, and SystemOwner stands for its object. See AccountOwner.
+	System      string `json:"system,omitempty"`
+	SystemOwner string `json:"systemOwner,omitempty"`
 	// Revocations are those of an account.
 	Revocations []v1beta1.Revocation `json:"revocations,omitempty"`
 	// Keys are an account's users, or a NATS operator's accounts, by public key.
@@ -202,7 +205,7 @@ func decode(content []byte) (r Record, ok bool) {
 	if err != nil || json.NewDecoder(io.LimitReader(reader, maxDecoded)).Decode(&r) != nil {
 		return Record{}, false
 	}
-	for _, key := range []string{r.PublicKey, r.Operator} {
+	for _, key := range []string{r.PublicKey, r.Operator, r.System} {
 		if key != "" && !nkeys.IsValidPublicKey(key) {
 			return Record{}, false
 		}

@@ -139,7 +139,7 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 			"Secret %s is immutable and out of date. Delete it, and the controller writes it again.", name)
 	}
 	err := s.write(ctx, stored, content)
-	if err != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+	if err != nil && !s.secrets.IsClosed(ctx, owner.GetNamespace(), err) {
 		return fmt.Errorf("writing Secret %s: %w", name, err)
 	}
 	s.cache.Add(owner.GetUID(), next, cacheTTL)

@@ -104,6 +104,14 @@ func (r *Roster) Servers(ctx context.Context) (*Servers, error) {
 	return r.servers, nil
 }
 
+// Lookup returns the JWTs that the servers store for an account. An error makes the result incomplete.
+func (r *Roster) Lookup(ctx context.Context, account string) (stored Stored) {
+	if servers, err := r.Servers(ctx); err == nil {
+		stored, _ = servers.Lookup(ctx, account)
+	}
+	return stored
+}
+
 func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 	conn, err := r.options.Connect(ctx)
 	if err != nil {

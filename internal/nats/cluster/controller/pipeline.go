@@ -164,7 +164,7 @@ func (rc *reconciliation) resolve(ctx context.Context, snap observe.Snapshot) (s
 	connections := links.Observe(ctx, rc.env, snap)
 	rc.report.Links = connections
 	spec.Input = render.Input{
-		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter,
+		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter, StoreCheckImage: rc.StoreCheckImage,
 		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()),
 	}
 	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {

@@ -54,6 +54,8 @@ type Reconciler struct {
 	Namespace string
 	// Exporter is the default Prometheus exporter image.
 	Exporter render.ExporterDefaults
+	// StoreCheckImage is the controller's own image. If it is empty, new servers do not check their volumes.
+	StoreCheckImage string
 	// AllowGatewayWithoutTLS permits unauthenticated gateways.
 	AllowGatewayWithoutTLS bool
 

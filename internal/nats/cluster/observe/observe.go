@@ -416,7 +416,7 @@ func (s Server) Stuck() bool {
 // refused.
 func (s Server) cannotStart() bool {
 	status := s.container()
-	return s.PodRefused() || status != nil && pods.CannotStart(*status)
+	return s.PodRefused() || s.StoreCheckStuck() || status != nil && pods.CannotStart(*status)
 }
 
 // ContainerStart returns the start time of the nats container if it is ready, and zero otherwise. A ready container has

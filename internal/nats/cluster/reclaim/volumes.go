@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 )
 
 // updateVolumes adopts the PVCs that a user hands over, and writes the marker and the records of each server.
@@ -59,6 +60,7 @@ func update(
 	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
 		history.Adopted = history.Version == "" && hasUnknownContent(cluster, server)
 		annotations = describe(snap.Known(), server, history.Version)
+		maps.Copy(annotations, describeStore(server.RefusedStore()))
 		env.Applier.Identity(cluster).Mark(holder)
 	}
 	if adopt {
@@ -114,6 +116,20 @@ func describe(servers observe.Servers, server observe.Server, version string) ma
 		add[v1beta1.AnnotationStandalone] = "true" // whatever spec.replicas is now
 	}
 	return add
+}
+
+// describeStore replaces the annotations of the PVC template with what a Pod found on the volume. They would otherwise
+// block the only spec that can start on it.
+func describeStore(found *storecheck.RefusalError) map[string]string {
+	switch {
+	case found == nil:
+		return nil
+	case found.SystemAccount == "":
+		return map[string]string{v1beta1.AnnotationStandalone: "true"}
+	case found.SystemAccount == storecheck.DefaultAccount:
+		return map[string]string{v1beta1.AnnotationSystemAccount: ""}
+	}
+	return map[string]string{v1beta1.AnnotationSystemAccount: found.SystemAccount}
 }
 
 func hasOnePVC(servers observe.Servers) bool {

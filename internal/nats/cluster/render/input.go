@@ -19,6 +19,8 @@ type Input struct {
 	ControllerNamespace string
 	// Exporter supplies defaults for spec.exporter.image.
 	Exporter ExporterDefaults
+	// StoreCheckImage is the image for AddStoreCheck, or "" if volumes are not checked.
+	StoreCheckImage string
 	// ClientTLS is the certificate for spec.tls, or nil if TLS is off or the certificate is not ready. In the latter
 	// case the revision is incomplete, and the servers' objects must not be written.
 	ClientTLS *Certificate

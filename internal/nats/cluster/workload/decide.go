@@ -106,8 +106,8 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 		return cmp.Or(checkRouteTLS(in, servers), checkMetaGroup(in, servers))
 	}
 	for _, check := range []func(Input, observe.Servers) *Blocker{
-		checkClusterMode, checkSystemAccount, checkSurplusPVCs, checkScaleDown, checkPVCTemplate, checkRetainedPVCs,
-		checkRouteTLS, checkDomain, checkMetaGroup,
+		checkClusterMode, checkSystemAccount, checkRefusedStores, checkSurplusPVCs, checkScaleDown, checkPVCTemplate,
+		checkRetainedPVCs, checkRouteTLS, checkDomain, checkMetaGroup,
 	} {
 		if blocker := check(in, servers); blocker != nil {
 			return blocker

@@ -137,6 +137,7 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 		return nil, step.Fail(snap.Cluster, err)
 	}
 	PreservePVCTemplates(out, snap.Known())
+	addStoreChecks(out, snap.Known(), in.StoreCheckImage)
 	return &out, outcome.Continue()
 }
 

@@ -319,10 +319,10 @@ tests:
       - series: controller_runtime_reconcile_errors_total{namespace="holdfast",
           service="holdfast-nats-cluster-controller"}
         values: 0+1x10 10+0x25
-      - series: holdfast_unrevoked_credentials_total{namespace="holdfast", service="holdfast-garage-garage-operator"}
+      - series: holdfast_unrevoked_credentials{namespace="holdfast", service="holdfast-garage-garage-operator"}
         values: 0+0x10 1+0x25
-      - series: holdfast_unrevoked_credentials_total{namespace="holdfast", service="holdfast-nats-auth-controller"}
-        values: 0+0x35
+      - series: holdfast_unrevoked_credentials{namespace="holdfast", service="holdfast-nats-auth-controller"}
+        values: 1+0x10 0+0x25
     promql_expr_test:
       - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
         eval_time: 35m

@@ -1,0 +1,164 @@
+// Package pending records the keys that could not be revoked, and deletes each record when the servers show that the
+// key is revoked or belongs to a resource again.
+package pending
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+)
+
+const (
+	serverPrefix = "the servers of "
+	sweepTimeout = time.Minute
+)
+
+// A Tracker sends no request while there is no record, except for one at its start.
+type Tracker struct {
+	Records     unrevoked.Recorder
+	Cache, Live client.Reader
+	// Lookup returns the servers' JWTs of an account.
+	Lookup func(ctx context.Context, account string) resolver.Stored
+	// Period is the interval between two sweeps.
+	Period time.Duration
+
+	idle atomic.Bool
+}
+
+// Record reports that the servers of parent may still accept a key of the object id.
+func (t *Tracker) Record(ctx context.Context, id refs.ID, key v1beta1.RevokedKey, parent refs.ID, cause string) error {
+	defer t.idle.Store(false)
+	return t.Records.Record(ctx, unrevoked.Credential{
+		Kind: id.Kind, Namespace: id.Namespace, Name: id.Name, ID: key.PublicKey, IssuedUntil: key.At.Time, Cause: cause,
+		Server: serverPrefix + parent.String(),
+	})
+}
+
+func parentOf(record unrevoked.Credential) (id refs.ID) {
+	var key string
+	id.Kind, key, _ = strings.Cut(strings.TrimPrefix(record.Server, serverPrefix), " ")
+	id.Namespace, id.Name, _ = strings.Cut(key, "/")
+	return id
+}
+
+// Start sweeps until ctx is done.
+func (t *Tracker) Start(ctx context.Context) error {
+	for {
+		if !t.idle.Swap(true) {
+			remaining, err := t.Sweep(ctx)
+			if err != nil && ctx.Err() == nil {
+				log.FromContext(ctx).Error(err, "Cannot review the records of unrevoked keys")
+			}
+			if remaining > 0 || err != nil {
+				t.idle.Store(false)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(t.Period):
+		}
+	}
+}
+
+// Sweep deletes the records that are settled, and returns the number of the others.
+func (t *Tracker) Sweep(ctx context.Context) (remaining int, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
+	defer cancel()
+	records, err := t.Records.List(ctx, t.Live, v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
+	s := sweep{Tracker: t, stored: map[string]resolver.Stored{}}
+	for _, record := range records {
+		if !s.isSettled(ctx, record) {
+			remaining++
+			continue
+		}
+		log.FromContext(ctx).Info("Deleting the record of a key that is revoked or in use again", "publicKey", record.ID)
+		err = errors.Join(err, t.Records.Resolve(ctx, record))
+	}
+	return remaining, err
+}
+
+// A sweep asks the servers once for each account. Whatever it cannot read counts as not settled.
+type sweep struct {
+	*Tracker
+	stored map[string]resolver.Stored
+}
+
+func (s sweep) isSettled(ctx context.Context, record unrevoked.Credential) bool {
+	id := refs.ID{Kind: record.Kind, ObjectKey: client.ObjectKey{Namespace: record.Namespace, Name: record.Name}}
+	parent := parentOf(record)
+	if record.Kind == v1beta1.KindNatsUser {
+		return s.isUserSettled(ctx, record, id, parent)
+	}
+	if view, ok := s.served(ctx, id); ok && view.Status.PublicKey == record.ID && view.Operator() == parent {
+		return view.Object.GetDeletionTimestamp() == nil
+	}
+	return s.isRemoved(ctx, record.ID, parent)
+}
+
+func (s sweep) isUserSettled(ctx context.Context, record unrevoked.Credential, id, parent refs.ID) bool {
+	view, ok := s.served(ctx, parent)
+	if !ok {
+		return false
+	}
+	signed := claims.DecodeAccount(view.JWT, view.Status.PublicKey)
+	if signed == nil {
+		return false
+	}
+	_, byName := signed.Revocations[record.ID]
+	if until := record.IssuedUntil; until.IsZero() && byName ||
+		!until.IsZero() && signed.Revocations.IsRevoked(record.ID, until) {
+		return true
+	}
+	var user v1beta1.NatsUser
+	return s.Cache.Get(ctx, id.ObjectKey, &user) == nil && user.DeletionTimestamp == nil &&
+		user.Status.PublicKey == record.ID && refs.AccountTarget(&user, user.Spec.AccountRef) == parent
+}
+
+// served returns an account, and reports whether it is ready and admitted, and every server has its JWT.
+func (s sweep) served(ctx context.Context, id refs.ID) (refs.Account, bool) {
+	object, operator := refs.EmptyAccount(id.Kind), &v1beta1.NatsOperator{}
+	if s.Cache.Get(ctx, id.ObjectKey, object) != nil ||
+		refs.Resolve(ctx, s.Cache, object, refs.View(object).Operator(), operator) != nil {
+		return refs.Account{}, false
+	}
+	view := refs.View(object).In(operator)
+	return view, view.Is(v1beta1.ConditionReady) && view.JWT != "" &&
+		s.onEveryServer(ctx, view.Status.PublicKey, func(token string) bool { return token == view.JWT })
+}
+
+// isRemoved reports whether the NatsOperator's own servers have deleted or disabled an account.
+func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
+	var operator v1beta1.NatsOperator
+	if s.Cache.Get(ctx, id.ObjectKey, &operator) != nil || !slices.ContainsFunc(operator.Status.DeletedAccounts,
+		func(entry v1beta1.DeletedAccount) bool { return entry.PublicKey == key }) {
+		return false
+	}
+	_, connected := s.served(ctx, refs.SystemAccountOf(&operator))
+	return connected && s.onEveryServer(ctx, key, func(token string) bool {
+		stored := claims.DecodeAccount(token, key)
+		return token == "" || stored != nil && stored.Limits.Conn == 0 && stored.Limits.LeafNodeConn == 0
+	})
+}
+
+func (s sweep) onEveryServer(ctx context.Context, account string, holds func(token string) bool) bool {
+	stored, known := s.stored[account]
+	if !known {
+		stored = s.Lookup(ctx, account)
+		s.stored[account] = stored
+	}
+	return stored.Complete && len(stored.JWTs) > 0 &&
+		!slices.ContainsFunc(stored.JWTs, func(token string) bool { return !holds(token) })
+}

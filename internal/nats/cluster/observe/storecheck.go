@@ -1,0 +1,34 @@
+package observe
+
+import (
+	"cmp"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+)
+
+// storeCheck returns the status of the init container that checks the volume, or the zero value.
+func (s Server) storeCheck() corev1.ContainerStatus {
+	if s.Pod != nil && s.Pod.DeletionTimestamp == nil {
+		for _, status := range s.Pod.Status.InitContainerStatuses {
+			if status.Name == storecheck.Command {
+				return status
+			}
+		}
+	}
+	return corev1.ContainerStatus{}
+}
+
+// StoreCheckStuck reports whether the check of the volume keeps the server from starting.
+func (s Server) StoreCheckStuck() bool { return pods.CannotStart(s.storeCheck()) }
+
+// RefusedStore returns what the Pod found on its volume, if it refuses to start on it.
+func (s Server) RefusedStore() *storecheck.RefusalError {
+	status := s.storeCheck()
+	if exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated); exit != nil && exit.ExitCode != 0 {
+		return storecheck.Parse(exit.Message)
+	}
+	return nil
+}

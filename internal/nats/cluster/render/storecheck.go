@@ -1,0 +1,38 @@
+package render
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+)
+
+// AddStoreCheck adds the init container that runs package storecheck from the controller's image. It comes last,
+// because the user's own may fill the volume. It is not part of the revision.
+func AddStoreCheck(pod *corev1.PodSpec, image string) {
+	nats := containerNamed(*pod, containerNATS).DeepCopy()
+	pod.InitContainers = append(slices.Clone(pod.InitContainers), corev1.Container{
+		Name:  storecheck.Command,
+		Image: image,
+		Args:  []string{storecheck.Command, dirConfig + "/" + ConfigKey},
+		VolumeMounts: []corev1.VolumeMount{
+			{Name: volumeConfig, MountPath: dirConfig, ReadOnly: true},
+			{Name: volumeData, MountPath: dirData, ReadOnly: true},
+		},
+		// The same resources satisfy quotas, and change neither the Pod's total nor its QoS class.
+		Resources:                nats.Resources,
+		SecurityContext:          nats.SecurityContext,
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+	})
+}
+
+// StoreCheckImage returns the image of the init container, or "" if the Pod has none.
+func StoreCheckImage(pod corev1.PodSpec) string {
+	for _, container := range pod.InitContainers {
+		if container.Name == storecheck.Command {
+			return container.Image
+		}
+	}
+	return ""
+}

@@ -1,0 +1,98 @@
+// Package storecheck keeps a clustered nats-server from starting on a JetStream directory whose streams it would
+// delete. It runs in an init container, because a PVC does not show what is on its volume.
+//
+// nats-server stores the meta group under the name of the system account. If that directory is missing, it founds an
+// empty group, and deletes each stream that it loads as an orphan.
+package storecheck
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+const (
+	// Command is the first argument of the controller's program that runs Check, and the name of the init container.
+	Command = "check-store"
+	// DefaultAccount is the system account of a server that is configured with none.
+	DefaultAccount = "$SYS"
+
+	standalone = "the volume has the streams of a standalone server"
+)
+
+// A RefusalError describes the server that wrote a volume.
+type RefusalError struct {
+	// SystemAccount is empty for a standalone server.
+	SystemAccount string
+}
+
+// Error implements error. Parse is its inverse.
+func (e *RefusalError) Error() string {
+	if e.SystemAccount == "" {
+		return standalone + "; restore spec.replicas or bind another volume"
+	}
+	return "the volume has system account " + e.SystemAccount + "; restore it or bind another volume"
+}
+
+var account = regexp.MustCompile(`the volume has system account (\S{1,128});`)
+
+// Parse returns the refusal in the output of the init container, or nil.
+func Parse(output string) *RefusalError {
+	if found := account.FindStringSubmatch(output); found != nil {
+		return &RefusalError{SystemAccount: found[1]}
+	} else if strings.Contains(output, standalone) {
+		return &RefusalError{}
+	}
+	return nil
+}
+
+// Check returns an error unless a server can start with the configuration file. It writes nothing. root is the root
+// directory of the container.
+func Check(root, configFile string) error {
+	text, err := os.ReadFile(filepath.Join(root, configFile))
+	if err != nil {
+		return fmt.Errorf("reading the configuration: %w", err)
+	}
+	var config struct {
+		SystemAccount string    `json:"system_account"`
+		Cluster       *struct{} `json:"cluster"`
+		JetStream     struct {
+			StoreDir string `json:"store_dir"`
+		} `json:"jetstream"`
+	}
+	if err := json.Unmarshal(text, &config); err != nil {
+		slog.Warn("The volume is not checked, because the configuration was edited")
+	} else if config.Cluster != nil && config.JetStream.StoreDir != "" {
+		dir := filepath.Join(root, config.JetStream.StoreDir, "jetstream")
+		return checkStore(dir, cmp.Or(config.SystemAccount, DefaultAccount))
+	}
+	return nil
+}
+
+func checkStore(dir, system string) error {
+	_, err := os.Stat(filepath.Join(dir, system)) // a system account has no streams, so only Raft creates this
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrPermission): // without runAsUser, the two images can have different users
+		slog.Warn("The volume is not checked, because it is unreadable. Set runAsUser in spec.podTemplate")
+		return nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("reading the volume: %w", err)
+	}
+	store := os.DirFS(dir)
+	if groups, _ := fs.Glob(store, "*/_js_"); len(groups) > 0 { // the patterns are valid
+		return &RefusalError{SystemAccount: filepath.Dir(groups[0])}
+	}
+	if streams, _ := fs.Glob(store, "*/streams/*"); len(streams) > 0 {
+		return &RefusalError{}
+	}
+	return nil
+}

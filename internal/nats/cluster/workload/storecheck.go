@@ -1,0 +1,55 @@
+package workload
+
+import (
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+)
+
+// addStoreChecks makes clustered servers check their PVCs before they start.
+func addStoreChecks(out render.Output, servers observe.Servers, image string) {
+	for _, wanted := range out.Servers {
+		spec := &wanted.StatefulSet.Spec
+		if len(out.Servers) == 1 || len(spec.VolumeClaimTemplates) == 0 {
+			return
+		}
+		if image := storeCheckImage(servers.Get(wanted.Name), observe.ImageTag(wanted.StatefulSet), image); image != "" {
+			render.AddStoreCheck(&spec.Template.Spec, image)
+		}
+	}
+}
+
+// storeCheckImage keeps the image that a server has, or its lack of one, so that an upgrade of the controller restarts
+// nothing. A server gets the current image with its next version, or if its own does not work.
+func storeCheckImage(server observe.Server, version, current string) string {
+	switch {
+	case server.StoreCheckStuck():
+	case server.StatefulSet == nil && server.Pod != nil && server.Pod.DeletionTimestamp == nil:
+		return render.StoreCheckImage(server.Pod.Spec)
+	case server.StatefulSet != nil && server.ImageTag() == version:
+		return render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec)
+	}
+	return current
+}
+
+// checkRefusedStores explains why the servers of a new cluster do not start on their volumes. They are recreated when
+// the system account changes. checkClusterMode reports the volume of a standalone server.
+func checkRefusedStores(in Input, servers observe.Servers) *Blocker {
+	for _, server := range servers.Existing() {
+		found := server.RefusedStore()
+		if !in.NeverReady || found == nil || found.SystemAccount == "" {
+			continue
+		}
+		advice := "Restore that account's seeds, or reference a NatsOperatorTrust with it in spec.auth."
+		if found.SystemAccount == storecheck.DefaultAccount {
+			advice = "Remove spec.auth."
+		}
+		return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("The volume of %s was written under system account "+
+			"%s, and a different account would delete every stream. %s %s",
+			server.Name, found.SystemAccount, advice, startEmpty)}
+	}
+	return nil
+}

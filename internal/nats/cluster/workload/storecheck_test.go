@@ -1,0 +1,50 @@
+package workload
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+)
+
+func TestStoreCheckRestartsNoServer(t *testing.T) {
+	running := func(version, image string) func(*observe.Server) {
+		return func(s *observe.Server) {
+			if setVersion(version, s.StatefulSet); image != "" {
+				render.AddStoreCheck(&s.StatefulSet.Spec.Template.Spec, image)
+			}
+			s.Pod = &corev1.Pod{Spec: s.StatefulSet.Spec.Template.Spec}
+		}
+	}
+	unpullable := func(s *observe.Server) {
+		s.Pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{
+			Name:  storecheck.Command,
+			State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}},
+		}}
+	}
+	for name, tc := range map[string]struct {
+		server   observe.Server
+		replicas int
+		want     string
+	}{
+		"new server":         {server(0, bare), 3, "new"},
+		"standalone":         {server(0, bare), 1, ""},
+		"without a check":    {server(0, running("2.15.3", "")), 3, ""},
+		"with an older one":  {server(0, running("2.15.3", "old")), 3, "old"},
+		"only a Pod is left": {server(0, running("2.15.3", "old"), bare), 3, "old"},
+		"another version":    {server(0, running("2.15.2", "old")), 3, "new"},
+		"image is gone":      {server(0, running("2.15.3", "old"), unpullable), 3, "new"},
+	} {
+		out := rendered(tc.replicas)
+		for _, wanted := range out.Servers {
+			setVersion("2.15.3", wanted.StatefulSet)
+		}
+		addStoreChecks(out, observe.Servers{tc.server}, "new")
+		if got := render.StoreCheckImage(out.Servers[0].StatefulSet.Spec.Template.Spec); got != tc.want {
+			t.Errorf("%s: got image %q, want %q", name, got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+//go:build integration
+
+package natssys
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func inDir(server *realnats.Server, name string) string {
+	return filepath.Join(filepath.Dir(server.Log()), name)
+}
+
+func check(server *realnats.Server) error { return storecheck.Check("/", inDir(server, "nats.conf")) }
+
+// stopWithStream stores one message on every server, and kills them.
+func (p peers) stopWithStream() {
+	p.Helper()
+	g := gomega.NewWithT(p.T)
+	_, conn := p.account("orders")
+	js, err := jetstream.New(conn)
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	p.eventually("the stream exists", func() bool {
+		_, err := realnats.CreateStream(p.Context(), js, jetstream.StreamConfig{Name: "S", Replicas: len(p.servers)})
+		return err == nil
+	})
+	g.Expect(js.Publish(p.Context(), "S", nil)).Error().NotTo(gomega.HaveOccurred())
+	p.eventually("every server has the stream", func() bool { return p.storedStreams() == len(p.servers) })
+	for _, server := range p.servers {
+		g.Expect(server.Kill()).To(gomega.Succeed())
+		g.Expect(check(server)).To(gomega.Succeed())
+	}
+}
+
+func (p peers) storedStreams() (count int) {
+	for _, server := range p.servers {
+		found, _ := filepath.Glob(inDir(server, "jetstream/jetstream/*/streams/S/meta.inf"))
+		count += len(found)
+	}
+	return count
+}
+
+func TestAnotherSystemAccountIsRefusedBecauseItDeletesStreams(t *testing.T) {
+	t.Parallel()
+	p, g := start(t, 3), gomega.NewWithT(t)
+	p.stopWithStream()
+	old := p.operator.System.Key
+	p.operator.System = p.operator.Account("SYS", nil)
+	p.operator.Sign("main")
+	for _, server := range p.servers {
+		maps.Copy(server.Config, p.operator.Settings(inDir(server, "resolver")))
+		g.Expect(server.Write(server.Config)).To(gomega.Succeed())
+		g.Expect(check(server)).To(gomega.Equal(&storecheck.RefusalError{SystemAccount: old}))
+	}
+	t.Run("without the check", func(t *testing.T) {
+		tier.FullOnly(t) // the servers look for orphans after 30 seconds
+		for _, server := range p.servers {
+			gomega.NewWithT(t).Expect(server.Start()).To(gomega.Succeed())
+		}
+		gomega.NewWithT(t).Eventually(p.storedStreams).WithTimeout(2 * timeout).Should(gomega.BeZero())
+	})
+}
+
+func TestStandaloneVolumeIsRefusedInACluster(t *testing.T) {
+	t.Parallel()
+	p, g := start(t, 1), gomega.NewWithT(t)
+	p.dial()
+	p.stopWithStream()
+	server := p.servers[0]
+	server.Config["cluster"] = map[string]any{"name": "demo"}
+	err := errors.Join(server.Write(server.Config), check(server))
+	g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("standalone")))
+}
