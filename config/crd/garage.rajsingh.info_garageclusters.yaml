@@ -67,8 +67,8 @@ spec:
             type: object
           spec:
             description: |-
-              spec is the desired state. It is frozen during a drain, and layout settings are frozen while a Pod is being
-              replaced.
+              spec is the desired state. A change that is made during a drain or a Pod replacement waits for it to end, except
+              that a node that is down restarts with the new settings at once.
             properties:
               admin:
                 description: admin configures the Admin API, which is always enabled.
@@ -1740,7 +1740,7 @@ spec:
                   suspended:
                     description: |-
                       suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
-                      Mutable, except on a GarageCluster during a drain.
+                      Mutable.
                     type: boolean
                 type: object
               monitoring:
@@ -5551,8 +5551,9 @@ spec:
                     permanently lost.
                   properties:
                     garageNodeName:
-                      description: garageNodeName is the name of the GarageNode that
-                        had this ID. A replacement can have the same name.
+                      description: |-
+                        garageNodeName is the name of the GarageNode that had this ID, or the start of the ID if that is unknown. A
+                        replacement can have the same name.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -5630,6 +5631,66 @@ spec:
                 maxLength: 63
                 minLength: 1
                 type: string
+              readyMembership:
+                description: |-
+                  readyMembership is the storage.replicas and the pool selectors with which the cluster was last Ready. An edit
+                  that returns to them is admitted even if the cluster is unhealthy.
+                properties:
+                  nodeLocalPools:
+                    description: nodeLocalPools are the pools and their selectors.
+                    items:
+                      description: PoolMembership is the selector of one node-local
+                        pool.
+                      properties:
+                        name:
+                          description: name is the name of the pool.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        selector:
+                          description: selector is the pool's selector.
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      required:
+                      - name
+                      - selector
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  replicas:
+                    description: replicas is the value of spec.storage.replicas.
+                    format: int32
+                    minimum: 0
+                    type: integer
+                required:
+                - replicas
+                type: object
               readyReplicas:
                 description: readyReplicas is the number of nodes that have a known
                   ID, are connected and have a layout role.
@@ -6431,46 +6492,29 @@ spec:
         - message: name must start with a letter and contain no dots, because it is
             used as a Service name
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$')
-        - message: spec cannot change during a drain; wait until status.storageDrain
-            is cleared, or cancel the drain by raising storage.replicas to the node's
-            ordinal plus one, by selecting its Node for its pool again, or by removing
-            its garage.rajsingh.info/drain annotation
-          rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec
-            == oldSelf.spec || (has(oldSelf.spec.remoteClusters) && has(self.spec.remoteClusters)
-            && (self.spec.remoteClusters != oldSelf.spec.remoteClusters || has(self.spec.deletionPolicy)
-            && !(has(oldSelf.spec.deletionPolicy) && self.spec.deletionPolicy == oldSelf.spec.deletionPolicy))
-            && self.spec.remoteClusters.exists(r, r.zone != self.spec.zone) && self.spec.storage.replicas
-            == oldSelf.spec.storage.replicas) || (has(self.spec.storage) && has(self.spec.storage.nodeLocalPools)
-            && self.spec.storage.replicas == oldSelf.spec.storage.replicas && (!has(oldSelf.spec.storage.nodeLocalPools)
-            || self.spec.storage.nodeLocalPools != oldSelf.spec.storage.nodeLocalPools))
-            || (has(self.spec.storage) && self.spec.storage.replicas > oldSelf.spec.storage.replicas
-            && oldSelf.status.storageDrain.garageNodeName.matches(''-storage-[0-9]{1,2}$'')
-            && int(oldSelf.status.storageDrain.garageNodeName.substring(oldSelf.status.storageDrain.garageNodeName.lastIndexOf(''-'')
-            + 1)) == self.spec.storage.replicas - 1)'
-        - message: storage.replicas, storage.capacityReservePercent, zone, defaultNodeTags,
-            zone redundancy and layoutPolicy cannot change while a Pod is being replaced;
-            wait until status.storageRollout is cleared, or fix the image or configuration
-            if the rollout is stuck
-          rule: '!has(self.spec.storage) || !(has(oldSelf.status) && has(oldSelf.status.storageRollout))
-            || ((self.spec.storage.replicas == oldSelf.spec.storage.replicas || has(oldSelf.status.storageDrain))
-            && (has(self.spec.layoutPolicy) ? [self.spec.layoutPolicy] : []) == (has(oldSelf.spec.layoutPolicy)
-            ? [oldSelf.spec.layoutPolicy] : []) && (has(self.spec.zone) ? [self.spec.zone]
-            : []) == (has(oldSelf.spec.zone) ? [oldSelf.spec.zone] : []) && (has(self.spec.defaultNodeTags)
-            ? [self.spec.defaultNodeTags] : []) == (has(oldSelf.spec.defaultNodeTags)
-            ? [oldSelf.spec.defaultNodeTags] : []) && (has(self.spec.replication.zoneRedundancyMode)
-            ? [self.spec.replication.zoneRedundancyMode] : []) == (has(oldSelf.spec.replication.zoneRedundancyMode)
-            ? [oldSelf.spec.replication.zoneRedundancyMode] : []) && (has(self.spec.replication.zoneRedundancyMinZones)
-            ? [self.spec.replication.zoneRedundancyMinZones] : []) == (has(oldSelf.spec.replication.zoneRedundancyMinZones)
-            ? [oldSelf.spec.replication.zoneRedundancyMinZones] : []) && (has(self.spec.storage.layoutPolicy)
-            ? [self.spec.storage.layoutPolicy] : []) == (has(oldSelf.spec.storage.layoutPolicy)
-            ? [oldSelf.spec.storage.layoutPolicy] : []) && (has(self.spec.storage.capacityReservePercent)
-            ? [self.spec.storage.capacityReservePercent] : []) == (has(oldSelf.spec.storage.capacityReservePercent)
-            ? [oldSelf.spec.storage.capacityReservePercent] : []))'
+        - message: during a drain, a cluster cannot be suspended, join or leave a
+            federation, or change its consistencyMode or layoutPolicy; wait until
+            status.storageDrain is cleared, or cancel the drain by restoring storage.replicas,
+            by selecting the Node for its pool again, or by removing the garage.rajsingh.info/drain
+            annotation
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec.replication.consistencyMode
+            == oldSelf.spec.replication.consistencyMode && (has(self.spec.storage)
+            && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
+            : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.layoutPolicy)
+            ? oldSelf.spec.storage.layoutPolicy : oldSelf.spec.layoutPolicy) && (has(self.spec.remoteClusters)
+            && has(self.spec.zone) && self.spec.remoteClusters.exists(r, r.zone !=
+            self.spec.zone)) == (has(oldSelf.spec.remoteClusters) && has(oldSelf.spec.zone)
+            && oldSelf.spec.remoteClusters.exists(r, r.zone != oldSelf.spec.zone))
+            && (!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended)
+            && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance)
+            && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended))'
         - message: storage.replicas can decrease only when StorageRolloutReady is
             True, status.health.healthy is true and replication.consistencyMode is
-            consistent
+            consistent, unless it returns to status.readyMembership.replicas
           rule: '!has(self.spec.storage) || self.spec.storage.replicas >= oldSelf.spec.storage.replicas
-            || !has(oldSelf.status) || !has(oldSelf.status.layoutVersion) || (self.spec.replication.consistencyMode
+            || !has(oldSelf.status) || !has(oldSelf.status.layoutVersion) || has(oldSelf.status.storageDrain)
+            || has(oldSelf.status.readyMembership) && self.spec.storage.replicas >=
+            oldSelf.status.readyMembership.replicas || (self.spec.replication.consistencyMode
             == ''consistent'' && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,
             c.type == ''StorageRolloutReady'' && c.status == ''True'') && has(oldSelf.status.health)
             && has(oldSelf.status.health.healthy) && oldSelf.status.health.healthy)'

@@ -84,6 +84,10 @@ type GarageClusterStatus struct {
 	// deleted or its role is restored.
 	// +optional
 	StorageDrain StorageDrain `json:"storageDrain,omitzero"`
+	// readyMembership is the storage.replicas and the pool selectors with which the cluster was last Ready. An edit
+	// that returns to them is admitted even if the cluster is unhealthy.
+	// +optional
+	ReadyMembership Membership `json:"readyMembership,omitzero"`
 	// replicationFactor is the factor that the nodes are configured with. It is set with the first layout, and follows
 	// spec.replication.factor only through a migration.
 	// +optional
@@ -410,4 +414,30 @@ type LastOperation struct {
 	// consumed reports whether the annotation has been removed. After that, an identical annotation is a new request.
 	// +optional
 	Consumed *bool `json:"consumed,omitempty"`
+}
+
+// Membership is the part of the spec that determines which storage nodes the operator creates.
+type Membership struct {
+	// replicas is the value of spec.storage.replicas.
+	// +required
+	// +kubebuilder:validation:Minimum=0
+	Replicas *int32 `json:"replicas,omitempty"`
+	// nodeLocalPools are the pools and their selectors.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=32
+	NodeLocalPools []PoolMembership `json:"nodeLocalPools,omitempty"`
+}
+
+// PoolMembership is the selector of one node-local pool.
+type PoolMembership struct {
+	// name is the name of the pool.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name,omitempty"`
+	// selector is the pool's selector.
+	// +required
+	Selector *metav1.LabelSelector `json:"selector,omitempty"`
 }

@@ -94,7 +94,7 @@ type Logging struct {
 // +kubebuilder:validation:MinProperties=1
 type Maintenance struct {
 	// suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
-	// Mutable, except on a GarageCluster during a drain.
+	// Mutable.
 	// +optional
 	Suspended *bool `json:"suspended,omitempty"`
 }

@@ -6,10 +6,10 @@ const (
 	// node permanently lost. It cannot be withdrawn once the operator has accepted it.
 	AnnotationAcknowledgeLostSource = "garage.rajsingh.info/acknowledge-lost-source"
 	// AnnotationLostSourceRefused marks a GarageNode that was running after it was declared lost. The operator does not
-	// accept that declaration during a later outage.
+	// accept that declaration during a later outage. On a GarageCluster, its value is the node ID of the refused role.
 	AnnotationLostSourceRefused = "garage.rajsingh.info/lost-source-refused"
 	// AnnotationRemoveLostRole on a GarageNode, set to its node ID, lets the operator remove the layout role of a node
-	// that is acknowledged as lost.
+	// that is acknowledged as lost. On a GarageCluster, it declares a role without a GarageNode lost, and removes it.
 	AnnotationRemoveLostRole = "garage.rajsingh.info/remove-lost-role"
 	// AnnotationAcknowledgeLostData on a GarageNode, set to its node ID, lets the node continue on an empty data
 	// volume. The operator removes it when the blocks are restored.
@@ -80,7 +80,8 @@ type LostNode struct {
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	NodeID string `json:"nodeId,omitempty"`
-	// garageNodeName is the name of the GarageNode that had this ID. A replacement can have the same name.
+	// garageNodeName is the name of the GarageNode that had this ID, or the start of the ID if that is unknown. A
+	// replacement can have the same name.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253

@@ -26,7 +26,7 @@ func TestGarageFederationRules(t *testing.T) {
 	testEdits(t, garage, "x", map[string]edit{
 		"remove a site during a drain": {sitesIn("b", "c"), sitesIn("b"), ""},
 		"remove the last remote site":  {sitesIn("a", "b"), sitesIn("a"), drainFreezes},
-		"change another field":         {sitesIn("b"), and(sitesIn("b"), fields{"image": "x:v2.4.1"}), drainFreezes},
+		"change another field":         {sitesIn("b"), and(sitesIn("b"), fields{"image": "x:v2.4.1"}), ""},
 	}, drainingStatus("mine"))
 }
 

@@ -15,9 +15,7 @@ import (
 )
 
 const (
-	drainFreezes   = "spec cannot change during a drain"
-	rolloutFreezes = "storage.replicas, storage.capacityReservePercent, zone, defaultNodeTags, zone " +
-		"redundancy and layoutPolicy cannot change while a Pod is being replaced"
+	drainFreezes         = "during a drain, a cluster cannot be suspended"
 	scaleDownNeedsHealth = "storage.replicas can decrease only when StorageRolloutReady is True, " +
 		"status.health.healthy is true and replication.consistencyMode is consistent"
 )
@@ -71,56 +69,48 @@ func TestGarageFrozen(t *testing.T) {
 	e := start(t)
 	ns := e.Namespace(t)
 	n := 0
+	failing := at(fields{
+		"conditions": rolledOut("False"), "health": health(false), "readyMembership": map[string]any{"replicas": int64(2)},
+	})
+	migrating := at(fields{"factorMigration": map[string]any{
+		"phase": "Verifying", "fromFactor": int64(2), "toFactor": int64(3), "phaseStartedAt": "2030-01-01T00:00:00Z",
+	}})
 	for name, c := range map[string]struct {
 		status, from, to fields
 		wantErr          string
 	}{
-		"drain: change image": {drainingStatus("x-storage-3"), nil, fields{"image": "x:v2.4.1"}, drainFreezes},
-		"drain: add toleration": {
-			drainingStatus("x-storage-3"), nil,
-			fields{"storage.tolerations": []any{map[string]any{"key": "a", "operator": "Exists"}}}, drainFreezes,
+		"drain: repair a member": {
+			drainingStatus("x-storage-3"), nil, fields{
+				"image": "x:v2.4.1", "storage.resources.limits.memory": "2Gi", "storage.data.size": "200Gi",
+				"layoutManagement.drain.unverifiedPeersPolicy": "AssumeConsistent",
+			}, "",
 		},
-		"drain: suspend":   {drainingStatus("x-storage-3"), nil, fields{"maintenance.suspended": true}, drainFreezes},
-		"drain: no change": {drainingStatus("x-storage-3"), nil, nil, ""},
-		"drain: cancel":    {drainingStatus("x-storage-3"), nil, fields{"storage.replicas": int64(4)}, ""},
-		"drain: scale past the drained node": {
-			drainingStatus("x-storage-3"), nil, fields{"storage.replicas": int64(5)}, drainFreezes,
+		"drain: suspend": {drainingStatus("x-storage-3"), nil, fields{"maintenance.suspended": true}, drainFreezes},
+		"drain: resume":  {drainingStatus("x-storage-3"), fields{"maintenance.suspended": true}, nil, ""},
+		"drain: change consistency mode": {
+			drainingStatus("x-storage-3"), nil, fields{"replication.consistencyMode": "degraded"}, drainFreezes,
 		},
-		"drain: scale down": {drainingStatus("x-storage-3"), nil, fields{"storage.replicas": int64(2)}, drainFreezes},
-		"drain of lower ordinal: scale down": {
-			drainingStatus("x-storage-1"), nil, fields{"storage.replicas": int64(2)}, drainFreezes,
+		"drain: switch to Manual": {drainingStatus("x-storage-3"), nil, fields{"layoutPolicy": "Manual"}, drainFreezes},
+		"drain: switch storage to Manual": {
+			drainingStatus("x-storage-3"), nil, fields{"storage.layoutPolicy": "Manual"}, drainFreezes,
 		},
-		"drain of user node: scale up": {drainingStatus("mine"), nil, fields{"storage.replicas": int64(4)}, drainFreezes},
-		"drain and rollout: cancel": {
-			and(drainingStatus("x-storage-3"), rollingStatus()), nil, fields{"storage.replicas": int64(4)}, "",
+		"drain: cancel":                     {drainingStatus("x-storage-3"), nil, fields{"storage.replicas": int64(4)}, ""},
+		"drain: revert a larger scale-down": {drainingStatus("x-storage-3"), nil, fields{"storage.replicas": int64(5)}, ""},
+		"drain: revert the cancellation": {
+			and(drainingStatus("x-storage-2"), fields{"health": health(false)}),
+			nil, fields{"storage.replicas": int64(2)}, "",
 		},
-		"drain and rollout: change image": {
-			and(drainingStatus("x-storage-3"), rollingStatus()), nil, fields{"image": "x:v2.4.1"}, drainFreezes,
-		},
-		"rollout: change image":            {rollingStatus(), nil, fields{"image": "x:v2.4.1"}, ""},
-		"rollout: expand volumes":          {rollingStatus(), nil, fields{"storage.data.size": "200Gi"}, ""},
-		"rollout: suspend":                 {rollingStatus(), nil, fields{"maintenance.suspended": true}, ""},
-		"rollout: change consistency mode": {rollingStatus(), nil, fields{"replication.consistencyMode": "degraded"}, ""},
-		"rollout: scale up":                {rollingStatus(), nil, fields{"storage.replicas": int64(4)}, rolloutFreezes},
-		"rollout: scale down":              {rollingStatus(), nil, fields{"storage.replicas": int64(2)}, rolloutFreezes},
-		"rollout: change zone":             {rollingStatus(), nil, fields{"zone": "b"}, rolloutFreezes},
-		"rollout: remove zone":             {rollingStatus(), nil, fields{"zone": nil}, rolloutFreezes},
-		"rollout: add tags":                {rollingStatus(), nil, fields{"defaultNodeTags": []any{"t"}}, rolloutFreezes},
-		"rollout: reserve capacity": {
-			rollingStatus(), nil, fields{"storage.capacityReservePercent": int64(1)}, rolloutFreezes,
-		},
-		"rollout: change zone redundancy": {
-			rollingStatus(), nil, fields{"replication.zoneRedundancyMode": "Maximum"}, rolloutFreezes,
-		},
-		"rollout: change minimum zones": {
+		"rollout: revert an image together with layout settings": {
 			rollingStatus(), fields{
-				"replication.zoneRedundancyMode": "AtLeast", "replication.zoneRedundancyMinZones": int64(1),
-			}, fields{"replication.zoneRedundancyMode": "AtLeast", "replication.zoneRedundancyMinZones": int64(2)},
-			rolloutFreezes,
+				"image": "x:typo", "zone": "b", "defaultNodeTags": []any{"t"}, "storage.capacityReservePercent": int64(1),
+				"replication.zoneRedundancyMode": "Maximum",
+			}, nil, "",
 		},
-		"rollout: switch to Manual": {rollingStatus(), nil, fields{"layoutPolicy": "Manual"}, rolloutFreezes},
-		"rollout: switch storage to Manual": {
-			rollingStatus(), nil, fields{"storage.layoutPolicy": "Manual"}, rolloutFreezes,
+		"rollout: scale up":                {rollingStatus(), nil, fields{"storage.replicas": int64(4)}, ""},
+		"revert a failed scale-up":         {failing, nil, fields{"storage.replicas": int64(2)}, ""},
+		"scale down further than a revert": {failing, nil, fields{"storage.replicas": int64(1)}, scaleDownNeedsHealth},
+		"migration: repair a member": {
+			migrating, nil, fields{"storage.resources.limits.memory": "2Gi", "storage.data.size": "200Gi"}, "",
 		},
 		"scale down when healthy":        {at(nil), nil, fields{"storage.replicas": int64(2)}, ""},
 		"scale down before first layout": {fields{"phase": "Pending"}, nil, fields{"storage.replicas": int64(2)}, ""},
@@ -153,8 +143,8 @@ func TestGarageFrozen(t *testing.T) {
 	}
 	t.Run("by the scale subresource", func(t *testing.T) {
 		object := garage(ns, "x", fields{"storage.replicas": int64(3)})
-		withStatus(t, e, object, drainingStatus("x-storage-3"))
-		for replicas, wantErr := range map[int32]string{4: "", 5: drainFreezes, 2: drainFreezes} {
+		withStatus(t, e, object, failing)
+		for replicas, wantErr := range map[int32]string{4: "", 2: "", 1: scaleDownNeedsHealth} {
 			scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: replicas}}
 			checkValidation(t, e.Client.SubResource("scale").Update(t.Context(), object.DeepCopy(),
 				client.WithSubResourceBody(scale), client.DryRunAll), wantErr)

@@ -5,6 +5,7 @@ package crd
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,6 +60,11 @@ func longest(t *testing.T, path string, schema map[string]any) any {
 	t.Helper()
 	if schema["x-kubernetes-int-or-string"] == true { // a quantity, which the API server writes in the shortest way
 		return "9223372036854775807"
+	}
+	if path == ".status.readyMembership.nodeLocalPools[].selector" { // as large as in the spec: 32 pools name 256 Nodes
+		return metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{
+			Key: "kubernetes.io/hostname", Operator: "In", Values: slices.Repeat([]string{strings.Repeat("x", 63)}, 8),
+		}}}
 	}
 	switch schema["type"] {
 	case "object":

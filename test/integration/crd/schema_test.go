@@ -52,7 +52,7 @@ var embedded = map[string][]string{
 		podFields(".spec.storage"), podFields(".spec.gateway"), podFields(poolPath+".podTemplate")),
 		".spec.gateway.metadata.selector.", ".spec.gateway.readinessProbe.",
 		poolPath+".selector.", ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
-		".spec.storage.data.selector.",
+		".spec.storage.data.selector.", ".status.readyMembership.nodeLocalPools[].selector.",
 		".spec.storage.data.paths[].volume.selector."),
 	garageGrantFile: {".spec.from[].namespaceSelector."},
 	nodeFile: append(podFields(".spec"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",

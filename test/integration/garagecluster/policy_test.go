@@ -102,7 +102,7 @@ func TestDeletePolicy(t *testing.T) {
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
 }
 
-// The policy restricts which fields may change during a scale-down or a drain.
+// The policy restricts which fields may change together with a scale-down.
 func TestUpdatePolicy(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t)
@@ -135,6 +135,9 @@ func TestUpdatePolicy(t *testing.T) {
 			StartedAt: new(metav1.Now()), Step: "MovingMetadata",
 			Role: v1beta2.DrainedRole{Zone: "a", Capacity: resource.NewQuantity(1024, resource.BinarySI)},
 		}
+	})
+	failedScaleUp := is(func(status *v1beta2.GarageClusterStatus) {
+		status.Conditions[0].Status, status.ReadyMembership.Replicas = metav1.ConditionFalse, new(int32(4))
 	})
 	siteB := func(nodes int32) func() {
 		return is(func(status *v1beta2.GarageClusterStatus) {
@@ -172,7 +175,8 @@ func TestUpdatePolicy(t *testing.T) {
 		{siteB(0), "unused zone", 5, zone, ""},
 		{behind, "more", 6, zone, ""},
 		{draining, "cancelled", 6, nil, ""},
-		{draining, "cancelled, in another zone", 6, zone, "spec.zone cannot change while garage-storage-5 is draining"},
+		{draining, "cancelled, in another zone", 6, zone, ""},
+		{failedScaleUp, "reverted with its other changes", 4, zone, ""},
 	} {
 		c.is()
 		switch err := edit(c.replicas, c.others); {

@@ -59,6 +59,12 @@ func (l *drainFixture) followAdvice(reason string) {
 		l.Logf("%s: %s", reason, condition.Message)
 		words = strings.Fields(command)
 	}).Should(gomega.Succeed())
+	l.kubectl(words)
+}
+
+// kubectl carries out an annotate or delete command.
+func (l *fixture) kubectl(words []string) {
+	l.Helper()
 	object := map[string]client.Object{
 		"garagecluster": &v1beta2.GarageCluster{}, "garagenode": &v1beta1.GarageNode{},
 		"pvc": &corev1.PersistentVolumeClaim{},

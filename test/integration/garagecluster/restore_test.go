@@ -3,6 +3,7 @@
 package garagecluster
 
 import (
+	"crypto/rand"
 	"regexp"
 	"slices"
 	"strings"
@@ -444,6 +445,71 @@ func TestLostNodeStaysFencedAfterRecreation(t *testing.T) {
 		Should(gomega.ConsistOf(gomega.And(gomega.HaveField("NodeID", id),
 			gomega.HaveField("Step", v1beta2.RecoveryWaitingForRoleRemoval))))
 	l.Expect(l.podUIDs()).To(gomega.And(gomega.HaveLen(2), gomega.Not(gomega.HaveKey(render.PodName(node)))))
+}
+
+// The test knows nothing about the procedure. It runs each command that the status prints, once.
+func TestRecreatedClusterReplacesAMissingNode(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const metadata, data = "metadata-garage-storage-2-0", "data-garage-storage-2-0"
+	for name, c := range map[string]struct {
+		missing       []string
+		withoutRecord bool
+	}{
+		"both PVCs":               {missing: []string{metadata, data}},
+		"metadata PVC":            {missing: []string{metadata}},
+		"metadata PVC and record": {missing: []string{metadata}, withoutRecord: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, _ := startRecoveries(t, 3, 3)
+			l.usePolicy("garage-storage-2")
+			blocks, before := len(l.replicaCounts()), l.identities()
+			l.deleteAndWait(l.getCluster(l))
+			l.waitDeleted("token")
+			for _, pvc := range c.missing {
+				l.deleteAndWait(new(l.pvcs()[pvc]))
+			}
+			if c.withoutRecord {
+				l.Expect(l.mergePatch(new(l.pvcs()[data]),
+					"metadata: {annotations: {"+v1beta2.AnnotationDiskSettings+": null}}")).To(gomega.Succeed())
+			}
+			l.cluster.Finalizers = nil
+			l.restore(l.cluster)
+			createBucket := func() error {
+				_, err := realgarage.NewBucket(t.Context(), l.server(0), strings.ToLower(rand.Text()))
+				return err
+			}
+			l.Eventually(createBucket).Should(gomega.Succeed())
+			l.Eventually(l.reportsLoss(v1beta2.ReasonMetadataVolumeLost)).Should(gomega.Succeed())
+			l.Expect(createBucket()).To(gomega.Succeed())
+
+			l.followStatus()
+			l.Expect(l.cluster.Status.LayoutHistory.Versions).To(gomega.HaveEach(
+				gomega.HaveField("StorageNodes", gomega.HaveValue(gomega.BeEquivalentTo(3)))))
+			l.Expect(l.cluster.Status.LostNodes).To(gomega.ConsistOf(gomega.HaveField("NodeID", before["garage-storage-2"])))
+			l.Expect(l.replicaCounts()).To(gomega.And(gomega.HaveLen(blocks), gomega.HaveEach(3)))
+			l.expectRebuilt()
+		})
+	}
+}
+
+// followStatus runs the commands in StorageRecoveryReady until the cluster has recovered.
+func (l *drainFixture) followStatus() {
+	l.Helper()
+	var done []string
+	l.Eventually(func(g gomega.Gomega) {
+		if found := meta.FindStatusCondition(l.getCluster(g).Status.Conditions,
+			v1beta2.ConditionStorageRecoveryReady); found != nil {
+			_, command, offered := strings.Cut(found.Message, "kubectl -n "+l.namespace+" ")
+			if offered && !slices.Contains(done, command) {
+				l.Logf("%s: %s", found.Reason, found.Message)
+				l.kubectl(strings.Fields(command))
+				done = append(done, command)
+			}
+		}
+		l.recovered(g)
+	}).Should(gomega.Succeed())
 }
 
 // The new source has no cycle annotation, so the replacement is drained. It has a role, and may have data of its own.

@@ -161,12 +161,42 @@ func TestPolicySeparatesMembershipChanges(t *testing.T) {
 	}
 	f.must(reselect(func(s *spec) { s.Storage.NodeLocalPools = append(s.Storage.NodeLocalPools, f.pool("c")) }))
 	f.must(reselect(func(s *spec) { s.Storage.NodeLocalPools = nil }))
+	replaceBy := func(change func(*v1beta2.NodeLocalPoolSpec)) error {
+		pool := f.pool("c")
+		change(&pool)
+		return reselect(func(s *spec) { s.Storage.NodeLocalPools[0] = pool })
+	}
+	f.must(replaceBy(func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a/data2" }))
+	for name, overlap := range map[string]func(*v1beta2.NodeLocalPoolSpec){
+		"same data":    func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a/data" },
+		"subdirectory": func(pool *v1beta2.NodeLocalPoolSpec) { pool.Metadata.HostPath = "/mnt/a/data/meta" },
+		"parent":       func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a" },
+		"some Nodes":   func(pool *v1beta2.NodeLocalPoolSpec) { pool.Selector.MatchLabels[f.namespace+"-a"] = "true" },
+	} {
+		f.Expect(replaceBy(overlap)).To(gomega.MatchError(gomega.ContainSubstring("overlapping")), name)
+	}
 
 	f.cluster.Status.Health.Healthy = new(false)
 	f.must(f.client.Status().Update(t.Context(), f.cluster))
 	f.Expect(reselect(func(s *spec) { s.Storage.NodeLocalPools = nil })).
 		To(gomega.MatchError(gomega.ContainSubstring("status.health.healthy")))
+	f.Expect(reselect(func(*spec) {})).To(gomega.MatchError(gomega.ContainSubstring("status.health.healthy")))
+	f.cluster.Status.LostNodes = []v1beta2.LostNode{
+		{NodeID: f.garage.ID(2), GarageNodeName: "lost", Step: v1beta2.RecoveryWaitingForReplacement},
+	}
+	f.must(f.client.Status().Update(t.Context(), f.cluster))
+	f.cluster.Spec.Storage.NodeLocalPools[0].Selector = f.pool("b").Selector
+	f.cluster.Spec.Storage.NodeLocalPools = append(f.cluster.Spec.Storage.NodeLocalPools, f.pool("c"))
+	f.must(f.client.Update(t.Context(), f.cluster))
+	f.cluster.Status.LostNodes = nil
+	f.must(f.client.Status().Update(t.Context(), f.cluster))
 	f.cluster.Spec.Image = "other"
 	f.must(f.client.Update(t.Context(), f.cluster))
-	f.Expect(reselect(func(*spec) {})).To(gomega.MatchError(gomega.ContainSubstring("has rolled out")))
+	f.Expect(reselect(func(s *spec) { s.Storage.NodeLocalPools[0].Selector = f.pool("d").Selector })).
+		To(gomega.MatchError(gomega.ContainSubstring("has rolled out")))
+
+	t.Log("all of these edits are reverted at once, although the cluster is unhealthy")
+	f.must(reselect(func(s *spec) {
+		s.Image, s.Storage.NodeLocalPools = "", []v1beta2.NodeLocalPoolSpec{f.pool(poolName)}
+	}))
 }

@@ -4,17 +4,21 @@ package garagepools
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -95,4 +99,97 @@ func TestStaleDeclarationOfLossIsRefused(t *testing.T) {
 		delete(node.Annotations, v1beta2.AnnotationLostSourceRefused)
 	})
 	f.until("the acceptance", func() bool { return len(f.cluster.Status.LostNodes) == 1 })
+}
+
+// Neither finishing nor cancelling the drain is possible without the member.
+func TestMemoryIsRaisedDuringADrain(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.selectHosts(poolName, true, 3)
+	f.bootstrap()
+	env.Policy(t, f.client, f.namespace, "garage.rajsingh.info_garagecluster-update.yaml")
+	f.Eventually(func() error {
+		next := f.cluster.DeepCopy()
+		next.Spec.Storage.NodeLocalPools[0].Name = "b"
+		return f.client.Update(t.Context(), next, client.DryRunAll)
+	}).Should(gomega.MatchError(gomega.ContainSubstring("cannot be renamed")))
+	f.selectHosts(poolName, false, 3)
+	f.until("the removal of the role", func() bool { return f.cluster.Status.StorageDrain.QuietSince != nil })
+	podOf := func(host int) corev1.Pod {
+		pods := f.pods()
+		return pods[slices.IndexFunc(pods, func(pod corev1.Pod) bool {
+			return steadystate.TargetNode(&pod) == f.hosts[host]
+		})]
+	}
+	killed, serving := podOf(0), podOf(1)
+	f.garage.Stop(0)
+	killed.Status.Conditions = nil
+	f.must(f.client.Status().Update(t.Context(), &killed))
+	f.rounds(5)
+	f.Expect(podOf(0).UID).To(gomega.Equal(killed.UID))
+
+	pool, limits := f.pool(poolName), corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("4Gi")}
+	pool.PodTemplate = &v1beta2.PodTemplate{Resources: &corev1.ResourceRequirements{Limits: limits}}
+	f.editPools(pool)
+	f.until("the end of the drain", func() bool { return f.cluster.Status.StorageDrain.CompletedAt != nil })
+	f.Expect(podOf(0).Spec.Containers[0].Resources.Limits.Memory().String()).To(gomega.Equal("4Gi"))
+	f.Expect(podOf(1).UID).To(gomega.Equal(serving.UID))
+	f.untilReady()
+	f.expectMembers(0, 1, 2)
+}
+
+// A recreated cluster waits for the ID of one member, whose disks are empty or whose Pod cannot start.
+func TestRecreatedPoolReplacesAMissingMember(t *testing.T) {
+	tier.FullOnly(t)
+	for name, empty := range map[string]bool{"empty disks": true, "no Pod": false} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.bootstrap()
+			id := f.garage.ID(2)
+			declare := func() {
+				edit(f, f.cluster, func(c *v1beta2.GarageCluster) {
+					metav1.SetMetaDataAnnotation(&c.ObjectMeta, v1beta2.AnnotationRemoveLostRole, id)
+				})
+			}
+			declare()
+			f.rounds(2)
+			f.Expect(f.cluster.Annotations).To(gomega.HaveKeyWithValue(v1beta2.AnnotationLostSourceRefused, id))
+			f.deleteCluster()
+			f.collectGarbage()
+			f.unschedulable = f.hosts[2]
+			f.create(f.pool(poolName))
+			f.until("the role's ID on the Node", func() bool { return f.marks(2) == "active claim id" })
+			if empty {
+				f.garage.Wipe(2)
+				f.unschedulable = ""
+				f.until("the GarageNode", func() bool { return len(f.members()) == 3 })
+			}
+			f.untilAdvice("annotate garagecluster garage --overwrite " + v1beta2.AnnotationRemoveLostRole + "=" + id)
+			declare()
+			f.untilRecovery(v1beta2.RecoveryWaitingForReplacement)
+			if member, exists := f.members()[2]; exists {
+				f.untilAdvice("delete garagenode " + member.Name)
+				f.Expect(f.members()[2].Annotations).To(gomega.HaveKeyWithValue(v1beta2.AnnotationAcknowledgeLostSource, id))
+				f.must(f.client.Delete(t.Context(), &member))
+			}
+			f.untilReason(v1beta2.ReasonWaitingForMembers, "Unselect the Node")
+			f.selectHosts(poolName, false, 2)
+			f.selectHosts(poolName, true, 3)
+			f.untilRecovery(v1beta2.RecoveryCompleted)
+			f.untilReady()
+			f.expectMembers(0, 1, 3)
+			f.Expect(f.garage.Blocks(3)).To(gomega.Equal(f.garage.Blocks(0)))
+		})
+	}
+}
+
+// untilAdvice waits until a condition ends with the command.
+func (f *fixture) untilAdvice(command string) {
+	f.Helper()
+	f.until(command, func() bool {
+		f.clock.Step(time.Minute)
+		return slices.ContainsFunc(f.cluster.Status.Conditions, func(c metav1.Condition) bool {
+			return strings.HasSuffix(c.Message, command)
+		})
+	})
 }

@@ -957,7 +957,7 @@ spec:
                   suspended:
                     description: |-
                       suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
-                      Mutable, except on a GarageCluster during a drain.
+                      Mutable.
                     type: boolean
                 type: object
               network:

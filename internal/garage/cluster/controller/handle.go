@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 )
@@ -27,7 +28,8 @@ func (r *reconciliation) runHandle(ctx context.Context) {
 		r.out.proceed(step.Abort(err))
 		return
 	}
-	hasNodes := len(r.snap.Nodes) > 0 || r.snap.Draining() != "" || r.snap.ReplacingLost() != ""
+	hasNodes := len(r.snap.Nodes) > 0 || r.snap.Draining() != "" || r.snap.ReplacingLost() != "" ||
+		recovery.PendingRole(r.snap.Cluster) != ""
 	reason, err := r.observeEndpoint(ctx, hasNodes)
 	r.out.report.HandleReason = reason
 	switch {

@@ -162,7 +162,7 @@ func Decide(in Input) Plan {
 		return v.planJointLayout(plan)
 	}
 	v.lost = in.lost(v.at)
-	plan.Lost, plan.Wanted, plan.Version = v.lost, v.wanted(), v.version()
+	plan.Lost, plan.Wanted, plan.Version = v.restorable(), v.wanted(), v.version()
 	plan.Settled = plan.Version > 0 && len(gates.Closed(v, checks)) == 0
 	plan.SingleVersion = v.singleVersion()
 	if plan.Action = cmp.Or(v.skip(), v.skipRemoved()); plan.Action != nil {
@@ -365,6 +365,15 @@ func (in Input) lost(at adminapi.Layout) []string {
 		}
 	}
 	return names
+}
+
+// restorable returns v.lost, unless a storage role is down and has no GarageNode. Another role beside it could leave
+// buckets and keys without a quorum.
+func (v view) restorable() []string {
+	if slices.ContainsFunc(v.at.Roles, func(r adminapi.NodeRole) bool { return !isGateway(r) && v.isTombstone(r.ID) }) {
+		return nil
+	}
+	return v.lost
 }
 
 // reachable reports whether the node responds or, if it is external, whether a member sees it as up.

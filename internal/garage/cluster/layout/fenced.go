@@ -85,7 +85,7 @@ func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, too
 			parts, storage = append(parts, "removed lost node "+fenced.Name), storage-1
 		}
 	}
-	_, _, additions, names := v.compare(v.at)
+	_, _, additions, names := v.withNewSuccessors().compare(v.at)
 	for i, role := range additions {
 		joins := func(n Node) bool { return n.ID == role.Node() && v.reachable(n) }
 		if storage < limit && slices.ContainsFunc(v.Nodes, joins) {
@@ -97,6 +97,18 @@ func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, too
 		return adminapi.LayoutChange{}, "", true
 	}
 	return change, msgfmt.Names(parts), false
+}
+
+// withNewSuccessors returns the input in which a node with the name of a fenced one never had a role. The PVCs that it
+// has inherited suggest otherwise.
+func (in Input) withNewSuccessors() Input {
+	in.Nodes = slices.Clone(in.Nodes)
+	for _, fenced := range in.Fenced {
+		if i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.Name == fenced.Name }); i >= 0 {
+			in.Nodes[i].Since = 0
+		}
+	}
+	return in
 }
 
 func fencedNodeUp(v view) (string, bool) {

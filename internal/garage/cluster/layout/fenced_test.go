@@ -29,7 +29,14 @@ func TestFencedRoleIsReplaced(t *testing.T) {
 	}{
 		"swap":                    {func(*Input, *View) {}, swap},
 		"during other operations": {func(in *Input, _ *View) { in.Drained, in.Replaced, in.Mixed = "e", "a", "m" }, swap},
-		"no replacement":          {func(in *Input, _ *View) { in.Nodes = in.Nodes[:2] }, "needs a replacement"},
+		"replacement on inherited PVCs": {
+			func(in *Input, _ *View) { in.Nodes[2].Name, in.Nodes[2].Since = "c", 1 },
+			"Apply: removed lost node c, new role for c",
+		},
+		"no role is restored beside a dead one": {
+			func(in *Input, _ *View) { in.Fenced, in.Nodes[2].Since = nil, 1 }, "[MembersConnected RolesKept]",
+		},
+		"no replacement": {func(in *Input, _ *View) { in.Nodes = in.Nodes[:2] }, "needs a replacement"},
 		"enough survivors": {
 			func(in *Input, _ *View) { in.Nodes, in.Factor = in.Nodes[:2], 2 }, "Apply: removed lost node c",
 		},
@@ -63,6 +70,8 @@ func TestFencedRoleIsReplaced(t *testing.T) {
 		switch {
 		case plan.Action != nil && !plan.Action.AllowMissing:
 			got = string(plan.Action.Kind) + ": " + plan.Action.For
+		case len(plan.Lost) > 0:
+			got = "restores a role"
 		case plan.NeedsReplacement:
 			got = "needs a replacement"
 		}

@@ -205,6 +205,7 @@ func Run(
 func act(
 	ctx context.Context, env step.Env, snap observe.Snapshot, action Action, build Builder,
 ) (outcome.Outcome, error) {
+	defer env.LockLayout(snap)()
 	in, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Input, error) {
 		return build(ctx, live), nil
 	})
@@ -212,7 +213,6 @@ func act(
 		return outcome.Stale(err.Error()), nil // the next reconcile decides again
 	}
 	snap.Nodes = nodes
-	defer env.Writers.Lock(string(action.Writer))()
 	actor := Actor{
 		Reread: func(context.Context) Input { return in },
 		Of:     func(id adminapi.NodeID) (API, error) { return writerFor(ctx, env.Admin, snap, id) },

@@ -36,7 +36,7 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 		return Role{}, &UnsupportedError{Node: node.Name, Path: "spec.capacity", Message: "must be between 1Ki and 64Pi"}
 	}
 	tags := []string{
-		v1beta2.TagCluster + p.cluster.Name + "/" + p.cluster.Namespace,
+		ClusterTag(p.cluster),
 		v1beta2.TagClusterUID + string(p.cluster.UID),
 		v1beta2.TagTier + tierOf(node),
 	}

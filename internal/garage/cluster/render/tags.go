@@ -25,3 +25,43 @@ func (p *Plan) IgnoredTags(node *v1beta1.GarageNode) []string {
 		return err != nil || slices.Contains(role.Tags, tag)
 	})
 }
+
+// ClusterTag returns the tag that the roles of a GarageCluster keep when it is recreated.
+func ClusterTag(cluster *v1beta2.GarageCluster) string {
+	return v1beta2.TagCluster + cluster.Name + "/" + cluster.Namespace
+}
+
+// MemberTags returns the tags that identify the role of a pool member, starting with ClusterTag.
+func MemberTags(cluster *v1beta2.GarageCluster, member *v1beta1.GarageNode) []string {
+	return []string{
+		ClusterTag(cluster), v1beta2.TagTier + tierOf(member),
+		v1beta2.TagNodeLocalPool + member.Spec.NodeLocalPoolName,
+		v1beta2.TagKubernetesNode + member.Spec.KubernetesNodeName,
+	}
+}
+
+// TagValue returns the rest of the first tag with the prefix, or "".
+func TagValue(tags []string, prefix string) string {
+	for _, tag := range tags {
+		if value, found := strings.CutPrefix(tag, prefix); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// TaggedNode returns the name of the cluster's GarageNode whose role has these tags, or "" if they do not show it.
+func TaggedNode(cluster *v1beta2.GarageCluster, tags []string) string {
+	if !slices.Contains(tags, ClusterTag(cluster)) {
+		return ""
+	}
+	if pool := TagValue(tags, v1beta2.TagNodeLocalPool); pool != "" {
+		return MemberName(cluster.Name, pool, TagValue(tags, v1beta2.TagKubernetesNode))
+	}
+	for _, tag := range tags {
+		if name, isPod := strings.CutSuffix(tag, PodName("")); isPod && !isReservedTag(tag) {
+			return name
+		}
+	}
+	return ""
+}

@@ -81,6 +81,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	}
 	ready.Message = joinSentences(ready.Message, r.stranded())
 	ready = r.withRetirement(r.withMigration(r.withRecovery(ready), next))
+	next.ReadyMembership = r.readyMembership(ready)
 	remotes, drainReady := r.fillRemotes(&next, now), r.fillRetirement(&next)
 	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
 		slices.Concat([]metav1.Condition{

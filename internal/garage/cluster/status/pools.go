@@ -26,3 +26,17 @@ func (r Report) poolsPending() string {
 	}
 	return ""
 }
+
+// readyMembership returns the membership in the spec if the cluster has reached it, and otherwise the previous one.
+func (r Report) readyMembership(ready metav1.Condition) v1beta2.Membership {
+	if ready.Status != metav1.ConditionTrue || r.suspended() {
+		return r.Cluster.Status.ReadyMembership
+	}
+	storage := r.Cluster.Spec.Storage
+	reached := v1beta2.Membership{Replicas: storage.Replicas}
+	for _, pool := range storage.NodeLocalPools {
+		reached.NodeLocalPools = append(reached.NodeLocalPools,
+			v1beta2.PoolMembership{Name: pool.Name, Selector: pool.Selector})
+	}
+	return reached
+}

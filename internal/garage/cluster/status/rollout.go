@@ -83,12 +83,7 @@ func (r Report) recoveryHint(name string) string {
 	if exists && node.GarageNode.InPool() {
 		pod = "-l " + v1beta2.LabelNode + "=" + name
 	}
-	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and ", pod, r.Cluster.Namespace)
-	if r.Drain != nil && r.Drain.Journal != nil {
-		next += "fix its GarageNode, because the cluster spec is locked during a drain"
-	} else {
-		next += "fix or revert the spec"
-	}
+	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and fix or revert the spec", pod, r.Cluster.Namespace)
 	if exists && r.Cluster.Status.LayoutVersion != nil && canRecreate(node) {
 		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s",
 			name, r.Cluster.Namespace)

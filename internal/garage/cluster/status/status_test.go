@@ -347,20 +347,6 @@ func TestConditions(t *testing.T) {
 					"or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns",
 			},
 		},
-		"Pod does not come up during a drain": {
-			change: func(r *Report) {
-				r.Drain = &Drain{Plan: drain.Plan{Journal: &drain.Journal{Name: "g-storage-3"}}}
-				r.Rollout = &rollout.Plan{
-					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready",
-				}
-			},
-			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
-					"healthy for 3s). The rollout waits for this node: it is not ready. " +
-					"If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix its GarageNode, " +
-					"because the cluster spec is locked during a drain",
-			},
-		},
 		"replacement blocked by a gate": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{

@@ -9,6 +9,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,7 +57,7 @@ type Env struct {
 	Version discovery.ServerVersionInterface
 	// OperatorImage runs the disk-scan and task Pods.
 	OperatorImage string
-	// Writers serializes layout writes by node ID, because edge gateways write through their cluster's node.
+	// Writers holds the locks of LockLayout.
 	Writers *Locks
 }
 
@@ -183,9 +185,28 @@ func Reserve(ctx context.Context, d time.Duration) (context.Context, context.Can
 // Locks is a fixed set of mutexes, selected by key. The zero value is ready to use.
 type Locks [256]sync.Mutex
 
-// Lock locks the key's mutex and returns the function that unlocks it.
-func (l *Locks) Lock(key string) (unlock func()) {
-	mutex := &l[sha256.Sum256([]byte(key))[0]]
+// LockLayout excludes the other writers of the snapshot's layout, and returns the function that admits them again.
+// Several GarageClusters can share a layout, such as a cluster and its edge gateways. Garage has no cluster ID, so the
+// lowest ID of a storage role stands for the layout.
+func (e Env) LockLayout(snap observe.Snapshot) (unlock func()) {
+	views := slices.Collect(maps.Values(snap.Processes))
+	for _, site := range snap.Sites {
+		views = append(views, site.View)
+	}
+	var ids []string
+	for _, view := range views {
+		process, _ := view.Get()
+		for _, role := range process.Layout.Roles {
+			if _, stores := role.Capacity.Storage(); stores {
+				ids = append(ids, string(role.ID))
+			}
+		}
+	}
+	key := string(snap.Cluster.UID)
+	if len(ids) > 0 {
+		key = slices.Min(ids)
+	}
+	mutex := &e.Writers[sha256.Sum256([]byte(key))[0]]
 	mutex.Lock()
 	return mutex.Unlock
 }

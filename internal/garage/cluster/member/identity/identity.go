@@ -10,6 +10,7 @@
 //   - another GarageNode has the same ID. Garage treats two processes with one key as one node.
 //   - its volume comes from another cluster. Garage has no cluster ID, and connected members adopt whichever layout is
 //     newer.
+//   - it is a recreated pool member, and the layout does not show its role with the tags of its pool and Node.
 //
 // The exception is metadata on an EmptyDir. Such a node gets a new ID if it never had a role, or if every node of the
 // cluster has restarted empty. No data then depends on the old ID. A gateway can always get a new ID.
@@ -25,6 +26,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,6 +37,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -70,6 +73,8 @@ type Node struct {
 	Gateway bool
 	// InPool reports whether the node belongs to a node-local pool.
 	InPool bool
+	// PinnedTags are the tags that the role of a pool member with a pinned ID must have. The first names the cluster.
+	PinnedTags []string
 	// Report is the identity that the node's Pod reports.
 	Report fact.Fact[Report]
 	// Former are the tags of earlier GarageClusters with the same name, as recorded on the GarageNode and its PVCs.
@@ -193,7 +198,7 @@ func (in Input) conflict(
 		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so "+
 			"Garage treats them as one node", id, msgfmt.Names(namesByID[id]))
 	}
-	if why := in.joinConflict(node, report, ours); why != "" {
+	if why := cmp.Or(in.joinConflict(node, report, ours), node.unprovedRole(report, ours)); why != "" {
 		return why
 	}
 	if adminapi.HasRole(report.Roles, id) {
@@ -208,6 +213,30 @@ func (n Node) pinMismatch(id adminapi.NodeID) string {
 			"metadata directory", id, n.Pinned)
 	}
 	return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", id, n.Pinned)
+}
+
+// unprovedRole returns why the committed layout does not confirm a recreated pool member, or "". A layout of this
+// cluster that lacks the role confirms it too, because an interrupted drain leaves that state and restores the role.
+func (n Node) unprovedRole(report Report, ours func() referenceLayout) string {
+	if n.Recorded != "" || len(n.PinnedTags) == 0 {
+		return ""
+	}
+	roles, want := report.Roles, n.PinnedTags[:1]
+	if len(roles) == 0 {
+		roles = ours().roles
+	}
+	if at := slices.IndexFunc(roles, func(role adminapi.NodeRole) bool { return role.ID == report.ID }); at >= 0 {
+		roles, want = roles[at:at+1], n.PinnedTags
+	}
+	if slices.ContainsFunc(roles, func(role adminapi.NodeRole) bool {
+		_, stores := role.Capacity.Storage()
+		return stores && !slices.ContainsFunc(want, func(tag string) bool { return !slices.Contains(role.Tags, tag) })
+	}) {
+		return ""
+	}
+	return fmt.Sprintf("no layout shows a storage role for node %.16s with the tags of its pool and Kubernetes Node; "+
+		"start the other members or restore its metadata directory, or accept these disks by removing the annotation "+
+		"%s from the GarageNode", report.ID, v1beta2.AnnotationRecoveryNodeID)
 }
 
 // referenceLayout distinguishes this cluster from others. Garage has no cluster ID, and a process adopts any newer

@@ -332,3 +332,35 @@ func TestDecide(t *testing.T) {
 		})
 	}
 }
+
+func TestRecreatedPoolMemberNeedsItsTaggedRole(t *testing.T) {
+	role := func(c string, tags ...string) adminapi.NodeRole {
+		return adminapi.NodeRole{ID: id(c), Role: adminapi.Role{Tags: tags, Capacity: adminapi.Bytes(1024)}}
+	}
+	own, peer, gateway := role("a", "cluster", "host-a"), role("b", "cluster", "host-b"), role("a", "cluster", "host-a")
+	gateway.Capacity = adminapi.Gateway()
+	for name, c := range map[string]struct {
+		own, peer []adminapi.NodeRole
+		recorded  bool
+	}{
+		"tagged role":                {own: []adminapi.NodeRole{own, peer}, recorded: true},
+		"only a peer has the layout": {peer: []adminapi.NodeRole{own, peer}, recorded: true},
+		"role removed by a drain":    {own: []adminapi.NodeRole{peer}, peer: []adminapi.NodeRole{peer}, recorded: true},
+		"no layout":                  {},
+		"role of another Node":       {own: []adminapi.NodeRole{role("a", "cluster", "host-c"), peer}},
+		"role of another cluster":    {own: []adminapi.NodeRole{role("a", "other", "host-a"), peer}},
+		"gateway role":               {own: []adminapi.NodeRole{gateway, peer}},
+	} {
+		plan := Decide(Input{ClusterTagPrefix: "cluster-uid:", Nodes: []Node{
+			{
+				Name: "a", InPool: true, Pinned: id("a"), PinnedTags: []string{"cluster", "host-a"},
+				Report: withLayout("a", "1", c.own...),
+			},
+			{Name: "b", Recorded: id("b"), RecordedPod: "pod-2", Report: withLayout("b", "2", append(c.peer, c.own...)...)},
+		}})
+		if recorded := len(plan.Records) == 1; recorded != c.recorded ||
+			!recorded && !strings.Contains(plan.Conflicts["a"], "no layout shows a storage role") {
+			t.Errorf("%s: %+v", name, plan)
+		}
+	}
+}

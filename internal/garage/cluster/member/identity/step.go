@@ -61,6 +61,9 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 		if !node.External() {
 			built.Pinned = adminapi.NodeID(cmp.Or(node.RecoveryID(), strings.ToLower(node.GarageNode.Spec.NodeID)))
 		}
+		if node.RecoveryID() != "" {
+			built.PinnedTags = render.MemberTags(snap.Cluster, node.GarageNode)
+		}
 		if process, known := response.Get(); known {
 			built.Report = fact.Known(Report{ID: process.ID, Pod: process.PodUID, Roles: process.Layout.Roles})
 		}

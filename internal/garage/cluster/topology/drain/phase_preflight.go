@@ -213,7 +213,8 @@ func checkVersions(p *proof) (string, bool) {
 			why = append(why, fmt.Sprintf("%s runs Garage %s, but %s runs %s", m.Name, series, first, firstSeries))
 		}
 	}
-	return msgfmt.Reasons(why) + ". Set spec.image to Garage 2.3 or later; the drain starts after the rollout",
+	return msgfmt.Reasons(why) + ". Set spec.image to Garage 2.3 or later; the drain starts after the rollout. " +
+			"If it has already started, cancel it first",
 		len(why) > 0
 }
 

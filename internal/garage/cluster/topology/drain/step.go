@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Result is the plan of the drain step and its subject.
@@ -75,7 +76,7 @@ func act(
 	ctx context.Context, env step.Env, snap observe.Snapshot, result Result, actor *Actor, journal step.Journal[Result],
 ) (Result, step.Outcome) {
 	action, persisted := *result.Plan.Action, snap.Cluster.Status.StorageDrain
-	confirmed, out, err := actor.Act(ctx, action)
+	confirmed, out, err := actLocked(ctx, env, snap, actor, action)
 	switch {
 	case err != nil:
 		return result, step.Fail(snap.Cluster, err)
@@ -106,6 +107,16 @@ func act(
 	return result, step.Requeue(step.WhenActed, "the drain advanced")
 }
 
+// actLocked takes an action. One that writes the layout excludes the other writers from its re-read on.
+func actLocked(
+	ctx context.Context, env step.Env, snap observe.Snapshot, actor *Actor, action Action,
+) (Plan, outcome.Outcome, error) {
+	if action.Kind == Remove || action.Kind == RestoreRole || action.Kind == Withdraw {
+		defer env.LockLayout(snap)()
+	}
+	return actor.Act(ctx, action)
+}
+
 // reportAbandoned warns that data may have been lost.
 func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) step.Outcome {
 	if _, lost := observe.Lost(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
@@ -114,9 +125,8 @@ func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.S
 		return step.Requeue(step.WhenActed, "the drain's source is lost")
 	}
 	note := fmt.Sprintf("Drain abandoned: %s was deleted before its data was verified on the other nodes. "+
-		"If it still has a layout role, run /garage layout remove %.16s in a Garage Pod, and then the apply command "+
-		"that /garage layout show prints.",
-		old.GarageNodeName, old.GarageNodeID)
+		"If it still has a layout role, follow condition StorageRecoveryReady, which appears within ten minutes.",
+		old.GarageNodeName)
 	env.Events.Report(cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "DrainAbandoned", Note: note}})
 	return step.Requeue(step.WhenActed, "the drain was abandoned")
 }

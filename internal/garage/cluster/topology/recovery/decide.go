@@ -40,6 +40,8 @@ type Kind string
 const (
 	// Accept records a node as lost. It cannot be undone.
 	Accept Kind = "Accept"
+	// AcceptRole is Accept for a role without a GarageNode, and also requests its removal.
+	AcceptRole Kind = "AcceptRole"
 	// ClearRefusal removes the mark of RefuseRunning once the acknowledgement is withdrawn.
 	ClearRefusal Kind = "ClearRefusal"
 	// Fence stops a lost node's workload.
@@ -57,6 +59,8 @@ type Action struct {
 	Kind Kind
 	Node string
 	ID   adminapi.NodeID
+	// Host is the Kubernetes Node of a pool member.
+	Host string
 }
 
 // A Finding is the state of one loss and the user's next step, for a condition.
@@ -112,6 +116,7 @@ func Decide(in Input) Plan {
 			d.diagnose(node)
 		}
 	}
+	d.planRoles()
 	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
 	return d.plan
 }
@@ -126,7 +131,9 @@ func remoteWitnesses(snap observe.Snapshot) []observe.Process {
 }
 
 func (d *decision) do(kind Kind, node observe.Node) {
-	d.plan.Actions = append(d.plan.Actions, Action{kind, node.Name(), observe.Recorded(node.GarageNode)})
+	d.plan.Actions = append(d.plan.Actions, Action{
+		kind, node.Name(), observe.Recorded(node.GarageNode), node.GarageNode.Spec.KubernetesNodeName,
+	})
 }
 
 func (d *decision) report(node observe.Node, reason, message string) {
@@ -232,7 +239,7 @@ func withRoom(records []v1beta2.LostNode, nodes observe.Nodes) []v1beta2.LostNod
 func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
 	id := adminapi.NodeID(lost.NodeID)
 	node, exists := d.Nodes.WithID(id)
-	if exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) {
+	if exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) || id == declaredRole(d.Cluster) {
 		lost.RemoveRole = new(true)
 	}
 	if node.Workload != nil {

@@ -11,6 +11,12 @@
 // Rollouts and drains treat a recorded node as deleted, which ends their work on it. Package layout replaces its role,
 // and package rebuild verifies the remaining nodes. Data that existed only on the lost node cannot be verified.
 //
+// # Roles without a GarageNode
+//
+// A storage role outlives its GarageNode if the cluster is recreated without that node's volumes, or a finalizer is
+// removed by hand. The user declares such a role lost on the GarageCluster, under the same rules. A GarageNode that
+// later turns out to have its ID is stopped like any other lost node.
+//
 // # Lost data volumes
 //
 // The node keeps its ID and role. The operator finalizes a data PVC that the user has deleted, but only while every

@@ -48,7 +48,7 @@ func (d *decision) diagnose(node observe.Node) {
 		d.report(node, v1beta2.ReasonDataVolumeLost, data+". If the data is lost, the node can keep its identity and "+
 			"copy the blocks from the other replicas: "+
 			d.kubectl("annotate garagenode %s %s=%s", name, v1beta2.AnnotationAcknowledgeLostData, id))
-	case d.Processes.Unreachable(id, d.Now), d.Newest().Layout.Version == 0 && d.SiteViews().Unreachable(id, d.Now):
+	case d.isUnreachable(id):
 		d.report(node, v1beta2.ReasonNodeUnreachable, name+" has been down for ten minutes. "+d.replaceAdvice(node))
 	}
 }
@@ -103,7 +103,7 @@ func (d *decision) progressMessage(lost v1beta2.LostNode, phase v1beta2.Recovery
 	case v1beta2.RecoveryWaitingForRoleRemoval:
 		message := "The layout still has a role for " + name + ", so no node can join. Replace it with the Garage CLI"
 		if node.GarageNode == nil {
-			return fmt.Sprintf("%s: /garage layout remove %.16s", message, lost.NodeID)
+			return message + ", or request its removal: " + d.removeRoleCommand(adminapi.NodeID(lost.NodeID))
 		}
 		return message + ", or request its removal: " + d.kubectl("annotate garagenode %s --overwrite %s=%s",
 			node.Name(), v1beta2.AnnotationRemoveLostRole, lost.NodeID)

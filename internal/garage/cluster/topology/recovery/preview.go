@@ -7,11 +7,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
+const declaredLost = "the node is declared lost"
+
 // discards returns what an action on the node gives up, and the user's consent to that.
 func discards(kind Kind, node observe.Node) (lost loss.Loss, consent string) {
 	switch kind {
 	case Accept:
-		return observe.ReplicasOf(node.Name()), "the node is declared lost"
+		return observe.ReplicasOf(node.Name()), declaredLost
 	case ReleasePVCs:
 		_, deleted := deletedPVCs(node)
 		for _, name := range deleted {
@@ -45,6 +47,24 @@ func Preview(in Input) (steps preview.Steps) {
 			default:
 				steps.Add(preview.Blocked, finding.Message, node.Name())
 			}
+		}
+	}
+	return append(steps, previewRole(in.Snapshot, plan)...)
+}
+
+// previewRole is Preview for the declaration on the GarageCluster.
+func previewRole(snap observe.Snapshot, plan Plan) (steps preview.Steps) {
+	id, kind := PendingRole(snap.Cluster), preview.Blocked
+	if _, claimed := snap.Nodes.WithID(id); id == "" || claimed {
+		return nil
+	}
+	if !isInUse(snap, id) && !isRoleRefused(snap.Cluster, id) {
+		steps.Discard(declaredLost, observe.ReplicasOf(shortID(id)))
+		kind = preview.Wait
+	}
+	for _, finding := range plan.Findings {
+		if finding.ID == id {
+			steps.Add(kind, finding.Message, shortID(id))
 		}
 	}
 	return steps

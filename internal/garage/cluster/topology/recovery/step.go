@@ -43,7 +43,7 @@ func Run(
 		plan = Decide(in)
 	}
 	for _, action := range plan.Actions {
-		if action.Kind == Accept || action.Kind == ReleasePVCs {
+		if slices.Contains([]Kind{Accept, AcceptRole, ReleasePVCs}, action.Kind) {
 			return confirmAndAct(ctx, env, snap, plan, action, build, journal)
 		}
 		node, _ := snap.Nodes.Get(action.Node)
@@ -72,15 +72,16 @@ func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) ste
 		env.Events.Warning(node.GarageNode, nil, eventReason, "Refuse",
 			"The node is declared lost, but Garage reports it as up. The declaration does not apply to a later outage")
 	}
-	return step.Outcome{}
+	return refuseRunningRole(ctx, env, snap)
 }
 
 // prepare marks the PVCs of lost nodes, before any plan can allow their deletion, and deletes obsolete task Pods.
 func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	var errs []error
 	for _, node := range snap.Nodes {
+		errs = append(errs, recordLostPin(ctx, env, snap.Cluster, node))
 		if snap.IsLost(node) {
-			errs = append(errs, markPVCs(ctx, env, node))
+			errs = append(errs, markPVCs(ctx, env, node), copyDeclaration(ctx, env, node))
 		}
 		needed := lastCrash(node) != nil && node.Confirms(v1beta2.AnnotationAcknowledgeLostData)
 		for i := range node.TaskPods {
@@ -120,16 +121,24 @@ func confirmAndAct(
 		return &plan, step.Skip(outcome.Stale("cluster state changed before recovery action " + string(action.Kind)))
 	}
 	node, _ := nodes.Get(action.Node)
-	if action.Kind == Accept {
-		plan.Lost = append(withRoom(plan.Lost, nodes), v1beta2.LostNode{
-			NodeID: string(action.ID), GarageNodeName: action.Node, Step: v1beta2.RecoveryFencing,
-			KubernetesNodeName: node.GarageNode.Spec.KubernetesNodeName,
-		})
+	if action.Kind != ReleasePVCs {
+		record := v1beta2.LostNode{
+			NodeID: string(action.ID), GarageNodeName: action.Node, KubernetesNodeName: action.Host,
+			Step: v1beta2.RecoveryFencing,
+		}
+		if action.Kind == AcceptRole {
+			record.RemoveRole = new(true)
+		}
+		plan.Lost = append(withRoom(plan.Lost, nodes), record)
 		if err := journal.Record(ctx, plan); err != nil {
 			return nil, step.Abort(err)
 		}
 	}
-	if err := act(ctx, env, action.Kind, node); err != nil {
+	if action.Kind == AcceptRole {
+		env.Events.Action(snap.Cluster, nil, eventReason, string(AcceptRole),
+			fmt.Sprintf("Recorded node %s as permanently lost", action.ID))
+		env.Events.Discard(snap.Cluster, nil, declaredLost, observe.ReplicasOf(action.Node))
+	} else if err := act(ctx, env, action.Kind, node); err != nil {
 		return &plan, step.Fail(snap.Cluster, err)
 	}
 	return &plan, step.Requeue(step.WhenActed, "the recovery advanced")

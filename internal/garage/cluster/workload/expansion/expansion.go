@@ -351,8 +351,6 @@ func buildNodes(snap observe.Snapshot) []Node {
 			built.Blocked = err.Error()
 		case node.GarageNode.DeletionTimestamp != nil:
 			built.Blocked = "the GarageNode is being deleted"
-		case snap.Draining() != "":
-			built.Blocked = snap.Draining() + " is draining"
 		default:
 			built.Blocked = node.Suspended()
 		}

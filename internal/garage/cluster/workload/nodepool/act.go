@@ -99,8 +99,8 @@ func (a actor) mark(host *corev1.Node, action membership.Action) {
 		metav1.SetMetaDataAnnotation(&host.ObjectMeta, a.keys.Claim(action.Pool), claim.Encode())
 		metav1.SetMetaDataLabel(&host.ObjectMeta, a.keys.Activation(action.Pool), "true")
 	case membership.Deactivate:
-		member := a.slots[slotKey{action.Pool, action.Node}].Member
-		deactivate(host, a.keys, action.Pool, member != nil && member.Lost)
+		slot := a.slots[slotKey{action.Pool, action.Node}]
+		deactivate(host, a.keys, action.Pool, slot.Lost || slot.Member != nil && slot.Member.Lost)
 	case membership.Release:
 		delete(host.Annotations, a.keys.Claim(action.Pool))
 		delete(host.Annotations, a.keys.NodeID(action.Pool))

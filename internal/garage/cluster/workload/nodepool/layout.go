@@ -3,7 +3,7 @@ package nodepool
 import (
 	"cmp"
 	"fmt"
-	"strings"
+	"slices"
 
 	"k8s.io/utils/ptr"
 
@@ -36,23 +36,16 @@ func newestView(snap observe.Snapshot) (newest observe.Process) {
 // addRoles adds the committed storage roles that are tagged as members of this cluster's pools.
 func (s *State) addRoles(roles []adminapi.NodeRole) {
 	for _, role := range roles {
-		key := slotKey{tagValue(role, v1beta2.TagNodeLocalPool), tagValue(role, v1beta2.TagKubernetesNode)}
+		key := slotKey{
+			render.TagValue(role.Tags, v1beta2.TagNodeLocalPool), render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
+		}
 		_, lost := observe.Lost(s.cluster, role.ID) // its replacement may run on the same Node
 		if _, stores := role.Capacity.Storage(); stores && !lost && key.pool != "" && key.node != "" &&
-			tagValue(role, v1beta2.TagCluster) == s.cluster.Name+"/"+s.cluster.Namespace {
+			slices.Contains(role.Tags, render.ClusterTag(s.cluster)) {
 			slot := s.slot(key)
 			slot.RoleIDs = append(slot.RoleIDs, string(role.ID))
 		}
 	}
-}
-
-func tagValue(role adminapi.NodeRole, prefix string) string {
-	for _, tag := range role.Tags {
-		if value, found := strings.CutPrefix(tag, prefix); found {
-			return value
-		}
-	}
-	return ""
 }
 
 // addProcesses completes the members with their Admin API responses. conflicts is the result of the identity check.

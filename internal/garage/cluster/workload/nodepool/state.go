@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -219,6 +220,7 @@ func (s *State) addHosts() {
 			if id := host.Annotations[pin]; selected || active || id != "" {
 				slot := s.slot(slotKey{name, host.Name})
 				slot.Selected, slot.Active, slot.PinnedID = selected, active, id
+				_, slot.Lost = observe.Lost(s.cluster, adminapi.NodeID(id))
 			}
 		}
 	}

@@ -129,7 +129,7 @@ func (d *decision) planSlot(p placement) {
 	switch {
 	case p.Member != nil:
 		d.planMember(p)
-	case p.stopped() || !p.Selected && !d.mayHaveRole(p):
+	case p.stopped(), p.Lost, !p.Selected && !d.mayHaveRole(p):
 		d.planCleanup(p)
 	default:
 		if id, active := d.ensureActive(p); active {
@@ -284,7 +284,8 @@ func (d *decision) planCleanup(p placement) {
 		d.report(v1beta2.ReasonWaitingForMembers, "Node %s is being released", p.Node)
 	case len(p.RoleIDs) > 0:
 		d.report(v1beta2.ReasonWaitingForMembers, "The layout has role %.16s for Node %s, which pool %s does not select. "+
-			"Select the Node, or remove the role if its disks are lost", p.RoleIDs[0], p.Node, p.pool.Name)
+			"Select the Node, or follow condition StorageRecoveryReady if its disks are lost",
+			p.RoleIDs[0], p.Node, p.pool.Name)
 	}
 }
 

@@ -63,6 +63,8 @@ type Slot struct {
 	// tagged with this pool and Node.
 	PinnedID string
 	RoleIDs  []string
+	// Lost is true if PinnedID was declared permanently lost.
+	Lost bool
 	// Conflict explains why the pool's disks cannot be used on this Node, if they cannot.
 	Conflict string
 	// Pods are the pool's Pods that run on the Node or are meant for it.

@@ -1,0 +1,51 @@
+package drain
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// A drain re-reads under the same lock that the edge gateways of its cluster take.
+func TestLayoutWritesTakeTheSharedLock(t *testing.T) {
+	view := fact.Known(observe.Process{Layout: adminapi.Layout{
+		Roles: []adminapi.NodeRole{{ID: "a", Role: adminapi.Role{Capacity: adminapi.Bytes(1024)}}},
+	}})
+	storage := observe.Snapshot{
+		Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{UID: "s"}}, Processes: observe.Processes{"n": view},
+	}
+	edge := observe.Snapshot{
+		Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{UID: "e"}}, Sites: []observe.Site{{View: view}},
+	}
+	env := step.Env{Writers: &step.Locks{}}
+	held := func() int {
+		for i := range env.Writers {
+			if !env.Writers[i].TryLock() {
+				return i
+			}
+			env.Writers[i].Unlock()
+		}
+		return -1
+	}
+	unlock := env.LockLayout(edge)
+	shared := held()
+	unlock()
+	for kind, want := range map[Kind]int{Remove: shared, RestoreRole: shared, Withdraw: shared, Launch: -1} {
+		var got int
+		actor := &Actor{Now: time.Now, Reread: func(context.Context) (Input, observe.Nodes) {
+			got = held()
+			return Input{}, nil
+		}}
+		if _, _, err := actLocked(t.Context(), env, storage, actor, Action{Kind: kind}); err != nil || got != want {
+			t.Errorf("%s: holds lock %d, want %d: %v", kind, got, want, err)
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+)
+
+// declaredRole returns the node ID that the GarageCluster's annotation declares lost, or "".
+func declaredRole(cluster *v1beta2.GarageCluster) adminapi.NodeID {
+	return adminapi.NodeID(strings.ToLower(cluster.Annotations[v1beta2.AnnotationRemoveLostRole]))
+}
+
+// PendingRole returns the node ID that the GarageCluster declares lost, or "" if that loss is already recorded.
+func PendingRole(cluster *v1beta2.GarageCluster) adminapi.NodeID {
+	if _, recorded := observe.Lost(cluster, declaredRole(cluster)); recorded {
+		return ""
+	}
+	return declaredRole(cluster)
+}
+
+func isRoleRefused(cluster *v1beta2.GarageCluster, id adminapi.NodeID) bool {
+	return cluster.Annotations[v1beta2.AnnotationLostSourceRefused] == string(id)
+}
+
+func shortID(id adminapi.NodeID) string { return fmt.Sprintf("%.16s", id) }
+
+// isInUse reports whether a GarageNode has the ID, or any process has it or sees it as up.
+func isInUse(snap observe.Snapshot, id adminapi.NodeID) bool {
+	for _, responses := range []observe.Processes{snap.Processes, snap.SiteViews()} {
+		for _, response := range responses {
+			if process, _ := response.Get(); process.ID == id || process.SeesUp(id) {
+				return true
+			}
+		}
+	}
+	_, claimed := snap.Nodes.WithID(id)
+	return claimed
+}
+
+// strayRoles returns this site's storage roles that are down, have no GarageNode and are not recorded as lost.
+func (d *decision) strayRoles() []adminapi.NodeRole {
+	if len(d.witnesses) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(d.witnesses, func(a, b observe.Process) int {
+		return cmp.Compare(a.Layout.Version, b.Layout.Version)
+	})
+	return slices.DeleteFunc(slices.Clone(newest.Layout.Roles), func(role adminapi.NodeRole) bool {
+		_, stores := role.Capacity.Storage()
+		_, recorded := observe.Lost(d.Cluster, role.ID)
+		remote := d.Cluster.IsFederated() && role.Zone != d.Cluster.Spec.Zone
+		return !stores || recorded || remote || isInUse(d.Snapshot, role.ID)
+	})
+}
+
+// planRoles reports the roles without a GarageNode that seem lost, and accepts the one that the user has declared.
+func (d *decision) planRoles() {
+	declared, stray := PendingRole(d.Cluster), d.strayRoles()
+	for _, role := range stray {
+		if role.ID == declared {
+			d.planRoleAcceptance(role)
+		} else {
+			d.diagnoseRole(role)
+		}
+	}
+	if declared == "" || adminapi.HasRole(stray, declared) {
+		return
+	}
+	why := "no member reports a storage role of this site with that ID"
+	if node, claimed := d.Nodes.WithID(declared); claimed {
+		why = "it has a GarageNode, so declare " + node.Name() + " lost instead"
+	} else if isInUse(d.Snapshot, declared) {
+		why = "Garage still reports it as up"
+	}
+	d.reportRole(declared, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("Node %.16s is not accepted as lost: %s. To "+
+		"withdraw the request, remove the annotation %s from the GarageCluster.", declared, why,
+		v1beta2.AnnotationRemoveLostRole))
+}
+
+func (d *decision) reportRole(id adminapi.NodeID, reason, message string) {
+	d.plan.Findings = append(d.plan.Findings, Finding{id, reason, message})
+}
+
+func (d *decision) planRoleAcceptance(role adminapi.NodeRole) {
+	name := d.nameOf(role)
+	var why string
+	switch {
+	case isRoleRefused(d.Cluster, role.ID):
+		why = "it was in use after that was requested. If it is lost now, confirm again: " + d.removeRoleCommand(role.ID)
+	case d.isStarting(name) && !d.isUnreachable(role.ID):
+		why = name + " is starting and may have that ID. The request is accepted after ten minutes without contact."
+	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
+		why = "too many other recoveries are in progress."
+	default:
+		d.plan.Actions = append(d.plan.Actions, Action{
+			AcceptRole, cmp.Or(name, shortID(role.ID)), role.ID, render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
+		})
+		return
+	}
+	d.reportRole(role.ID, v1beta2.ReasonRecoveryBlocked, "Node "+shortID(role.ID)+" is not accepted as lost: "+why)
+}
+
+// diagnoseRole skips the members of a management handle that it did not add, because something else manages them.
+func (d *decision) diagnoseRole(role adminapi.NodeRole) {
+	name := d.nameOf(role)
+	_, exists := d.Nodes.Get(name)
+	advice := "Otherwise remove the role, which cannot be undone: " + d.removeRoleCommand(role.ID)
+	switch {
+	case d.Cluster.IsHandle() && !slices.Contains(role.Tags, render.ClusterTag(d.Cluster)):
+	case exists && !d.isStarting(name):
+		d.reportRole(role.ID, v1beta2.ReasonMetadataVolumeLost, fmt.Sprintf("The layout has a role for node %.16s, but %s "+
+			"now runs on other volumes with another ID. If the old volumes still exist, recreate the GarageNode on them. %s",
+			role.ID, name, advice))
+	case d.isUnreachable(role.ID):
+		d.reportRole(role.ID, v1beta2.ReasonNodeUnreachable, fmt.Sprintf("The role of node %s has no running GarageNode, "+
+			"and has been down for ten minutes. If its disks still exist, start the node on them again. %s",
+			cmp.Or(name, shortID(role.ID)), advice))
+	}
+}
+
+// nameOf returns the name of the GarageNode in the role's tags, or "" if that node has a role of its own. The stray
+// role is then likely to be from a former site with the same names.
+func (d *decision) nameOf(role adminapi.NodeRole) string {
+	name := render.TaggedNode(d.Cluster, role.Tags)
+	if node, exists := d.Nodes.Get(name); exists && d.hasRole(observe.Recorded(node.GarageNode)) {
+		return ""
+	}
+	return name
+}
+
+// isStarting reports whether the named GarageNode exists or is about to, and has not reported an ID yet.
+func (d *decision) isStarting(name string) bool {
+	node, exists := d.Nodes.Get(name)
+	if !exists {
+		return slices.Contains(d.DesiredNodes(), name) || slices.Contains(d.Pools.Expected, name)
+	}
+	_, responds := d.Processes.Of(name).Get()
+	return !responds && observe.Recorded(node.GarageNode) == ""
+}
+
+// isUnreachable asks the other sites only if no local node has a layout.
+func (d *decision) isUnreachable(id adminapi.NodeID) bool {
+	return d.Processes.Unreachable(id, d.Now) || d.Newest().Layout.Version == 0 && d.SiteViews().Unreachable(id, d.Now)
+}
+
+func (d *decision) removeRoleCommand(id adminapi.NodeID) string {
+	command := d.kubectl("annotate garagecluster %s --overwrite %s=%s", d.Cluster.Name,
+		v1beta2.AnnotationRemoveLostRole, id)
+	if isRoleRefused(d.Cluster, id) {
+		command += " " + v1beta2.AnnotationLostSourceRefused + "-"
+	}
+	return command
+}
+
+// refuseRunningRole is RefuseRunning for the declaration on the GarageCluster.
+func refuseRunningRole(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+	id := PendingRole(snap.Cluster)
+	if id == "" || isRoleRefused(snap.Cluster, id) || !isInUse(snap, id) {
+		return step.Outcome{}
+	}
+	if err := apply.Edit(ctx, env.Client, snap.Cluster, func(cluster *v1beta2.GarageCluster) {
+		cluster.Annotations[v1beta2.AnnotationLostSourceRefused] = string(id)
+	}, client.FieldOwner(env.Applier.Owner+"-recovery")); err != nil {
+		return step.Fail(snap.Cluster, err)
+	}
+	env.Events.Warning(snap.Cluster, nil, eventReason, "Refuse",
+		"Node "+shortID(id)+" is declared lost, but is in use. The declaration does not apply to a later outage")
+	return step.Outcome{}
+}
+
+// recordLostPin gives a recreated pool member the ID that it was waiting for, once that ID is recorded as lost. The
+// member is then stopped and replaced like any other lost node.
+func recordLostPin(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node) error {
+	_, lost := observe.Lost(cluster, adminapi.NodeID(node.RecoveryID()))
+	if !lost || node.GarageNode.Status.NodeID != "" {
+		return nil
+	}
+	next := node.GarageNode.DeepCopy()
+	next.Status.NodeID = node.RecoveryID()
+	if err := env.Client.Status().Update(ctx, next); err != nil {
+		return fmt.Errorf("recording the lost node ID of %s: %w", node.Name(), err)
+	}
+	next.DeepCopyInto(node.GarageNode)
+	return nil
+}
+
+// copyDeclaration annotates a lost node that was not declared lost itself, so that admission allows its deletion.
+func copyDeclaration(ctx context.Context, env step.Env, node observe.Node) error {
+	if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
+		return nil
+	}
+	return apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+		metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationDrain, "true")
+		node.Annotations[v1beta2.AnnotationAcknowledgeLostSource] = string(observe.Recorded(node))
+	}, client.FieldOwner(env.Applier.Owner+"-recovery"))
+}
