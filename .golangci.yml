@@ -225,6 +225,10 @@ linters:
       - path: ^api/nats/jetstream/
         linters: [kubeapilinter]
         text: "optionalfields: field (Placement|StreamSource|ExternalStream|SubjectTransform|Republish|\\w+Config|ConsumerLimits|BalancerSpec)\\.\\w+ has a valid zero value"
+      # In a NatsCluster's spec, an empty string or object means the same as an unset field.
+      - path: ^api/nats/cluster/v1beta1/(natscluster|listener)_types
+        linters: [kubeapilinter]
+        text: "optionalfields: .* has a valid zero value"
       # In buckets, keys, tokens and grants, an unset field means the same as its zero value unless it is a pointer.
       - path: ^api/garage/v1beta1/(garage(bucket|key|admintoken|referencegrant)|resource)_types
         linters: [kubeapilinter]

@@ -158,10 +158,148 @@ spec:
                 required:
                 - trustRef
                 type: object
+              clientsFrom:
+                description: |-
+                  clientsFrom lists the peers that the NetworkPolicy allows to reach the client port, in addition to the controller's
+                  namespace. It is also the default for the WebSocket and MQTT ports. If it is empty, every peer is allowed. Mutable.
+                items:
+                  description: |-
+                    NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
+                    fields are allowed
+                  properties:
+                    ipBlock:
+                      description: |-
+                        ipBlock defines policy on a particular IPBlock. If this field is set then
+                        neither of the other fields can be.
+                      properties:
+                        cidr:
+                          description: |-
+                            cidr is a string representing the IPBlock
+                            Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                          type: string
+                        except:
+                          description: |-
+                            except is a slice of CIDRs that should not be included within an IPBlock
+                            Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                            Except values will be rejected if they are outside the cidr range
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - cidr
+                      type: object
+                    namespaceSelector:
+                      description: |-
+                        namespaceSelector selects namespaces using cluster-scoped labels. This field follows
+                        standard label selector semantics; if present but empty, it selects all namespaces.
+
+                        If podSelector is also set, then the NetworkPolicyPeer as a whole selects
+                        the pods matching podSelector in the namespaces selected by namespaceSelector.
+                        Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                      properties:
+                        matchExpressions:
+                          description: matchExpressions is a list of label selector
+                            requirements. The requirements are ANDed.
+                          items:
+                            description: |-
+                              A label selector requirement is a selector that contains values, a key, and an operator that
+                              relates the key and values.
+                            properties:
+                              key:
+                                description: key is the label key that the selector
+                                  applies to.
+                                type: string
+                              operator:
+                                description: |-
+                                  operator represents a key's relationship to a set of values.
+                                  Valid operators are In, NotIn, Exists and DoesNotExist.
+                                type: string
+                              values:
+                                description: |-
+                                  values is an array of string values. If the operator is In or NotIn,
+                                  the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                  the values array must be empty. This array is replaced during a strategic
+                                  merge patch.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: |-
+                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                            map is equivalent to an element of matchExpressions, whose key field is "key", the
+                            operator is "In", and the values array contains only "value". The requirements are ANDed.
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    podSelector:
+                      description: |-
+                        podSelector is a label selector which selects pods. This field follows standard label
+                        selector semantics; if present but empty, it selects all pods.
+
+                        If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects
+                        the pods matching podSelector in the Namespaces selected by NamespaceSelector.
+                        Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                      properties:
+                        matchExpressions:
+                          description: matchExpressions is a list of label selector
+                            requirements. The requirements are ANDed.
+                          items:
+                            description: |-
+                              A label selector requirement is a selector that contains values, a key, and an operator that
+                              relates the key and values.
+                            properties:
+                              key:
+                                description: key is the label key that the selector
+                                  applies to.
+                                type: string
+                              operator:
+                                description: |-
+                                  operator represents a key's relationship to a set of values.
+                                  Valid operators are In, NotIn, Exists and DoesNotExist.
+                                type: string
+                              values:
+                                description: |-
+                                  values is an array of string values. If the operator is In or NotIn,
+                                  the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                  the values array must be empty. This array is replaced during a strategic
+                                  merge patch.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: |-
+                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                            map is equivalent to an element of matchExpressions, whose key field is "key", the
+                            operator is "In", and the values array contains only "value". The requirements are ANDed.
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               exporter:
                 description: exporter configures the Prometheus exporter sidecar,
                   which is enabled by default.
-                minProperties: 1
                 properties:
                   enabled:
                     description: |-
@@ -305,35 +443,30 @@ spec:
                           x-kubernetes-map-type: atomic
                       type: object
                     maxItems: 64
-                    minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
                   image:
                     description: |-
                       image overrides the exporter image. Unset fields use the controller's defaults, but the default digest applies
                       only if no field is set. Changing it restarts the servers one at a time.
-                    minProperties: 1
                     properties:
                       digest:
                         description: digest pins the image, as sha256:<64 hexadecimal
                           digits>.
                         maxLength: 71
-                        minLength: 71
-                        pattern: ^sha256:[a-f0-9]{64}$
+                        pattern: ^(sha256:[a-f0-9]{64})?$
                         type: string
                       repository:
                         description: repository is the image repository, without a
                           tag. Defaults to the controller's --exporter-repository.
                         maxLength: 255
-                        minLength: 1
-                        pattern: ^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$
+                        pattern: ^(([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*)?$
                         type: string
                       tag:
                         description: tag is the image tag. Defaults to the controller's
                           --exporter-tag.
                         maxLength: 128
-                        minLength: 1
-                        pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*$
+                        pattern: ^([A-Za-z0-9_][A-Za-z0-9_.-]*)?$
                         type: string
                     type: object
                   podMonitor:
@@ -414,7 +547,6 @@ spec:
                 description: |-
                   extraConfig adds nats-server settings. Changing it, or its Secret, restarts the servers one at a time. The rollout
                   stops at the first server that does not start.
-                minProperties: 1
                 properties:
                   inline:
                     description: |-
@@ -450,8 +582,7 @@ spec:
                     description: advertise is the host:port at which peers reach this
                       listener. By default, servers announce their Pod IPs.
                     maxLength: 259
-                    minLength: 3
-                    pattern: ^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5}$
+                    pattern: ^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$
                     type: string
                   discovery:
                     description: discovery is Explicit to accept only the listed members,
@@ -460,6 +591,145 @@ spec:
                     - Explicit
                     - Gossip
                     type: string
+                  from:
+                    description: |-
+                      from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
+                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                    items:
+                      description: |-
+                        NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
+                        fields are allowed
+                      properties:
+                        ipBlock:
+                          description: |-
+                            ipBlock defines policy on a particular IPBlock. If this field is set then
+                            neither of the other fields can be.
+                          properties:
+                            cidr:
+                              description: |-
+                                cidr is a string representing the IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                              type: string
+                            except:
+                              description: |-
+                                except is a slice of CIDRs that should not be included within an IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                                Except values will be rejected if they are outside the cidr range
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          description: |-
+                            namespaceSelector selects namespaces using cluster-scoped labels. This field follows
+                            standard label selector semantics; if present but empty, it selects all namespaces.
+
+                            If podSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the namespaces selected by namespaceSelector.
+                            Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        podSelector:
+                          description: |-
+                            podSelector is a label selector which selects pods. This field follows standard label
+                            selector semantics; if present but empty, it selects all pods.
+
+                            If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the Namespaces selected by NamespaceSelector.
+                            Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   remotes:
                     description: remotes lists the members. The cluster skips its
                       own entry, so every member can use the same list.
@@ -504,7 +774,6 @@ spec:
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
-                        minLength: 1
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
@@ -527,8 +796,9 @@ spec:
                     x-kubernetes-validations:
                     - message: loadBalancerClass and loadBalancerSourceRanges require
                         type LoadBalancer
-                      rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass)
-                        && !has(self.loadBalancerSourceRanges))
+                      rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
+                        || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
+                        || size(self.loadBalancerSourceRanges) == 0))
                   tls:
                     description: tls selects the certificate. By default, connections
                       are not encrypted.
@@ -551,8 +821,7 @@ spec:
                             description: duration is the requested lifetime, such
                               as 720h. Defaults to 90 days.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                           issuerRef:
                             description: issuerRef names the issuer. For routes and
@@ -563,13 +832,11 @@ spec:
                                 description: group is the issuer's API group. Defaults
                                   to cert-manager.io.
                                 maxLength: 253
-                                minLength: 1
                                 type: string
                               kind:
                                 description: kind is the issuer's kind. Defaults to
                                   Issuer.
                                 maxLength: 63
-                                minLength: 1
                                 type: string
                               name:
                                 description: name is the issuer's name.
@@ -583,8 +850,7 @@ spec:
                             description: renewBefore is how long before expiry the
                               certificate is renewed. Defaults to a third of its lifetime.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                         required:
                         - issuerRef
@@ -613,23 +879,20 @@ spec:
                 description: |-
                   image selects the nats-server image. The tag is always spec.version. Changing it restarts the servers one at a
                   time.
-                minProperties: 1
                 properties:
                   digest:
                     description: |-
                       digest pins the image, as sha256:<64 hexadecimal digits>. You must ensure that it matches spec.version. Changing
                       it restarts the servers one at a time.
                     maxLength: 71
-                    minLength: 71
-                    pattern: ^sha256:[a-f0-9]{64}$
+                    pattern: ^(sha256:[a-f0-9]{64})?$
                     type: string
                   repository:
                     description: |-
                       repository is the image repository, without a tag. Defaults to "nats". Changing it restarts the servers one at a
                       time.
                     maxLength: 255
-                    minLength: 1
-                    pattern: ^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$
+                    pattern: ^(([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*)?$
                     type: string
                 type: object
               jetstream:
@@ -704,7 +967,6 @@ spec:
                     description: |-
                       limits overrides the per-server storage limits that are derived from the memory limit and PVC size. An increase
                       is reloaded if there is a system user. Other changes restart the servers one at a time.
-                    minProperties: 1
                     properties:
                       maxFileStore:
                         anyOf:
@@ -737,18 +999,18 @@ spec:
                       since the last flush. "always" flushes before each acknowledgement, which slows publishers. Defaults to 2m.
                       Changing it restarts the servers one at a time.
                     maxLength: 7
-                    minLength: 2
-                    pattern: ^(always|[1-9][0-9]{0,4}(ms|s|m))$
+                    pattern: ^(always|[1-9][0-9]{0,4}(ms|s|m))?$
                     type: string
                   volumeClaimTemplate:
                     description: |-
                       volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-                      their data with the Pod. A larger storage request expands the PVCs in place. Other changes, or a StorageClass that
-                      cannot expand, replace the servers one at a time, which needs a system user and at least three servers.
+                      their data with the Pod. A larger storage request and changed metadata are applied to the PVCs in place. Other
+                      changes, or a StorageClass that cannot expand, replace the servers one at a time, which needs a system user
+                      and at least three servers.
                     properties:
                       metadata:
-                        description: metadata adds labels and annotations to the PVCs.
-                        minProperties: 1
+                        description: metadata adds labels and annotations to the PVCs,
+                          including existing ones. Changing it restarts no server.
                         properties:
                           annotations:
                             additionalProperties:
@@ -1035,9 +1297,147 @@ spec:
                     description: advertise is the host:port at which peers reach this
                       listener. By default, servers announce their Pod IPs.
                     maxLength: 259
-                    minLength: 3
-                    pattern: ^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5}$
+                    pattern: ^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$
                     type: string
+                  from:
+                    description: |-
+                      from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
+                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                    items:
+                      description: |-
+                        NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
+                        fields are allowed
+                      properties:
+                        ipBlock:
+                          description: |-
+                            ipBlock defines policy on a particular IPBlock. If this field is set then
+                            neither of the other fields can be.
+                          properties:
+                            cidr:
+                              description: |-
+                                cidr is a string representing the IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                              type: string
+                            except:
+                              description: |-
+                                except is a slice of CIDRs that should not be included within an IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                                Except values will be rejected if they are outside the cidr range
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          description: |-
+                            namespaceSelector selects namespaces using cluster-scoped labels. This field follows
+                            standard label selector semantics; if present but empty, it selects all namespaces.
+
+                            If podSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the namespaces selected by namespaceSelector.
+                            Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        podSelector:
+                          description: |-
+                            podSelector is a label selector which selects pods. This field follows standard label
+                            selector semantics; if present but empty, it selects all pods.
+
+                            If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the Namespaces selected by NamespaceSelector.
+                            Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   service:
                     description: service customizes the listener's Service. Changing
                       it restarts no server.
@@ -1052,7 +1452,6 @@ spec:
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
-                        minLength: 1
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
@@ -1075,8 +1474,9 @@ spec:
                     x-kubernetes-validations:
                     - message: loadBalancerClass and loadBalancerSourceRanges require
                         type LoadBalancer
-                      rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass)
-                        && !has(self.loadBalancerSourceRanges))
+                      rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
+                        || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
+                        || size(self.loadBalancerSourceRanges) == 0))
                   tls:
                     description: tls selects the certificate. By default, connections
                       are not encrypted.
@@ -1099,8 +1499,7 @@ spec:
                             description: duration is the requested lifetime, such
                               as 720h. Defaults to 90 days.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                           issuerRef:
                             description: issuerRef names the issuer. For routes and
@@ -1111,13 +1510,11 @@ spec:
                                 description: group is the issuer's API group. Defaults
                                   to cert-manager.io.
                                 maxLength: 253
-                                minLength: 1
                                 type: string
                               kind:
                                 description: kind is the issuer's kind. Defaults to
                                   Issuer.
                                 maxLength: 63
-                                minLength: 1
                                 type: string
                               name:
                                 description: name is the issuer's name.
@@ -1131,8 +1528,7 @@ spec:
                             description: renewBefore is how long before expiry the
                               certificate is renewed. Defaults to a third of its lifetime.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                         required:
                         - issuerRef
@@ -1166,7 +1562,6 @@ spec:
               monitor:
                 description: monitor configures access to the unauthenticated monitoring
                   port of the servers.
-                minProperties: 1
                 properties:
                   networkPolicy:
                     description: |-
@@ -1179,6 +1574,145 @@ spec:
                   mqtt accepts MQTT clients on port 1883 of the Service NAME-mqtt. It requires JetStream. Changing it restarts the
                   servers one at a time.
                 properties:
+                  from:
+                    description: |-
+                      from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
+                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                    items:
+                      description: |-
+                        NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
+                        fields are allowed
+                      properties:
+                        ipBlock:
+                          description: |-
+                            ipBlock defines policy on a particular IPBlock. If this field is set then
+                            neither of the other fields can be.
+                          properties:
+                            cidr:
+                              description: |-
+                                cidr is a string representing the IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                              type: string
+                            except:
+                              description: |-
+                                except is a slice of CIDRs that should not be included within an IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                                Except values will be rejected if they are outside the cidr range
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          description: |-
+                            namespaceSelector selects namespaces using cluster-scoped labels. This field follows
+                            standard label selector semantics; if present but empty, it selects all namespaces.
+
+                            If podSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the namespaces selected by namespaceSelector.
+                            Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        podSelector:
+                          description: |-
+                            podSelector is a label selector which selects pods. This field follows standard label
+                            selector semantics; if present but empty, it selects all pods.
+
+                            If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the Namespaces selected by NamespaceSelector.
+                            Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   service:
                     description: service customizes the listener's Service. Changing
                       it restarts no server.
@@ -1193,7 +1727,6 @@ spec:
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
-                        minLength: 1
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
@@ -1216,8 +1749,9 @@ spec:
                     x-kubernetes-validations:
                     - message: loadBalancerClass and loadBalancerSourceRanges require
                         type LoadBalancer
-                      rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass)
-                        && !has(self.loadBalancerSourceRanges))
+                      rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
+                        || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
+                        || size(self.loadBalancerSourceRanges) == 0))
                   tls:
                     description: tls selects the certificate. By default, connections
                       are not encrypted.
@@ -1240,8 +1774,7 @@ spec:
                             description: duration is the requested lifetime, such
                               as 720h. Defaults to 90 days.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                           issuerRef:
                             description: issuerRef names the issuer. For routes and
@@ -1252,13 +1785,11 @@ spec:
                                 description: group is the issuer's API group. Defaults
                                   to cert-manager.io.
                                 maxLength: 253
-                                minLength: 1
                                 type: string
                               kind:
                                 description: kind is the issuer's kind. Defaults to
                                   Issuer.
                                 maxLength: 63
-                                minLength: 1
                                 type: string
                               name:
                                 description: name is the issuer's name.
@@ -1272,8 +1803,7 @@ spec:
                             description: renewBefore is how long before expiry the
                               certificate is renewed. Defaults to a third of its lifetime.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                         required:
                         - issuerRef
@@ -1298,12 +1828,10 @@ spec:
               podTemplate:
                 description: podTemplate is merged into the generated Pod template.
                   Changing it restarts the servers one at a time.
-                minProperties: 1
                 properties:
                   metadata:
                     description: metadata adds labels and annotations to the Pods.
                       Changing it restarts the servers one at a time.
-                    minProperties: 1
                     properties:
                       annotations:
                         additionalProperties:
@@ -1401,7 +1929,6 @@ spec:
                 type: object
               rollout:
                 description: rollout controls rolling restarts.
-                minProperties: 1
                 properties:
                   paused:
                     description: |-
@@ -1411,13 +1938,11 @@ spec:
                 type: object
               routes:
                 description: routes configures the connections between servers.
-                minProperties: 1
                 properties:
                   tls:
                     description: |-
                       tls configures mutual TLS between servers. By default, it is enabled with a self-signed CA. Immutable while there
                       is more than one server.
-                    minProperties: 1
                     properties:
                       certManager:
                         description: certManager requests the certificate from cert-manager
@@ -1437,8 +1962,7 @@ spec:
                             description: duration is the requested lifetime, such
                               as 720h. Defaults to 90 days.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                           issuerRef:
                             description: issuerRef names the issuer. For routes and
@@ -1449,13 +1973,11 @@ spec:
                                 description: group is the issuer's API group. Defaults
                                   to cert-manager.io.
                                 maxLength: 253
-                                minLength: 1
                                 type: string
                               kind:
                                 description: kind is the issuer's kind. Defaults to
                                   Issuer.
                                 maxLength: 63
-                                minLength: 1
                                 type: string
                               name:
                                 description: name is the issuer's name.
@@ -1469,8 +1991,7 @@ spec:
                             description: renewBefore is how long before expiry the
                               certificate is renewed. Defaults to a third of its lifetime.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                         required:
                         - issuerRef
@@ -1533,7 +2054,6 @@ spec:
                     description: loadBalancerClass selects the load balancer implementation.
                       To change it, also delete the Service.
                     maxLength: 317
-                    minLength: 1
                     type: string
                   loadBalancerSourceRanges:
                     description: loadBalancerSourceRanges lists the CIDRs that the
@@ -1556,12 +2076,12 @@ spec:
                 x-kubernetes-validations:
                 - message: loadBalancerClass and loadBalancerSourceRanges require
                     type LoadBalancer
-                  rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass)
-                    && !has(self.loadBalancerSourceRanges))
+                  rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
+                    || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
+                    || size(self.loadBalancerSourceRanges) == 0))
               systemUser:
                 description: systemUser configures the system account users that the
                   controller generates if auth is not set.
-                minProperties: 1
                 properties:
                   enabled:
                     description: |-
@@ -1593,8 +2113,7 @@ spec:
                         description: duration is the requested lifetime, such as 720h.
                           Defaults to 90 days.
                         maxLength: 32
-                        minLength: 2
-                        pattern: ^([0-9]{1,6}[hms]){1,3}$
+                        pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                         type: string
                       issuerRef:
                         description: issuerRef names the issuer. For routes and gateways,
@@ -1604,12 +2123,10 @@ spec:
                             description: group is the issuer's API group. Defaults
                               to cert-manager.io.
                             maxLength: 253
-                            minLength: 1
                             type: string
                           kind:
                             description: kind is the issuer's kind. Defaults to Issuer.
                             maxLength: 63
-                            minLength: 1
                             type: string
                           name:
                             description: name is the issuer's name.
@@ -1623,8 +2140,7 @@ spec:
                         description: renewBefore is how long before expiry the certificate
                           is renewed. Defaults to a third of its lifetime.
                         maxLength: 32
-                        minLength: 2
-                        pattern: ^([0-9]{1,6}[hms]){1,3}$
+                        pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                         type: string
                     required:
                     - issuerRef
@@ -1647,7 +2163,6 @@ spec:
                       serverName is the host name that the controller verifies when it connects as the system user. Defaults
                       to NAME.NAMESPACE.svc if the certificate covers that, and otherwise to its first DNS name. Mutable.
                     maxLength: 253
-                    minLength: 1
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -1674,9 +2189,147 @@ spec:
                     description: advertise is the host:port at which peers reach this
                       listener. By default, servers announce their Pod IPs.
                     maxLength: 259
-                    minLength: 3
-                    pattern: ^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5}$
+                    pattern: ^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$
                     type: string
+                  from:
+                    description: |-
+                      from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
+                      use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+                    items:
+                      description: |-
+                        NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
+                        fields are allowed
+                      properties:
+                        ipBlock:
+                          description: |-
+                            ipBlock defines policy on a particular IPBlock. If this field is set then
+                            neither of the other fields can be.
+                          properties:
+                            cidr:
+                              description: |-
+                                cidr is a string representing the IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                              type: string
+                            except:
+                              description: |-
+                                except is a slice of CIDRs that should not be included within an IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                                Except values will be rejected if they are outside the cidr range
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          description: |-
+                            namespaceSelector selects namespaces using cluster-scoped labels. This field follows
+                            standard label selector semantics; if present but empty, it selects all namespaces.
+
+                            If podSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the namespaces selected by namespaceSelector.
+                            Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        podSelector:
+                          description: |-
+                            podSelector is a label selector which selects pods. This field follows standard label
+                            selector semantics; if present but empty, it selects all pods.
+
+                            If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the Namespaces selected by NamespaceSelector.
+                            Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   service:
                     description: service customizes the listener's Service. Changing
                       it restarts no server.
@@ -1691,7 +2344,6 @@ spec:
                         description: loadBalancerClass selects the load balancer implementation.
                           To change it, also delete the Service.
                         maxLength: 317
-                        minLength: 1
                         type: string
                       loadBalancerSourceRanges:
                         description: loadBalancerSourceRanges lists the CIDRs that
@@ -1714,8 +2366,9 @@ spec:
                     x-kubernetes-validations:
                     - message: loadBalancerClass and loadBalancerSourceRanges require
                         type LoadBalancer
-                      rule: (has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass)
-                        && !has(self.loadBalancerSourceRanges))
+                      rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
+                        || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
+                        || size(self.loadBalancerSourceRanges) == 0))
                   tls:
                     description: tls selects the certificate. By default, connections
                       are not encrypted.
@@ -1738,8 +2391,7 @@ spec:
                             description: duration is the requested lifetime, such
                               as 720h. Defaults to 90 days.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                           issuerRef:
                             description: issuerRef names the issuer. For routes and
@@ -1750,13 +2402,11 @@ spec:
                                 description: group is the issuer's API group. Defaults
                                   to cert-manager.io.
                                 maxLength: 253
-                                minLength: 1
                                 type: string
                               kind:
                                 description: kind is the issuer's kind. Defaults to
                                   Issuer.
                                 maxLength: 63
-                                minLength: 1
                                 type: string
                               name:
                                 description: name is the issuer's name.
@@ -1770,8 +2420,7 @@ spec:
                             description: renewBefore is how long before expiry the
                               certificate is renewed. Defaults to a third of its lifetime.
                             maxLength: 32
-                            minLength: 2
-                            pattern: ^([0-9]{1,6}[hms]){1,3}$
+                            pattern: ^(([0-9]{1,6}[hms]){1,3})?$
                             type: string
                         required:
                         - issuerRef
@@ -1809,6 +2458,15 @@ spec:
                 has(self.leafRemotes)'
             - message: systemUser cannot be combined with auth; use auth.systemCredentials
               rule: '!has(self.systemUser) || !has(self.auth)'
+            - message: clientsFrom and a listener's from need the NetworkPolicy, so
+                the ports would stay open; remove them or monitor.networkPolicy
+              rule: '!has(self.monitor) || !has(self.monitor.networkPolicy) || self.monitor.networkPolicy
+                || ((!has(self.clientsFrom) || size(self.clientsFrom) == 0) && (!has(self.gateway)
+                || !has(self.gateway.from) || size(self.gateway.from) == 0) && (!has(self.leafnodes)
+                || !has(self.leafnodes.from) || size(self.leafnodes.from) == 0) &&
+                (!has(self.websocket) || !has(self.websocket.from) || size(self.websocket.from)
+                == 0) && (!has(self.mqtt) || !has(self.mqtt.from) || size(self.mqtt.from)
+                == 0))'
           status:
             default:
               observedGeneration: 0
@@ -2061,6 +2719,12 @@ spec:
                 description: neverReady is true until the first server becomes ready.
                   Until then, every field of the spec can be corrected.
                 type: boolean
+              noQuorumSince:
+                description: |-
+                  noQuorumSince is when the responding servers were first seen without a meta leader or, without JetStream, without
+                  routes to a majority. It is absent otherwise.
+                format: date-time
+                type: string
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
                   status describes, or 0 before the first reconcile.
@@ -2350,9 +3014,9 @@ spec:
             one server, because restarted servers could not connect to the others
           reason: FieldValueForbidden
           rule: (has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
-            || oldSelf.spec.replicas == 1 || (has(self.spec.routes) && has(self.spec.routes.tls)
-            && has(self.spec.routes.tls.certManager)) == (has(oldSelf.spec.routes)
-            && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))
+            || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || (has(self.spec.routes)
+            && has(self.spec.routes.tls) && has(self.spec.routes.tls.certManager))
+            == (has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))
     served: true
     storage: true
     subresources:

@@ -7,6 +7,9 @@ metadata:
 spec:
   version: 2.15.3
   replicas: 3
+  # The NetworkPolicy admits clients from this namespace only.
+  clientsFrom:
+    - podSelector: {}
   tls:
     secretRef:
       name: relay-client

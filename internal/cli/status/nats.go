@@ -46,7 +46,8 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	if deleting := condition(conditions, v1beta1.ConditionDeleting); deleting.Status == metav1.ConditionTrue {
 		c.Operations = append(c.Operations, Operation{Name: deleting.Type, Message: deleting.Message, Blocked: true})
 	}
-	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated)
+	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
+		v1beta1.ConditionCARotation, v1beta1.ConditionSettingsIgnored)
 	c.warnIf(conditions, metav1.ConditionFalse,
 		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady)
 	return c.warnOfDeletedPVCs(ctx, reader, cluster.Status.Removals)

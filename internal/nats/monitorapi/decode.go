@@ -103,7 +103,10 @@ func (d *decoder) value(target any) error {
 			"reserved_memory": &t.ReservedMemory, "reserved_storage": &t.ReservedStorage,
 		})
 	case *Account:
-		err = d.object(Fields{"id": &t.ID, "name": &t.Name, "stream_detail": &t.Streams})
+		err = d.object(Fields{
+			"id": &t.ID, "name": &t.Name, "stream_detail": &t.Streams,
+			"reserved_memory": &t.MaxMemory, "reserved_storage": &t.MaxStorage,
+		})
 	case *Stream:
 		err = d.object(Fields{
 			"name": &t.Name, "config": &t.Config, "state": &t.State, "cluster": &t.Cluster,

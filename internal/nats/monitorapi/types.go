@@ -107,6 +107,9 @@ type Account struct {
 	ID string `json:"id"`
 	// Name is the display name from the account's JWT, or the ID. It need not be unique.
 	Name string `json:"name"`
+	// MaxMemory and MaxStorage are the account's limits in bytes. They are 0 with tiers, and -1 as an int64 if unlimited.
+	MaxMemory  uint64 `json:"reserved_memory,omitempty"`
+	MaxStorage uint64 `json:"reserved_storage,omitempty"`
 	// Streams lists the streams with a replica on this server.
 	Streams []Stream `json:"stream_detail,omitempty"`
 }

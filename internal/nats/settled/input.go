@@ -92,6 +92,8 @@ type ServerFacts struct {
 type Store struct {
 	// Used counts stored messages, and Reserved the max_bytes settings of streams.
 	Used, Reserved int64
+	// Accounts is the sum of the account limits on a standalone server, which loads only the accounts that fit.
+	Accounts int64
 	// Limit is the limit in effect, or 0 while JetStream is not up.
 	Limit int64
 }

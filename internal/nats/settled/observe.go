@@ -174,8 +174,8 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 		if offset == 0 {
 			total = page.Total
 			into.JetStreamUp = !page.Disabled
-			into.Memory = Store{int64(page.Memory), int64(page.ReservedMemory), page.Config.MaxMemory}
-			into.File = Store{int64(page.Storage), int64(page.ReservedStorage), page.Config.MaxStorage}
+			into.Memory = Store{Used: int64(page.Memory), Reserved: int64(page.ReservedMemory), Limit: page.Config.MaxMemory}
+			into.File = Store{Used: int64(page.Storage), Reserved: int64(page.ReservedStorage), Limit: page.Config.MaxStorage}
 			into.addMeta(page.Meta)
 		}
 		if page.Total != total || len(page.Accounts) != min(r.page, total-offset) {
@@ -204,6 +204,10 @@ func (a *Answer) addMeta(meta *monitorapi.Meta) {
 }
 
 func (a *Answer) addAccount(account monitorapi.Account) {
+	if !a.clustered() {
+		a.Memory.Accounts += max(0, int64(account.MaxMemory))
+		a.File.Accounts += max(0, int64(account.MaxStorage))
+	}
 	for _, stream := range account.Streams {
 		group := Group{Account: account.ID, Stream: stream.Name}
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)

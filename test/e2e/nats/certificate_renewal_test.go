@@ -3,17 +3,28 @@
 package nats_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
 	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/support/process"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -66,6 +77,126 @@ func TestRenewedCertificatesAreServedWithoutRestart(t *testing.T) {
 		f.Error("the route CA Secret was modified")
 	}
 	f.VerifyLoad(load)
+}
+
+// TestRouteCAIsRenewedWithANewKey lets cert-manager renew the routes' CA and then their certificate, under load. The
+// Secret changes to the new certificate and the new CA in one write. No server is cut off, no message is lost, and the
+// old CA is not trusted afterwards.
+func TestRouteCAIsRenewedWithANewKey(t *testing.T) {
+	tier.FullOnly(t)
+	f := changes.Start(t, framework.NATS())
+	ctx := f.Context()
+	startCertManager(f)
+	trust := newTrust(f)
+	f.ApplyManifest("certificate-renewal/cluster.yaml",
+		"\n  tls:\n", "\n  routes: {tls: {certManager: {issuerRef: {name: ca}}}}\n  tls:\n")
+	cluster := f.UpToDate(3 * time.Minute)
+	trust.PushAccount(3)
+	load := f.StartLoad(cluster)
+	processes, oldCA := f.Running(), leafCertificate(f, getSecret(f, "ca"))
+	disruptions := f.WatchPods(f.Namespace, client.MatchingLabels{v1beta1.LabelCluster: "demo"}, v1beta1.LabelServer)
+
+	f.Must(load.Mark(ctx, "route-ca-renewal"))
+	newCA := leafCertificate(f, renew(f, "ca", "ca"))
+	issued := renew(f, "demo-routes", "demo-routes-tls")
+	leaf, roots := leafCertificate(f, issued), x509.NewCertPool()
+	roots.AppendCertsFromPEM(issued.Data["ca.crt"])
+	if leaf.CheckSignatureFrom(oldCA) == nil || leaf.CheckSignatureFrom(newCA) != nil ||
+		!bytes.Equal(issued.Data["ca.crt"], getSecret(f, "ca").Data[corev1.TLSCertKey]) {
+		f.Fatal("cert-manager did not replace the CA with one that has a new key")
+	}
+
+	last := ""
+	_, err := f.UntilCluster(ctx, 10*time.Minute, f.Namespace, "demo", "on the new CA alone",
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			expectNoIsolatedServer(f)
+			done, state := framework.UpToDate(cluster)
+			if state != last {
+				last = state
+				f.Log(time.Now().Format(time.TimeOnly), state)
+			}
+			return done && meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionCARotation) == nil &&
+				cluster.Status.Config.RestartReason != "" &&
+				maps.EqualFunc(getSecret(f, "demo-routes-mounted").Data, issued.Data, bytes.Equal), state
+		})
+	f.Must(err)
+	untilServed(f, "6222", leaf, func(pod string) *tls.Config {
+		return &tls.Config{
+			MinVersion: tls.VersionTLS13, RootCAs: roots, ServerName: pod + ".demo-headless." + f.Namespace + ".svc",
+		}
+	}, false)
+	f.Must(load.EndWithEnough(ctx))
+
+	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2")
+	untilMeshed(f, 3)
+	if down := disruptions().MostDown; down != 1 {
+		f.Errorf("%d servers were down at a time", down)
+	}
+	f.VerifyLoad(load)
+}
+
+// expectNoIsolatedServer fails the test if a server has run for a minute and has no route.
+func expectNoIsolatedServer(f *framework.Test) {
+	f.Helper()
+	processes, err := f.Processes(f.Context(), f.Namespace, "demo")
+	if err != nil {
+		return // a server is restarting
+	}
+	pods, err := f.Pods(f.Context(), f.Namespace, "demo")
+	f.Must(err)
+	for name, server := range processes {
+		pod, exists := pods[name+"-0"]
+		stays := exists && pod.DeletionTimestamp == nil && pod.CreationTimestamp.Time.Before(server.Start)
+		if stays && server.Routes == 0 && time.Since(server.Start) > time.Minute {
+			f.Fatalf("%s has no route to another server", name)
+		}
+	}
+}
+
+// startCertManager installs cert-manager's CRDs and runs its controllers on the host, with the CA Issuer "ca".
+func startCertManager(f *framework.Test) {
+	f.Helper()
+	ctx := f.Context()
+	program, err := f.Box.Program(ctx, "cert-manager", "cert-manager")
+	f.Must(err)
+	text, err := exec.CommandContext(ctx, "go", "-C", filepath.Join(f.Box.Root, "tools", "cert-manager", "1.21.3"),
+		"mod", "download", "-json", "github.com/cert-manager/cert-manager").Output()
+	var module struct{ Dir string }
+	f.Must(errors.Join(err, json.Unmarshal(text, &module)))
+	crds := filepath.Join(module.Dir, "deploy", "crds")
+	_, err = f.Kubectl(ctx, "apply", "--server-side", "-f", crds)
+	f.Must(err)
+	f.Must(framework.Until(ctx, time.Minute, "cert-manager's CRDs", func(ctx context.Context) (bool, string) {
+		_, err := f.Kubectl(ctx, "get", "issuers,clusterissuers,certificates,certificaterequests", "-n", f.Namespace)
+		return err == nil, fmt.Sprint(err)
+	}))
+
+	var manager process.Process
+	log := filepath.Join(f.TempDir(), "log")
+	f.Must(manager.Start("cert-manager", log, program, f.Cluster.Kubeconfig(), f.Namespace))
+	f.Cleanup(func() {
+		_ = manager.Kill()
+		if output, _ := os.ReadFile(log); f.Failed() {
+			f.Logf("cert-manager wrote:\n%s", output)
+		}
+	})
+	f.ApplyManifest("certificate-renewal/issuer.yaml")
+}
+
+// renew makes cert-manager renew the Certificate now, as cmctl renew does, and returns its updated Secret.
+func renew(f *framework.Test, certificate, name string) (secret *corev1.Secret) {
+	f.Helper()
+	before := leafCertificate(f, getSecret(f, name))
+	_, err := f.Kubectl(f.Context(), "patch", "certificates.cert-manager.io", certificate, "-n", f.Namespace,
+		"--subresource=status", "--type=json", "-p", fmt.Sprintf(`[{"op": "add", "path": "/status/conditions/-", "value":
+		{"type": "Issuing", "status": "True", "reason": "ManuallyTriggered", "lastTransitionTime": %q}}]`,
+			time.Now().UTC().Format(time.RFC3339)))
+	f.Must(err)
+	f.Must(framework.Until(f.Context(), time.Minute, "a renewed "+certificate, func(context.Context) (bool, string) {
+		secret = getSecret(f, name)
+		return !leafCertificate(f, secret).Equal(before), "the old certificate"
+	}))
+	return secret
 }
 
 func getSecret(f *framework.Test, name string) *corev1.Secret {

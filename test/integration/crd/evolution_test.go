@@ -33,8 +33,8 @@ func TestNATSRatchet(t *testing.T) {
 			image(fields{"digest": "sha256:x"}), image(fields{"digest": "sha256:y"}), image(fields{"digest": digest}),
 		},
 		"server tags": {tags(fields{"a:b": "c"}), tags(fields{"a:b": "d"}), tags(fields{"a": "d"})},
-		"exporter without peers": {
-			exporter(fields{"from": []any{}}), exporter(fields{"from": peers(65)}), exporter(fields{"from": peers(1)}),
+		"exporter with too many peers": {
+			exporter(fields{"from": peers(66)}), exporter(fields{"from": peers(65)}), exporter(fields{"from": peers(1)}),
 		},
 		"jetstream limit": {
 			jetstreamLimits(fields{"maxFileStore": "-1"}), jetstreamLimits(fields{"maxFileStore": "-2"}),

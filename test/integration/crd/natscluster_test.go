@@ -156,15 +156,13 @@ func TestNATSCreate(t *testing.T) {
 		"replicas at minimum":            {changes: fields{"replicas": int64(1)}},
 		"replicas at maximum":            {changes: fields{"replicas": int64(64)}},
 		"replicas above maximum":         {fields{"replicas": int64(65)}, "spec.replicas: Invalid value: 65"},
-		"image empty": {
-			image(fields{}), "spec.image: Invalid value: 0: spec.image in body should have at least 1 properties",
-		},
-		"image repository": {changes: image(fields{"repository": "registry.example.com:5000/a-b/c_d/nats"})},
+		"image empty":                    {changes: image(fields{})},
+		"image repository":               {changes: image(fields{"repository": "registry.example.com:5000/a-b/c_d/nats"})},
 		"image repository with a tag": {
 			image(fields{"repository": "nats:2.15.3"}), "spec.image.repository: Invalid value: \"nats:2.15.3\"",
 		},
 		"image repository with a digest": {image(fields{"repository": "nats@" + digest}), "spec.image.repository"},
-		"image repository empty":         {image(fields{"repository": ""}), "spec.image.repository"},
+		"image repository empty":         {changes: image(fields{"repository": ""})},
 		"image repository too long": {
 			image(fields{"repository": strings.Repeat("a", 256)}), "spec.image.repository: Too long",
 		},
@@ -173,8 +171,8 @@ func TestNATSCreate(t *testing.T) {
 		"image digest in capitals":       {image(fields{"digest": strings.ToUpper(digest)}), "spec.image.digest"},
 		"image digest short":             {image(fields{"digest": digest[:70]}), "spec.image.digest"},
 		"image digest long":              {image(fields{"digest": digest + "0"}), "spec.image.digest: Too long"},
-		"exporter empty":                 {exporter(fields{}), "spec.exporter: Invalid value: 0"},
-		"exporter image empty":           {exporterImage(fields{}), "spec.exporter.image: Invalid value: 0"},
+		"exporter empty":                 {changes: exporter(fields{})},
+		"exporter image empty":           {changes: exporterImage(fields{})},
 		"exporter image": {
 			changes: exporterImage(fields{"repository": "r.example.com/x", "tag": "0.17.3", "digest": digest}),
 		},
@@ -185,7 +183,7 @@ func TestNATSCreate(t *testing.T) {
 		"exporter repository too long": {
 			exporterImage(fields{"repository": strings.Repeat("a", 256)}), "spec.exporter.image.repository: Too long",
 		},
-		"exporter tag empty": {exporterImage(fields{"tag": ""}), "spec.exporter.image.tag"},
+		"exporter tag empty": {changes: exporterImage(fields{"tag": ""})},
 		"exporter tag with a slash": {
 			exporterImage(fields{"tag": "a/b"}), "spec.exporter.image.tag: Invalid value: \"a/b\"",
 		},
@@ -196,10 +194,21 @@ func TestNATSCreate(t *testing.T) {
 		"exporter digest of another kind": {
 			exporterImage(fields{"digest": "sha512" + digest[6:]}), "spec.exporter.image.digest",
 		},
-		"exporter without peers":       {exporter(fields{"from": []any{}}), "spec.exporter.from: Invalid value: 0"},
+		"exporter without peers": {changes: exporter(fields{"from": []any{}})},
+		"clients from":           {changes: fields{"clientsFrom": peers(64)}},
+		"clients from, without the policy": {
+			fields{"clientsFrom": peers(1), "monitor": map[string]any{"networkPolicy": false}}, "need the NetworkPolicy",
+		},
+		"listener from, without the policy": {
+			fields{"websocket": map[string]any{"from": peers(1)}, "monitor": map[string]any{"networkPolicy": false}},
+			"need the NetworkPolicy",
+		},
+		"empty service settings": {
+			changes: fields{"service": map[string]any{"loadBalancerSourceRanges": []any{}, "loadBalancerClass": ""}},
+		},
 		"exporter with most peers":     {changes: exporter(fields{"from": peers(64)})},
 		"exporter with too many peers": {exporter(fields{"from": peers(65)}), "spec.exporter.from: Too many: 65"},
-		"monitor empty":                {fields{"monitor": map[string]any{}}, "spec.monitor: Invalid value: 0"},
+		"monitor empty":                {changes: fields{"monitor": map[string]any{}}},
 		"server tags": {
 			changes: tags(fields{"region": "eu-1", "A.b_c-9": "", strings.Repeat("k", 63): strings.Repeat("v", 63)}),
 		},
@@ -210,8 +219,8 @@ func TestNATSCreate(t *testing.T) {
 		"server tag value too long": {tags(fields{"k": strings.Repeat("v", 64)}), tagsTooLong},
 		"maximum server tags":       {changes: tags(labels(15))},
 		"too many server tags":      {tags(labels(16)), "spec.serverTags: Too many: 16"},
-		"pod template empty":        {fields{"podTemplate": map[string]any{}}, "spec.podTemplate: Invalid value: 0"},
-		"pod metadata empty":        {meta(fields{}), "spec.podTemplate.metadata: Invalid value: 0"},
+		"pod template empty":        {changes: fields{"podTemplate": map[string]any{}}},
+		"pod metadata empty":        {changes: meta(fields{})},
 		"maximum pod labels":        {changes: meta(fields{"labels": map[string]any(labels(64))})},
 		"too many pod labels": {
 			meta(fields{"labels": map[string]any(labels(65))}), "spec.podTemplate.metadata.labels: Too many: 65",
@@ -220,7 +229,7 @@ func TestNATSCreate(t *testing.T) {
 			meta(fields{"annotations": map[string]any(labels(65))}), "spec.podTemplate.metadata.annotations: Too many: 65",
 		},
 		"maximum pod annotations": {changes: meta(fields{"annotations": map[string]any(labels(64))})},
-		"claim metadata empty":    {claimMeta(fields{}), "spec.jetstream.volumeClaimTemplate.metadata: Invalid value: 0"},
+		"claim metadata empty":    {changes: claimMeta(fields{})},
 		"maximum claim metadata": {
 			changes: claimMeta(fields{"labels": map[string]any(labels(64)), "annotations": map[string]any(labels(64))}),
 		},
@@ -252,14 +261,14 @@ func TestNATSCreate(t *testing.T) {
 		"routes TLS with too long a name": {
 			routesTLS(fields{"secretRef": named(strings.Repeat("a", 254))}), "spec.routes.tls.secretRef.name: Too long",
 		},
-		"routes empty":                {fields{"routes": map[string]any{}}, "spec.routes: Invalid value: 0"},
-		"routes TLS empty":            {routesTLS(fields{}), "spec.routes.tls: Invalid value: 0"},
+		"routes empty":                {changes: fields{"routes": map[string]any{}}},
+		"routes TLS empty":            {changes: routesTLS(fields{})},
 		"routes TLS off":              {changes: routesTLS(fields{"enabled": false})},
 		"routes TLS by a Secret":      {changes: routesTLS(fields{"secretRef": named("s")})},
 		"routes TLS on, by a Secret":  {changes: routesTLS(fields{"enabled": true, "secretRef": named("s")})},
 		"routes TLS off, by a Secret": {routesTLS(fields{"enabled": false, "secretRef": named("s")}), secretRefused},
 		"jetstream, nothing else":     {changes: jetstream(fields{})},
-		"jetstream limits empty":      {jetstreamLimits(fields{}), "spec.jetstream.limits: Invalid value: 0"},
+		"jetstream limits empty":      {changes: jetstreamLimits(fields{})},
 		"jetstream limits":            {changes: jetstreamLimits(fields{"maxMemoryStore": "1Gi", "maxFileStore": int64(0)})},
 		"jetstream memory below zero": {
 			jetstreamLimits(fields{"maxMemoryStore": "-1"}),
@@ -400,6 +409,9 @@ func TestNATSUpdate(t *testing.T) {
 		"routes TLS by a Secret":         {fields{}, routesTLS(fields{"secretRef": named("s")}), routesImmutable},
 		"routes TLS by another Secret": {
 			routesTLS(fields{"secretRef": named("s")}), routesTLS(fields{"secretRef": named("t")}), routesImmutable,
+		},
+		"a scale-up with cert-manager is reverted": {
+			routesTLS(fields{"certManager": map[string]any{"issuerRef": named("ca")}}), sized(1, nil), "",
 		},
 		"routes TLS explicitly enabled": {fields{}, routesTLS(fields{"enabled": true}), ""},
 		"auth on with jetstream":        {jetstream(fields{}), trusting("main", on, nil), authImmutable},

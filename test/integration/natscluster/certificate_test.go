@@ -276,28 +276,78 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	}
 }
 
-// Without JetStream, only the route count shows that the first restarted server is isolated. The rollout stops there.
-func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
+// A CA with a new key replaces the old one for routes and clients at once, with an unchanged expiry time. A server that
+// loses its Pod before the rollout still finds its peers, and the controller can reach old and new servers. Each of the
+// three phases restarts every server.
+func TestNewCAKeepsTheClusterConnected(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
-	l := start(t)
+	l, now := startLinked(t), time.Now()
+	issue := func() map[string][]byte {
+		ca, err := testca.New("ca", now.Add(-time.Hour), now.Add(time.Hour))
+		l.Expect(err).NotTo(gomega.HaveOccurred())
+		data, err := ca.Issue(now.Add(-time.Hour), now.Add(time.Hour), "*.demo-headless."+l.namespace+".svc")
+		l.Expect(err).NotTo(gomega.HaveOccurred())
+		return data
+	}
+	cluster := trusting(withJetStream("demo", 3))
+	cluster.Spec.Routes.TLS.SecretRef.Name = "both"
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "both"}}
+	cluster.Spec.Rollout.Paused = new(true)
+	l.create(tlsSecret("both", issue()), cluster)
+	l.untilSteady("demo")
+
+	renewed := issue()
+	l.replaceSecret("both", renewed)
+	l.untilPolled("demo", "rotating", reason(v1beta1.ConditionCARotation, v1beta1.ReasonTrustingNewCA))
+	old := l.processes()["demo-1"]
+	l.delete(get(l.lab, "demo-1-0", &corev1.Pod{}))
+	l.Eventually(func() int { return l.processes()["demo-1"] }).ShouldNot(gomega.BeElementOf(0, old))
+	l.untilMeshed(trio...)
+	l.untilPolled("demo", "whole", reason(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady))
+
+	from := l.mark()
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = nil })
+	l.Eventually(func() []string { return l.stops(from) }, 3*wait).Should(gomega.HaveLen(9))
+	done := l.untilSteady("demo")
+	l.untilMeshed(trio...)
+	l.oneAtATime(from)
+	l.Expect(condition(done, v1beta1.ConditionCARotation).Type).To(gomega.BeEmpty())
+	l.Expect(get(l.lab, "demo-routes-mounted", &corev1.Secret{}).Data).To(gomega.Equal(renewed))
+	l.Expect(get(l.lab, "demo-client-cas", &corev1.Secret{}).Data["ca.crt"]).To(gomega.Equal(renewed["ca.crt"]))
+}
+
+// A server that loads an unrelated certificate is isolated although its Pod is ready. Without JetStream, only the route
+// count shows that.
+func TestPartitionedRoutesAreNotReady(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.startKubelet()
+	clock := clocktesting.NewFakePassiveClock(time.Now())
+	l.startController(controllerOptions{clock: clock})
+	cluster := plain("demo", 2)
+	cluster.Spec.Routes.TLS.SecretRef.Name = "routes"
 	unrelated := func() map[string][]byte {
 		return pair(t, newAuthority(t), "*.demo-headless."+l.namespace+".svc", time.Hour)
 	}
-	l.create(tlsSecret("routes", unrelated()))
-	cluster := plain("demo", 3)
-	cluster.Spec.Routes.TLS.SecretRef.Name = "routes"
-	l.create(cluster)
+	l.create(tlsSecret("routes", unrelated()), cluster)
 	l.untilSteady("demo")
-	from := l.mark()
-	good := get(l, "routes", &corev1.Secret{}).Data
-	replace := func(data map[string][]byte) {
+	from, good := l.mark(), get(l, "routes", &corev1.Secret{}).Data
+	replace := func(data map[string][]byte) { // without its copy, the controller cannot stage the change
 		l.replaceSecret("routes", data)
+		l.delete(get(l, "demo-routes-mounted", &corev1.Secret{}))
 		l.poke("demo")
 	}
 	replace(unrelated())
 	l.untilProgress("has routes to")
-	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).
-		Should(gomega.Equal([]string{"demo-2"}))
+	lost := l.untilPolled("demo", "without quorum", func(c *v1beta1.NatsCluster) bool {
+		if since := c.Status.NoQuorumSince; since != nil {
+			clock.SetTime(since.Add(time.Minute))
+		}
+		return *c.Status.ReadyReplicas == 2 && reason(v1beta1.ConditionReady, v1beta1.ReasonQuorumUnavailable)(c)
+	})
+	l.Expect(condition(lost, v1beta1.ConditionReady).Message).To(gomega.ContainSubstring("routes to a majority"))
+	l.Expect(l.stops(from)).To(gomega.HaveEach("demo-1"))
 	replace(good)
 	l.untilSteady("demo")
 }

@@ -120,6 +120,12 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonNoGrant:             metav1.ConditionFalse,
 		v1beta1.ReasonObservationFailed:   metav1.ConditionUnknown,
 	},
+	v1beta1.ConditionCARotation: {
+		v1beta1.ReasonTrustingNewCA:        metav1.ConditionTrue,
+		v1beta1.ReasonRetiringOldCA:        metav1.ConditionTrue,
+		v1beta1.ReasonAwaitingConfirmation: metav1.ConditionTrue,
+	},
+	v1beta1.ConditionSettingsIgnored: {v1beta1.ReasonNoEffect: metav1.ConditionTrue},
 	v1beta1.ConditionPodMonitorReady: {
 		v1beta1.ReasonPodMonitorApplied:     metav1.ConditionTrue,
 		v1beta1.ReasonPodMonitorUnavailable: metav1.ConditionFalse,

@@ -2,7 +2,7 @@ package v1beta1
 
 // Condition types of a NatsCluster.
 const (
-	// ConditionReady reports whether a majority of the servers is ready.
+	// ConditionReady reports whether a majority of the servers is ready and has a quorum.
 	ConditionReady = "Ready"
 	// ConditionSettled reports whether every Raft group has a leader and every member is online and current.
 	ConditionSettled = "Settled"
@@ -23,6 +23,10 @@ const (
 	ConditionLeafnodesConnected = "LeafnodesConnected"
 	// ConditionPodMonitorReady reports whether the requested PodMonitor exists.
 	ConditionPodMonitorReady = "PodMonitorReady"
+	// ConditionCARotation reports that the servers are moving to a new route or gateway CA. It is absent otherwise.
+	ConditionCARotation = "CARotation"
+	// ConditionSettingsIgnored names the settings that have no effect. It is absent if there are none.
+	ConditionSettingsIgnored = "SettingsIgnored"
 	// ConditionDeleting explains why deletion of the NatsCluster is blocked. It is absent otherwise.
 	ConditionDeleting = "Deleting"
 )
@@ -33,7 +37,8 @@ const (
 	ReasonAllServersReady = "AllServersReady"
 	// ReasonQuorumAvailable (True) means that more than half of the servers are ready.
 	ReasonQuorumAvailable = "QuorumAvailable"
-	// ReasonQuorumUnavailable (False) means that half of the servers or fewer are ready.
+	// ReasonQuorumUnavailable (False) means that half of the servers or fewer are ready, or that the meta group has had
+	// no leader for 30 seconds. Without JetStream, the latter means that no server has had routes to a majority.
 	ReasonQuorumUnavailable = "QuorumUnavailable"
 	// ReasonReconcileFailed (False) means that the API server rejected a write, or that a required object name is in
 	// use by another owner. Progressing also uses it.
@@ -177,6 +182,19 @@ const (
 	// ReasonPodMonitorUnavailable (False) means that the PodMonitor CRD is not installed.
 	ReasonPodMonitorUnavailable = "PodMonitorUnavailable"
 )
+
+// Reasons for the CARotation condition.
+const (
+	// ReasonTrustingNewCA (True) means that the servers keep their route certificate until all of them trust the new CA.
+	ReasonTrustingNewCA = "TrustingNewCA"
+	// ReasonRetiringOldCA (True) means that the servers trust the old route CA until none of them uses its certificate.
+	ReasonRetiringOldCA = "RetiringOldCA"
+	// ReasonAwaitingConfirmation (True) means that the user must confirm the state of the other supercluster members.
+	ReasonAwaitingConfirmation = "AwaitingConfirmation"
+)
+
+// ReasonNoEffect is the reason of the SettingsIgnored condition.
+const ReasonNoEffect = "NoEffect"
 
 // ReasonSharedNode is the reason of the ReplicasColocated condition.
 const ReasonSharedNode = "SharedNode"

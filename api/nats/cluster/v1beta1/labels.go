@@ -29,6 +29,17 @@ const (
 	AnnotationClientCertificateEnds = "cluster.nats.mikluko.io/client-certificate-ends"
 	// AnnotationRouteAuthorities records on a ConfigMap the hash of the CA keys that the server uses to verify routes.
 	AnnotationRouteAuthorities = "cluster.nats.mikluko.io/route-authorities"
+	// AnnotationRouteTrust records the same hash on a Pod whose route certificate comes from the user or cert-manager.
+	AnnotationRouteTrust = "cluster.nats.mikluko.io/route-trust"
+	// AnnotationGatewayCA on a NatsCluster advances a change of the gateway CA once the other members are ready for it.
+	// Its value is present:HASH or only:HASH, which the CARotation condition provides.
+	AnnotationGatewayCA = "cluster.nats.mikluko.io/gateway-ca"
+	// AnnotationTemplateKeys lists on a PVC the label and annotation keys that come from the spec, as JSON. If it is
+	// absent, they are those of the StatefulSet's template.
+	AnnotationTemplateKeys = "cluster.nats.mikluko.io/template-keys"
+	// AnnotationRecoveryRestart records on a StatefulSet the UID of a Pod that was deleted because it had not loaded its
+	// streams. It prevents a second restart until the server has been ready.
+	AnnotationRecoveryRestart = "cluster.nats.mikluko.io/recovery-restart"
 	// AnnotationForceStep on a NatsCluster names a server with a pending restart. The controller restarts it
 	// immediately, ignoring the safety gates and spec.rollout.paused, and removes the annotation.
 	AnnotationForceStep = "cluster.nats.mikluko.io/force-step"

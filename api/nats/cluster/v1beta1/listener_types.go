@@ -2,6 +2,7 @@ package v1beta1
 
 import (
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -15,6 +16,12 @@ type Listener struct {
 	// service customizes the listener's Service. Changing it restarts no server.
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
+	// from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
+	// use spec.clientsFrom, and the other ports allow every peer. Changing it restarts no server.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	From []networkingv1.NetworkPolicyPeer `json:"from,omitempty"`
 }
 
 // AdvertisedListener is a Listener whose address the servers announce to their peers.
@@ -22,9 +29,8 @@ type AdvertisedListener struct {
 	Listener `json:",inline"`
 	// advertise is the host:port at which peers reach this listener. By default, servers announce their Pod IPs.
 	// +optional
-	// +kubebuilder:validation:MinLength=3
 	// +kubebuilder:validation:MaxLength=259
-	// +kubebuilder:validation:Pattern=`^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5}$`
+	// +kubebuilder:validation:Pattern=`^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$`
 	Advertise string `json:"advertise,omitempty"`
 }
 
@@ -54,15 +60,13 @@ type CertManager struct {
 	DNSNames []string `json:"dnsNames,omitempty"`
 	// duration is the requested lifetime, such as 720h. Defaults to 90 days.
 	// +optional
-	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:Pattern=`^([0-9]{1,6}[hms]){1,3}$`
+	// +kubebuilder:validation:Pattern=`^(([0-9]{1,6}[hms]){1,3})?$`
 	Duration string `json:"duration,omitempty"`
 	// renewBefore is how long before expiry the certificate is renewed. Defaults to a third of its lifetime.
 	// +optional
-	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:Pattern=`^([0-9]{1,6}[hms]){1,3}$`
+	// +kubebuilder:validation:Pattern=`^(([0-9]{1,6}[hms]){1,3})?$`
 	RenewBefore string `json:"renewBefore,omitempty"`
 }
 
@@ -75,18 +79,16 @@ type IssuerReference struct {
 	Name string `json:"name,omitempty"`
 	// kind is the issuer's kind. Defaults to Issuer.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Kind string `json:"kind,omitempty"`
 	// group is the issuer's API group. Defaults to cert-manager.io.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Group string `json:"group,omitempty"`
 }
 
 // ServiceTemplate customizes a Service.
-// +kubebuilder:validation:XValidation:rule="(has(self.type) && self.type == 'LoadBalancer') || (!has(self.loadBalancerClass) && !has(self.loadBalancerSourceRanges))",message="loadBalancerClass and loadBalancerSourceRanges require type LoadBalancer"
+// +kubebuilder:validation:XValidation:rule="(has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass) || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges) || size(self.loadBalancerSourceRanges) == 0))",message="loadBalancerClass and loadBalancerSourceRanges require type LoadBalancer"
 type ServiceTemplate struct {
 	// type is the Service type. Defaults to ClusterIP.
 	// +optional
@@ -105,7 +107,6 @@ type ServiceTemplate struct {
 	LoadBalancerSourceRanges []string `json:"loadBalancerSourceRanges,omitempty"`
 	// loadBalancerClass selects the load balancer implementation. To change it, also delete the Service.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=317
 	LoadBalancerClass string `json:"loadBalancerClass,omitempty"`
 }
@@ -169,7 +170,6 @@ type LeafRemote struct {
 }
 
 // ExtraConfig holds nats-server settings that have no field. Keys that the controller manages are rejected.
-// +kubebuilder:validation:MinProperties=1
 type ExtraConfig struct {
 	// inline is merged into the generated configuration, which is stored in ConfigMaps. Settings that contain a
 	// password, token or encryption key are stored in the Secret NAME-extra-config instead.

@@ -37,6 +37,10 @@ type NatsClusterStatus struct {
 	// retainedData is true while neverReady is, if a PVC has data from an earlier NatsCluster.
 	// +optional
 	RetainedData *bool `json:"retainedData,omitempty"`
+	// noQuorumSince is when the responding servers were first seen without a meta leader or, without JetStream, without
+	// routes to a majority. It is absent otherwise.
+	// +optional
+	NoQuorumSince *metav1.Time `json:"noQuorumSince,omitempty"`
 	// leftoverPVCs lists the PVCs of removed servers that were not deleted, because they lack the server's labels.
 	// +optional
 	// +listType=set

@@ -28,7 +28,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || ((!has(self.spec.routes) || !has(self.spec.routes.tls) || !has(self.spec.routes.tls.enabled) || self.spec.routes.tls.enabled) == (!has(oldSelf.spec.routes) || !has(oldSelf.spec.routes.tls) || !has(oldSelf.spec.routes.tls.enabled) || oldSelf.spec.routes.tls.enabled) && ((!has(self.spec.routes) || !has(self.spec.routes.tls) || !has(self.spec.routes.tls.enabled) || self.spec.routes.tls.enabled) && has(self.spec.routes) && has(self.spec.routes.tls) && has(self.spec.routes.tls.secretRef) ? self.spec.routes.tls.secretRef.name : '-') == ((!has(oldSelf.spec.routes) || !has(oldSelf.spec.routes.tls) || !has(oldSelf.spec.routes.tls.enabled) || oldSelf.spec.routes.tls.enabled) && has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.secretRef) ? oldSelf.spec.routes.tls.secretRef.name : '-'))",fieldPath=".spec.routes",reason=FieldValueForbidden,message="routes.tls cannot change with more than one server, because restarted servers could not connect to the others; delete and recreate the NatsCluster, which keeps its PVCs"
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || has(self.spec.auth) == has(oldSelf.spec.auth)",fieldPath=".spec.auth",reason=FieldValueForbidden,message="auth cannot be enabled or disabled after creation, because streams belong to accounts and restarted servers would share no account with the others; create a new NatsCluster and migrate the clients"
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || !self.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || !oldSelf.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || (int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0]) && (int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1])) in [-1, 0, 1])",fieldPath=".spec.version",reason=FieldValueForbidden,message="version can change by at most one minor version at a time and must keep its major version; apply each intermediate minor version in turn"
-// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || oldSelf.spec.replicas == 1 || (has(self.spec.routes) && has(self.spec.routes.tls) && has(self.spec.routes.tls.certManager)) == (has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))",fieldPath=".spec.routes",reason=FieldValueForbidden,message="routes.tls.certManager cannot be added or removed with more than one server, because restarted servers could not connect to the others"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || (has(self.spec.routes) && has(self.spec.routes.tls) && has(self.spec.routes.tls.certManager)) == (has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))",fieldPath=".spec.routes",reason=FieldValueForbidden,message="routes.tls.certManager cannot be added or removed with more than one server, because restarted servers could not connect to the others"
 type NatsCluster struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata; its name is also the NATS cluster's name.
@@ -59,6 +59,7 @@ type NatsClusterList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.leafRemotes) || size(self.leafRemotes) == 0 || !has(self.jetstream) || has(self.jetstream.domain)",message="a leaf node with jetstream requires jetstream.domain"
 // +kubebuilder:validation:XValidation:rule="!has(self.mqtt) || has(self.jetstream) || has(self.gateway) || has(self.leafRemotes)",message="mqtt requires jetstream, which stores its sessions"
 // +kubebuilder:validation:XValidation:rule="!has(self.systemUser) || !has(self.auth)",message="systemUser cannot be combined with auth; use auth.systemCredentials"
+// +kubebuilder:validation:XValidation:rule="!has(self.monitor) || !has(self.monitor.networkPolicy) || self.monitor.networkPolicy || ((!has(self.clientsFrom) || size(self.clientsFrom) == 0) && (!has(self.gateway) || !has(self.gateway.from) || size(self.gateway.from) == 0) && (!has(self.leafnodes) || !has(self.leafnodes.from) || size(self.leafnodes.from) == 0) && (!has(self.websocket) || !has(self.websocket.from) || size(self.websocket.from) == 0) && (!has(self.mqtt) || !has(self.mqtt.from) || size(self.mqtt.from) == 0))",message="clientsFrom and a listener's from need the NetworkPolicy, so the ports would stay open; remove them or monitor.networkPolicy"
 type NatsClusterSpec struct {
 	// version is the nats-server version and image tag, a semantic version of at least 2.15.0. An update can move up or
 	// down by one minor version and cannot change the major version. Changing it restarts the servers one at a time.
@@ -139,6 +140,13 @@ type NatsClusterSpec struct {
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
 
+	// clientsFrom lists the peers that the NetworkPolicy allows to reach the client port, in addition to the controller's
+	// namespace. It is also the default for the WebSocket and MQTT ports. If it is empty, every peer is allowed. Mutable.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	ClientsFrom []networkingv1.NetworkPolicyPeer `json:"clientsFrom,omitempty"`
+
 	// maxPayload is the largest message, in bytes, from 1Ki to 64Mi. Defaults to 1Mi. A change is reloaded if
 	// there is a system user, and otherwise restarts the servers one at a time.
 	// +optional
@@ -178,7 +186,6 @@ type NatsClusterSpec struct {
 }
 
 // SystemUser configures the generated system account users.
-// +kubebuilder:validation:MinProperties=1
 type SystemUser struct {
 	// enabled generates a user with which the controller reloads, removes and replaces servers, in the Secret
 	// NAME-system-user, and one for balancers in NAME-balancer-user. Servers that have these users refuse a client that
@@ -188,7 +195,6 @@ type SystemUser struct {
 }
 
 // Rollout controls rolling restarts.
-// +kubebuilder:validation:MinProperties=1
 type Rollout struct {
 	// paused stops a rollout before the next restart. A restart in progress completes, and reloads continue. Defaults
 	// to false. Mutable.
@@ -232,21 +238,18 @@ const (
 )
 
 // ServerImage selects the nats-server image.
-// +kubebuilder:validation:MinProperties=1
 type ServerImage struct {
 	// repository is the image repository, without a tag. Defaults to "nats". Changing it restarts the servers one at a
 	// time.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
-	// +kubebuilder:validation:Pattern=`^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$`
+	// +kubebuilder:validation:Pattern=`^(([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*)?$`
 	Repository string `json:"repository,omitempty"`
 	// digest pins the image, as sha256:<64 hexadecimal digits>. You must ensure that it matches spec.version. Changing
 	// it restarts the servers one at a time.
 	// +optional
-	// +kubebuilder:validation:MinLength=71
 	// +kubebuilder:validation:MaxLength=71
-	// +kubebuilder:validation:Pattern=`^sha256:[a-f0-9]{64}$`
+	// +kubebuilder:validation:Pattern=`^(sha256:[a-f0-9]{64})?$`
 	Digest string `json:"digest,omitempty"`
 }
 
@@ -268,13 +271,13 @@ type JetStream struct {
 	// since the last flush. "always" flushes before each acknowledgement, which slows publishers. Defaults to 2m.
 	// Changing it restarts the servers one at a time.
 	// +optional
-	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=7
-	// +kubebuilder:validation:Pattern=`^(always|[1-9][0-9]{0,4}(ms|s|m))$`
+	// +kubebuilder:validation:Pattern=`^(always|[1-9][0-9]{0,4}(ms|s|m))?$`
 	SyncInterval string `json:"syncInterval,omitempty"`
 	// volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-	// their data with the Pod. A larger storage request expands the PVCs in place. Other changes, or a StorageClass that
-	// cannot expand, replace the servers one at a time, which needs a system user and at least three servers.
+	// their data with the Pod. A larger storage request and changed metadata are applied to the PVCs in place. Other
+	// changes, or a StorageClass that cannot expand, replace the servers one at a time, which needs a system user
+	// and at least three servers.
 	// +optional
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
 	// encryption encrypts the stored data. Disabled by default. Adding it restarts the servers one at a time, and each
@@ -309,7 +312,6 @@ const (
 )
 
 // JetStreamLimits are the JetStream storage limits of each server.
-// +kubebuilder:validation:MinProperties=1
 type JetStreamLimits struct {
 	// maxMemoryStore limits memory streams, in bytes. Defaults to 75% of resources.limits.memory. The nats-server
 	// default applies if this is 0, or if both are unset. Mutable.
@@ -325,7 +327,7 @@ type JetStreamLimits struct {
 
 // VolumeClaimTemplate is the template for each server's PVC.
 type VolumeClaimTemplate struct {
-	// metadata adds labels and annotations to the PVCs.
+	// metadata adds labels and annotations to the PVCs, including existing ones. Changing it restarts no server.
 	// +optional
 	Metadata EmbeddedObjectMetadata `json:"metadata,omitzero"`
 	// spec is the PVC spec. accessModes defaults to [ReadWriteOnce]. resources.requests.storage sets the default file
@@ -335,7 +337,6 @@ type VolumeClaimTemplate struct {
 }
 
 // EmbeddedObjectMetadata contains the labels and annotations that a template can set.
-// +kubebuilder:validation:MinProperties=1
 type EmbeddedObjectMetadata struct {
 	// labels are added to the object. They cannot override those that the controller sets.
 	// +optional
@@ -348,8 +349,6 @@ type EmbeddedObjectMetadata struct {
 }
 
 // PodTemplate is a partial Pod template.
-//
-// +kubebuilder:validation:MinProperties=1
 type PodTemplate struct {
 	// metadata adds labels and annotations to the Pods. Changing it restarts the servers one at a time.
 	// +optional
@@ -365,7 +364,6 @@ type PodTemplate struct {
 }
 
 // Exporter configures the Prometheus exporter sidecar, which serves metrics on port 7777.
-// +kubebuilder:validation:MinProperties=1
 type Exporter struct {
 	// enabled adds the exporter container and its metrics port. Defaults to true. Changing it restarts the servers one
 	// at a time.
@@ -379,7 +377,6 @@ type Exporter struct {
 	// controller's namespace can. Mutable.
 	// +optional
 	// +listType=atomic
-	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
 	From []networkingv1.NetworkPolicyPeer `json:"from,omitempty"`
 	// resources replaces the exporter's default requests (10m CPU, 32Mi memory) and limits (100m CPU, 128Mi memory).
@@ -392,31 +389,25 @@ type Exporter struct {
 }
 
 // ExporterImage is the exporter's image.
-//
-// +kubebuilder:validation:MinProperties=1
 type ExporterImage struct {
 	// repository is the image repository, without a tag. Defaults to the controller's --exporter-repository.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
-	// +kubebuilder:validation:Pattern=`^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$`
+	// +kubebuilder:validation:Pattern=`^(([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*)?$`
 	Repository string `json:"repository,omitempty"`
 	// tag is the image tag. Defaults to the controller's --exporter-tag.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
-	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`
+	// +kubebuilder:validation:Pattern=`^([A-Za-z0-9_][A-Za-z0-9_.-]*)?$`
 	Tag string `json:"tag,omitempty"`
 	// digest pins the image, as sha256:<64 hexadecimal digits>.
 	// +optional
-	// +kubebuilder:validation:MinLength=71
 	// +kubebuilder:validation:MaxLength=71
-	// +kubebuilder:validation:Pattern=`^sha256:[a-f0-9]{64}$`
+	// +kubebuilder:validation:Pattern=`^(sha256:[a-f0-9]{64})?$`
 	Digest string `json:"digest,omitempty"`
 }
 
 // Monitor configures access to the unauthenticated monitoring port of the servers.
-// +kubebuilder:validation:MinProperties=1
 type Monitor struct {
 	// networkPolicy creates a NetworkPolicy that restricts the monitoring port to the controller's namespace. Defaults
 	// to true. Mutable.
@@ -437,7 +428,6 @@ type ListenerTLS struct {
 	// serverName is the host name that the controller verifies when it connects as the system user. Defaults
 	// to NAME.NAMESPACE.svc if the certificate covers that, and otherwise to its first DNS name. Mutable.
 	// +optional
-	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	ServerName string `json:"serverName,omitempty"`
 }
@@ -452,7 +442,6 @@ type SecretReference struct {
 }
 
 // Routes configures the connections between servers.
-// +kubebuilder:validation:MinProperties=1
 type Routes struct {
 	// tls configures mutual TLS between servers. By default, it is enabled with a self-signed CA. Immutable while there
 	// is more than one server.
@@ -461,8 +450,7 @@ type Routes struct {
 }
 
 // RoutesTLS configures mutual TLS between servers. It is immutable while there is more than one server. The certificate
-// in the Secret can be rotated if the old and new CA bundles trust both certificates.
-// +kubebuilder:validation:MinProperties=1
+// and the CA in the Secret can change at any time.
 // +kubebuilder:validation:XValidation:rule="!has(self.secretRef) || !has(self.enabled) || self.enabled",fieldPath=".secretRef",message="secretRef cannot be set when routes.tls.enabled is false"
 // +kubebuilder:validation:XValidation:rule="!has(self.certManager) || (!has(self.secretRef) && (!has(self.enabled) || self.enabled))",message="certManager cannot be combined with secretRef or with enabled: false"
 type RoutesTLS struct {

@@ -8,7 +8,7 @@
   labels: {severity: critical}
   annotations:
     summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has no majority of ready servers.
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has lost its quorum.
 - alert: NatsClusterNotSettled
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{kind="NatsCluster", type="Settled", status!="True"})
@@ -25,6 +25,7 @@
     or max by (kind, namespace, name) (nats_operator_condition{
       kind="NatsCluster", type="Progressing", reason=~"GateBlocked|ClaimTerminating|Creating|.*CertificateNotReady"
     })
+    or max by (kind, namespace, name) (nats_operator_condition{type="CARotation", reason="AwaitingConfirmation"})
   for: 15m
   labels: {severity: warning}
   annotations:

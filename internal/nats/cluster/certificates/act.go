@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -32,25 +33,20 @@ const (
 	leafLifetime = year
 	// backdated moves NotBefore into the past to tolerate clock skew.
 	backdated = time.Hour
-	// maxSteps bounds the loop in Ensure. No state needs more than three writes: create the CA, renew it, and issue a
+	// maxSteps bounds the loop in ensure. No state needs more than three writes: create the CA, renew it, and issue a
 	// certificate.
 	maxSteps = 4
 )
 
 // Run returns the certificates to mount. A name conflict does not stop the reconcile, because package workload reports
 // all foreign objects together.
-func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (Result, outcome.Outcome) {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+	cluster, copies := snap.Cluster, copier{Env: env, snap: snap, create: true}
 	if env.DryRun {
-		plan := Decide(readInput(ctx, env.Applier, cluster), env.Clock.Now())
-		if err := apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign); len(plan.Foreign) > 0 {
-			return plan.Result, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
-		}
-		if plan.Action != nil {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady, "")
-		}
-		return plan.Result, outcome.Continue()
+		return preview(ctx, copies)
 	}
-	certs, err := Ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+	in, certs, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+	err = errors.Join(err, copies.sync(ctx, in, &certs))
 	if len(apply.Foreign(err)) > 0 {
 		certs.Conflict = err
 		certs.Waiting = append(certs.Waiting, Wait{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: err.Error()})
@@ -58,6 +54,21 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (Resul
 		return Result{}, step.Fail(cluster, err)
 	}
 	return certs, outcome.Continue()
+}
+
+// preview is Run without writes.
+func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
+	cluster := copies.snap.Cluster
+	in := readInput(ctx, copies.Applier, cluster)
+	plan := Decide(in, copies.Clock.Now())
+	err := errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), copies.sync(ctx, in, &plan.Result))
+	if len(apply.Foreign(err)) > 0 {
+		return plan.Result, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
+	}
+	if plan.Action != nil {
+		plan.wait(v1beta1.ReasonRouteCertificateNotReady, "")
+	}
+	return plan.Result, step.Fail(cluster, err)
 }
 
 // RenewIfStopped renews and reloads the mounted certificates if the reconcile ended, with out, before it could. A
@@ -70,13 +81,14 @@ func RenewIfStopped(ctx context.Context, env step.Env, snap observe.Snapshot, ce
 	}
 	if reason != "" && reason != v1beta1.ReasonReconcileFailed {
 		cluster := snap.Cluster.DeepCopy()
-		if render.RoutesSecretOf(servers.Existing()[0].StatefulSet) != render.RoutesSecret(cluster) {
+		if render.RoutesSecretOf(servers.Existing()[0].StatefulSet) != render.MountedRoutesSecret(cluster) {
 			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
 		}
-		var err error
-		if certs, err = Ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now()); err != nil {
-			log.FromContext(ctx).Error(err, "Cannot renew the route certificate")
+		in, renewed, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+		if err = errors.Join(err, copier{Env: env, snap: snap}.sync(ctx, in, &renewed)); err != nil {
+			log.FromContext(ctx).Error(err, "Cannot renew the certificates")
 		}
+		certs = renewed
 	}
 	reload.Actor{Reloader: env.NATS.Reloader(len(servers))}.Renew(ctx, reload.Input{
 		Rendered: render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
@@ -84,29 +96,29 @@ func RenewIfStopped(ctx context.Context, env step.Env, snap observe.Snapshot, ce
 	})
 }
 
-// Ensure creates or renews the self-signed route certificate and returns the certificates to mount. It returns an
-// *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if another
-// client wrote the Secret concurrently.
-func Ensure(
+// ensure creates or renews the self-signed route certificate, and returns the Secrets and the usable certificates. It
+// returns an *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if
+// another client wrote the Secret concurrently.
+func ensure(
 	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time,
-) (Result, error) {
+) (Input, Result, error) {
 	for range maxSteps {
 		in := readInput(ctx, applier, cluster)
 		if err := in.SelfSigned.reclaim(ctx, applier, cluster); err != nil {
-			return Result{}, err
+			return in, Result{}, err
 		}
 		plan := Decide(in, now)
 		if len(plan.Foreign) > 0 {
-			return plan.Result, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
+			return in, plan.Result, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
 		}
 		if plan.Action == nil {
-			return plan.Result, nil
+			return in, plan.Result, nil
 		}
 		if err := act(ctx, applier, recorder, cluster, in, *plan.Action, now); err != nil {
-			return plan.Result, err
+			return in, plan.Result, err
 		}
 	}
-	return Result{}, fmt.Errorf(
+	return Input{}, Result{}, fmt.Errorf(
 		"the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
 }

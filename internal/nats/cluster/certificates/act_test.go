@@ -90,7 +90,8 @@ func newFixture(t *testing.T) *fixture {
 func (b *fixture) ensure() (Result, error) {
 	b.Helper()
 	b.gets, b.writes = nil, 0
-	return Ensure(b.Context(), b.applier, discardEvents, b.cluster, startTime)
+	_, result, err := ensure(b.Context(), b.applier, discardEvents, b.cluster, startTime)
+	return result, err
 }
 
 func (b *fixture) mustEnsure() Result {
@@ -199,7 +200,7 @@ func TestEnsureRequiresEveryRouteHost(t *testing.T) {
 	}
 }
 
-// Ensure converges after a failure at any write.
+// ensure converges after a failure at any write.
 func TestEnsureResumesAfterCrash(t *testing.T) {
 	broken := errors.New("injected crash")
 	for crash := 1; ; crash++ {
@@ -249,7 +250,7 @@ func TestEnsureWithTwoLeaders(t *testing.T) {
 				if number > 1 {
 					return nil
 				}
-				_, err := Ensure(t.Context(), &other, discardEvents, b.cluster, startTime)
+				_, _, err := ensure(t.Context(), &other, discardEvents, b.cluster, startTime)
 				return err
 			}
 			_, err := b.ensure()

@@ -23,13 +23,15 @@ type Result struct {
 	Listeners map[string]*render.Certificate
 	// Waiting lists the certificates that are not ready, the client certificate first.
 	Waiting []Wait
+	// Rotations describes the CA changes in progress, the gateway's first. Only Run sets it.
+	Rotations []Wait
 	// Conflict names the Secrets that the cluster does not control. Only Run sets it.
 	Conflict error
 }
 
-// Wait explains why a certificate is not ready.
+// Wait explains why a certificate is not ready or not in use.
 type Wait struct {
-	// Reason names the listener, as in ClientCertificateNotReady.
+	// Reason is a condition reason, such as ClientCertificateNotReady.
 	Reason string
 	// Message names the Secret and the problem.
 	Message string

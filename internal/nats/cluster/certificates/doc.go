@@ -13,6 +13,10 @@
 //     every Pod has started that way, the new CA issues a certificate.
 //   - If both Secrets are lost while servers run, the controller waits for the user, because a new CA would isolate
 //     each restarted server.
+//   - Route and gateway certificates from the user or cert-manager are mounted as copies, so that a new CA reaches the
+//     servers in phases. They trust both CAs, then present the new certificate, and then drop the old CA. For gateways,
+//     the user confirms the last two phases, which depend on other clusters.
+//   - The controller trusts the previous client CA until no server presents a certificate from it.
 //
 // One case is not covered. If the CA is lost, and NAME-routes-tls is also lost before every server trusts the new CA,
 // the remaining servers are isolated until they restart.
@@ -22,7 +26,7 @@
 //
 // # Safety
 //
-// Crash: each step writes one Secret, and the next step is derived from the two Secrets and the Pod annotations. A CA
+// Crash: each step writes one Secret, and the next step is derived from the Secrets and the servers. A CA
 // without a leaf certificate issues one. A renewed CA has the same key, and its leaf is still due for renewal.
 //
 // Stale cache: Secrets are read from the API server. Stale Pods show older digests, which only delays the second phase,

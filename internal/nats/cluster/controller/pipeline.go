@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reclaim"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -95,7 +96,7 @@ func (rc *reconciliation) converge(
 	if out.Stops() {
 		return certs, out
 	}
-	if certs, out = certificates.Run(ctx, rc.env, rc.cluster); out.Stops() {
+	if certs, out = certificates.Run(ctx, rc.env, snap); out.Stops() {
 		return certs, out
 	}
 	if spec.generatesUsers {
@@ -103,7 +104,7 @@ func (rc *reconciliation) converge(
 			return certs, out
 		}
 	}
-	rc.report.Waiting, spec.certs = certs.Waiting, certs
+	rc.report.Waiting, rc.report.Rotations, spec.certs = certs.Waiting, certs.Rotations, certs
 	rendered, out := workload.Render(snap, spec.Input, certs)
 	if out.Stops() {
 		return certs, out
@@ -208,7 +209,8 @@ func (rc *reconciliation) plan(snap observe.Snapshot, spec resolved, rendered re
 	return workload.Decide(in)
 }
 
-// update changes the existing servers: it expands volumes, reloads, and advances a removal and then a rollout.
+// update changes the existing servers: it updates volumes, reloads, advances a removal and then a rollout, and
+// restarts a server that has not loaded its streams.
 func (rc *reconciliation) update(
 	ctx context.Context, snap observe.Snapshot, spec resolved, rendered *render.Output,
 ) outcome.Outcome {
@@ -242,6 +244,8 @@ func (rc *reconciliation) update(
 		return out
 	}
 	restart, out := restarter.Run(ctx, snap, changes)
-	rc.setRollout(restart)
-	return out
+	if rc.setRollout(restart); out.Stops() {
+		return out
+	}
+	return recovery.Run(ctx, rc.env, snap)
 }

@@ -28,6 +28,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 		Types: []string{
 			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
 			v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady,
+			v1beta1.ConditionCARotation, v1beta1.ConditionSettingsIgnored,
 		},
 		Warnings: []string{
 			v1beta1.ReasonReconcileFailed, v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked,
@@ -39,6 +40,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 			v1beta1.ReasonRemotesDisconnected, v1beta1.ReasonLeafRemoteNotFound, v1beta1.ReasonLeafRemoteInvalid,
 			v1beta1.ReasonAccountTrustInvalid, v1beta1.ReasonExtraConfigNotReady, v1beta1.ReasonPodMonitorUnavailable,
 			v1beta1.ReasonNeededForQuorum, v1beta1.ReasonEncryptionKeyNotReady, v1beta1.ReasonEncryptionKeyChanged,
+			v1beta1.ReasonAwaitingConfirmation, v1beta1.ReasonNoEffect,
 		},
 	},
 }

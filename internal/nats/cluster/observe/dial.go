@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -221,6 +223,11 @@ func (o *Observer) clientTLS(ctx context.Context, name string) (*tls.Config, []b
 	if len(ca) == 0 {
 		return config, nil, nil
 	}
+	// Servers that have not loaded the Secret yet can have a certificate from its previous CA.
+	if inUse, err := o.secret(ctx, render.ClientCAsSecretName(o.Cluster.Name)); err == nil &&
+		Owns(o.OwnerID, o.Cluster, inUse) && !bytes.Equal(inUse.Data[render.KeyCA], ca) {
+		ca = slices.Concat(ca, []byte("\n"), inUse.Data[render.KeyCA])
+	}
 	config.RootCAs = x509.NewCertPool()
 	if !config.RootCAs.AppendCertsFromPEM(ca) {
 		return nil, nil, fmt.Errorf("connect to the system account: Secret %s has no certificate in %s", name, render.KeyCA)
@@ -255,8 +262,14 @@ func (o *Observer) secretKey(ctx context.Context, name, key string) ([]byte, err
 
 var errNoSecret = errors.New("does not exist")
 
-// secret reads a Secret from the API server. Errors never include its data.
+// secret reads a Secret from the API server, once for all the connections of a query. Errors never include its data.
 func (o *Observer) secret(ctx context.Context, name string) (*corev1.Secret, error) {
+	read, _ := o.secrets.LoadOrStore(name,
+		sync.OnceValues(func() (*corev1.Secret, error) { return o.readSecret(ctx, name) }))
+	return read.(func() (*corev1.Secret, error))()
+}
+
+func (o *Observer) readSecret(ctx context.Context, name string) (*corev1.Secret, error) {
 	var secret corev1.Secret
 	err := o.Live.Get(ctx, client.ObjectKey{Namespace: o.Cluster.Namespace, Name: name}, &secret)
 	switch {

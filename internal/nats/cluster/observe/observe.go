@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -158,6 +159,7 @@ func Read(ctx context.Context, reader client.Reader, id owner.ID, cluster *v1bet
 // FindMissingSecrets sets MissingSecret on stopped servers, because Pod status does not report that cause. live must
 // bypass the cache, which has no Secrets.
 func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
+	missing := map[string]bool{} // the servers share their Secrets
 	for i, server := range s {
 		if server.Pod == nil || !server.Stopped() {
 			continue
@@ -166,26 +168,43 @@ func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
 			if volume.Secret == nil || ptr.Deref(volume.Secret.Optional, false) {
 				continue
 			}
-			err := live.Get(ctx, client.ObjectKey{Namespace: server.Pod.Namespace, Name: volume.Secret.SecretName},
-				&corev1.Secret{})
-			if apierrors.IsNotFound(err) {
-				s[i].MissingSecret = volume.Secret.SecretName
+			key := client.ObjectKey{Namespace: server.Pod.Namespace, Name: volume.Secret.SecretName}
+			if _, read := missing[key.Name]; !read {
+				missing[key.Name] = apierrors.IsNotFound(live.Get(ctx, key, &corev1.Secret{}))
+			}
+			if missing[key.Name] {
+				s[i].MissingSecret = key.Name
 			}
 		}
 	}
 }
 
-// FindCauses sets MissingSecret and Cause on stopped servers. live must bypass the cache.
+// FindCauses sets MissingSecret and Cause on stopped servers. live must bypass the cache. It uses at most a quarter of
+// the time until the deadline, and leaves the causes that it could not read empty.
 func (s Servers) FindCauses(ctx context.Context, live client.Reader) {
-	s.FindMissingSecrets(ctx, live)
-	for i, server := range s {
-		switch {
-		case server.Pod == nil && server.StatefulSet != nil:
-			s[i].Cause = pods.CreateFailure(ctx, live, server.StatefulSet)
-		case server.Pod != nil && server.Pod.DeletionTimestamp == nil && server.Stopped():
-			s[i].Cause = pods.Explain(ctx, live, server.Pod)
-		}
+	if deadline, limited := ctx.Deadline(); limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4)
+		defer cancel()
 	}
+	s.FindMissingSecrets(ctx, live)
+	Concurrently(len(s), func(i int) {
+		switch server := &s[i]; {
+		case server.Pod == nil && server.StatefulSet != nil:
+			server.Cause = pods.CreateFailure(ctx, live, server.StatefulSet)
+		case server.Pod != nil && server.Pod.DeletionTimestamp == nil && server.Stopped():
+			server.Cause = pods.Explain(ctx, live, server.Pod)
+		}
+	})
+}
+
+// maxRequests limits the concurrent API requests of one reconcile.
+const maxRequests = 16
+
+// Concurrently calls read for each index below count and waits. One request after another for each of 64 servers would
+// exceed the deadline of a reconcile on a slow API server.
+func Concurrently(count int, read func(i int)) {
+	workqueue.ParallelizeUntil(context.Background(), maxRequests, count, read)
 }
 
 // ReadNamed is like Read, but also finds StatefulSets and Pods that lost their labels. It sends two extra requests for
@@ -198,15 +217,17 @@ func ReadNamed(
 	if !known {
 		return listed
 	}
-	for _, name := range names {
-		server := servers.Get(name)
-		if server.StatefulSet != nil || server.Pod != nil {
-			continue
+	named, errs := make(Servers, len(names)), make([]error, len(names))
+	Concurrently(len(names), func(i int) {
+		if named[i] = servers.Get(names[i]); named[i].StatefulSet == nil && named[i].Pod == nil {
+			errs[i] = named[i].readNamed(ctx, reader, cluster)
 		}
-		if err := server.readNamed(ctx, reader, cluster); err != nil {
-			return fact.Unknown[Servers](fmt.Sprintf("cannot read the objects of %s: %v", name, err))
+	})
+	for i, name := range names {
+		if errs[i] != nil {
+			return fact.Unknown[Servers](fmt.Sprintf("cannot read the objects of %s: %v", name, errs[i]))
 		}
-		if server.StatefulSet != nil || server.Pod != nil {
+		if server := named[i]; server.StatefulSet != nil || server.Pod != nil {
 			servers = append(slices.DeleteFunc(servers, func(s Server) bool { return s.Name == name }), server)
 		}
 	}

@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -31,6 +32,8 @@ type Observer struct {
 
 	system  System  // nil until connected to the system account
 	queried Servers // the servers of the last query
+	// secrets maps the name of each Secret that the current query has read to a function that returns it.
+	secrets sync.Map
 }
 
 // Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
@@ -152,6 +155,7 @@ func (o *Observer) Query(
 	ctx, cancel := WithTimeout(ctx, o.QueryTime)
 	defer cancel()
 	o.queried = servers
+	o.secrets.Clear()
 	if spec := o.Cluster.Spec; o.hasCredentials() {
 		system, err := o.connect(ctx, servers)
 		if err != nil {
@@ -202,7 +206,9 @@ func (o *Observer) Reloader(servers int) Reloader {
 		}
 		reload = o.system.Reload
 	}
+	var first sync.Once
 	return func(ctx context.Context, id string) error {
+		first.Do(func() { _ = o.Connect(ctx) }) // it may take longer than one server's share; reload reports the error
 		ctx, cancel := WithTimeout(ctx, o.ReloadTime/time.Duration(max(1, servers)))
 		defer cancel()
 		return reload(ctx, id)

@@ -48,10 +48,6 @@ func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, sha
 // inventory returns status.inventory with the objects of optional features among found.
 func inventory(cluster *v1beta1.NatsCluster, found []client.Object) []string {
 	entries := slices.Clone(cluster.Status.Inventory)
-	required := []string{
-		"Secret/" + render.SystemUserSecretName(cluster.Name), "Secret/" + render.BalancerSecretName(cluster.Name),
-		"Secret/" + render.RoutesCASecretName(cluster.Name), "Secret/" + render.RoutesSecretName(cluster.Name),
-	}
 	for _, object := range found {
 		kind, name := object.GetObjectKind().GroupVersionKind().Kind, object.GetName()
 		switch object.(type) {
@@ -61,7 +57,7 @@ func inventory(cluster *v1beta1.NatsCluster, found []client.Object) []string {
 				entries = append(entries, "Service/"+name)
 			}
 		case interface{ UnstructuredContent() map[string]any }:
-			if !slices.Contains(required, kind+"/"+name) {
+			if kind != "Secret" || !slices.Contains(generatedSecrets(cluster.Name), name) {
 				entries = append(entries, kind+"/"+name)
 			}
 		}

@@ -119,15 +119,21 @@ func takeBack(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, o
 	return errors.Join(errs...)
 }
 
+// generatedSecrets returns the names of the generated Secrets that are not in status.inventory.
+func generatedSecrets(cluster string) []string {
+	return []string{
+		render.RoutesCASecretName(cluster), render.RoutesSecretName(cluster), render.ClientCAsSecretName(cluster),
+		render.MountedSecretName(cluster, render.Routes), render.MountedSecretName(cluster, render.Gateway),
+		render.SystemUserSecretName(cluster), render.BalancerSecretName(cluster),
+	}
+}
+
 // findUncached returns the cluster's objects of the kinds that are not cached, by trying every name that they can have.
 func findUncached(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (found []client.Object, _ error) {
 	name := cluster.Name + "-"
 	for kind, names := range map[schema.GroupVersionKind][]string{
-		corev1.SchemeGroupVersion.WithKind("Secret"): {
-			render.RoutesCASecretName(cluster.Name), render.RoutesSecretName(cluster.Name),
-			render.ExtraSecretName(cluster.Name), render.LeafSecretName(cluster),
-			render.SystemUserSecretName(cluster.Name), render.BalancerSecretName(cluster.Name),
-		},
+		corev1.SchemeGroupVersion.WithKind("Secret"): append(generatedSecrets(cluster.Name),
+			render.ExtraSecretName(cluster.Name), render.LeafSecretName(cluster)),
 		render.CertificateKind: {
 			name + render.Client, name + render.Routes, name + render.Gateway, name + render.Leafnodes,
 			name + render.WebSocket, name + render.MQTT,

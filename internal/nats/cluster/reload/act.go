@@ -40,8 +40,11 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered rend
 	}
 	var errs []error
 	actor := Actor{env, env.NATS.Reloader(len(plan.Changes))}
+	timeLeft := step.Budget(ctx)
 	for _, change := range plan.Changes {
-		errs = append(errs, actor.applyChange(ctx, snap.Cluster, in, change, now))
+		if writes := change.Need == Reload || change.Need == Rewrite; !writes || timeLeft() {
+			errs = append(errs, actor.applyChange(ctx, snap.Cluster, in, change, now))
+		}
 	}
 	return plan, step.Fail(snap.Cluster, errors.Join(errs...))
 }

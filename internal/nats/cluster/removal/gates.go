@@ -187,10 +187,14 @@ func (v *view) unreachable() string {
 		streams = msgfmt.Within(known, maxStreamListBytes) +
 			", and of any stream that was created there since it last responded"
 	}
+	repair := ""
+	if !v.planned() { // a surplus server keeps its template
+		repair = fmt.Sprintf(". A spec change reaches it only with spec.replicas %d", v.server.Ordinal+1)
+	}
 	return fmt.Sprintf("waiting for it to respond with JetStream up, so that its streams can move. Let its Pod start, "+
-		"for example by uncordoning its Node. If its volume is lost for good, run kubectl annotate natscluster %s -n %s "+
-		"%s=%s. That loses the messages of %s", v.Cluster.Name, v.Cluster.Namespace, v1beta1.AnnotationAcceptDataLoss,
-		Acknowledgement(v.Cluster, v.server), streams)
+		"for example by uncordoning its Node%s. If its volume is lost for good, run kubectl annotate natscluster %s -n %s "+
+		"%s=%s. That loses the messages of %s", repair, v.Cluster.Name, v.Cluster.Namespace,
+		v1beta1.AnnotationAcceptDataLoss, Acknowledgement(v.Cluster, v.server), streams)
 }
 
 // maxStreamListBytes keeps the message within the limit of a condition.

@@ -172,6 +172,7 @@ func TestDecide(t *testing.T) {
 		"two servers": {
 			given(requested("q-1"), func(in *Input) { in.Cluster.Spec.Replicas = 2 }), "q-1 Requested", "three",
 		},
+		"surplus server fails": {given(silent("q-3"), stuck(3)), "q-3", "reaches it only with spec.replicas"},
 		"too many replicas":    {given(stream(4)), "q-3", "too few for stream A/S"},
 		"replica missing":      {given(replacing, short), "q-3", "all replicas"},
 		"other server silent":  {given(silent("q-1")), "q-3", "Settled"},

@@ -42,6 +42,7 @@ func check(cluster *v1beta1.NatsCluster) error {
 		checkResources("spec.resources", spec.Resources),
 		checkMetadata("spec.podTemplate.metadata", spec.PodTemplate.Metadata),
 		checkExporter(spec.Exporter),
+		checkPeers(cluster),
 		checkPVCTemplate(spec.JetStream),
 		checkUnits(spec),
 		checkListeners(spec),
@@ -149,14 +150,24 @@ func checkMetadata(path string, metadata v1beta1.EmbeddedObjectMetadata) error {
 }
 
 func checkExporter(exporter v1beta1.Exporter) error {
-	if exporter.Resources != nil {
-		if err := checkResources("spec.exporter.resources", *exporter.Resources); err != nil {
-			return err
-		}
+	if exporter.Resources == nil {
+		return nil
 	}
-	for i, peer := range exporter.From {
-		if err := checkPeer(fmt.Sprintf("spec.exporter.from[%d]", i), peer); err != nil {
-			return err
+	return checkResources("spec.exporter.resources", *exporter.Resources)
+}
+
+func checkPeers(cluster *v1beta1.NatsCluster) error {
+	lists := map[string][]networkingv1.NetworkPolicyPeer{
+		"exporter.from": cluster.Spec.Exporter.From, "clientsFrom": cluster.Spec.ClientsFrom,
+	}
+	for _, l := range Listeners(cluster) {
+		lists[l.Name+".from"] = l.From
+	}
+	for _, path := range slices.Sorted(maps.Keys(lists)) {
+		for i, peer := range lists[path] {
+			if err := checkPeer(fmt.Sprintf("spec.%s[%d]", path, i), peer); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

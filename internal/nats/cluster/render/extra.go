@@ -2,6 +2,7 @@ package render
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -167,7 +168,7 @@ func extraProblem(path, key string, value any, generated object) string {
 	case hasNull(value):
 		return name + " contains null, which nats-server would read as a string"
 	case !slices.Contains(sections, key):
-		return ""
+		return pendingProblem(key, value, generated)
 	case !isObject || generated[key] == nil:
 		return key + " must be enabled in the spec, and can then be extended with a mapping"
 	}
@@ -175,6 +176,15 @@ func extraProblem(path, key string, value any, generated object) string {
 		if slices.Contains(managedSectionKeys, strings.ToLower(inner)) {
 			return key + "." + inner + managed
 		}
+	}
+	return ""
+}
+
+// pendingProblem rejects a max_pending below the largest message, with which nats-server does not start.
+func pendingProblem(key string, value any, generated object) string {
+	payload, _ := generated["max_payload"].(int64)
+	if pending, _ := value.(int64); key == "max_pending" && pending > 0 && pending < cmp.Or(payload, 1<<20) {
+		return "max_pending must be at least spec.maxPayload, which defaults to 1Mi"
 	}
 	return ""
 }

@@ -132,7 +132,7 @@ type Server struct {
 // has the same annotations, and a reload updates only those.
 var StartedWith = []string{
 	v1beta1.AnnotationConfigRevision, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationRouteCertificate,
-	CertificateAnnotation(Gateway), CertificateAnnotation(Leafnodes),
+	v1beta1.AnnotationRouteTrust, CertificateAnnotation(Gateway), CertificateAnnotation(Leafnodes),
 	CertificateAnnotation(WebSocket), CertificateAnnotation(MQTT),
 }
 

@@ -91,6 +91,22 @@ func RoutesSecret(cluster *v1beta1.NatsCluster) string {
 	return cmp.Or(routes.SecretRef.Name, RoutesSecretName(cluster.Name))
 }
 
+// MountedSecretName returns the name of the Secret that the servers mount instead of a route or gateway certificate
+// that the controller does not issue.
+func MountedSecretName(cluster, listener string) string { return cluster + "-" + listener + "-mounted" }
+
+// ClientCAsSecretName returns the name of the Secret with the CAs of the client certificates that may be in use.
+func ClientCAsSecretName(cluster string) string { return cluster + "-client-cas" }
+
+// MountedRoutesSecret returns the name of the route Secret that the servers mount, or "" if route TLS is disabled.
+func MountedRoutesSecret(cluster *v1beta1.NatsCluster) string {
+	name, routes := RoutesSecret(cluster), cluster.Spec.Routes.TLS
+	if name != "" && (routes.SecretRef.Name != "" || routes.CertManager != nil) {
+		return MountedSecretName(cluster.Name, Routes)
+	}
+	return name
+}
+
 // ClientHost returns the client Service's host name.
 func ClientHost(cluster *v1beta1.NatsCluster) string {
 	return fmt.Sprintf("%s.%s.svc", cluster.Name, cluster.Namespace)

@@ -104,6 +104,19 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Exporter.From = scrape },
 			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: "yyy---", other: none},
 		},
+		"clientsFrom": {
+			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+				spec.ClientsFrom, spec.WebSocket = scrape[:1], &v1beta1.AdvertisedListener{}
+				spec.MQTT = &v1beta1.Listener{From: scrape[1:]}
+			},
+			map[int32]string{client: "-yy---", 8080: "-y----", 1883: "y-----", route: "---y--", other: none},
+		},
+		"clientsFrom and an open listener": {
+			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+				spec.ClientsFrom, spec.Leafnodes = scrape[:1], &v1beta1.AdvertisedListener{}
+			},
+			map[int32]string{client: "-yy---", 7422: all},
+		},
 		"no exporter": {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.Exporter.From, spec.Exporter.Enabled = scrape, new(false)

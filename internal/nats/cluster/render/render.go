@@ -155,11 +155,7 @@ func planOf(in Input) (plan, error) {
 		return plan{}, &UnsupportedError{Path: "spec.routes.tls.secretRef", Message: "the Secret has no ca.crt, which the " +
 			"servers check each other against; add it"}
 	}
-	name := spec.Routes.TLS.SecretRef.Name
-	if name == "" {
-		name = RoutesSecretName(in.Cluster.Name)
-	}
-	p.routesTLS = orPlaceholder(in.RoutesTLS, name)
+	p.routesTLS = orPlaceholder(in.RoutesTLS, MountedRoutesSecret(in.Cluster))
 	return p, nil
 }
 

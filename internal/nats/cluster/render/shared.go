@@ -71,9 +71,10 @@ func DisruptionBudget(cluster *v1beta1.NatsCluster) *policyv1.PodDisruptionBudge
 	}
 }
 
-// networkPolicy admits clients from anywhere and routes from the servers. The unauthenticated monitoring port is open
-// only to the controller's namespace. The exporter serves the same data, so its port additionally admits only
-// spec.exporter.from. Loopback traffic and kubelet probes are not subject to the policy.
+// networkPolicy admits routes from the servers, and clients from the peers that the spec lists or else from anywhere.
+// The unauthenticated monitoring port is open only to the controller's namespace. The exporter serves the same data, so
+// its port additionally admits only spec.exporter.from. Loopback traffic and kubelet probes are not subject to the
+// policy.
 func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	var controller []networkingv1.NetworkPolicyPeer
 	if p.controllerNamespace != "" {
@@ -84,13 +85,8 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	servers := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{
 		MatchLabels: selectServers(p.cluster.Name),
 	}}}
-	rules := []networkingv1.NetworkPolicyIngressRule{
-		{Ports: policyPort(PortClient)},
-		{Ports: policyPort(portRoute), From: servers},
-	}
-	for _, l := range p.listeners {
-		rules[0].Ports = append(rules[0].Ports, policyPort(l.Port)...)
-	}
+	rules := append(listenerRules(p, controller),
+		networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portRoute), From: servers})
 	// A rule without peers admits all traffic, so omit it instead.
 	if len(controller) > 0 {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(PortMonitor), From: controller})
@@ -108,6 +104,31 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 			Ingress:     rules,
 		},
 	}
+}
+
+// listenerRules returns the rules for the client port and the optional listeners, the unrestricted ports first.
+func listenerRules(p plan, controller []networkingv1.NetworkPolicyPeer) []networkingv1.NetworkPolicyIngressRule {
+	var rules []networkingv1.NetworkPolicyIngressRule
+	var open []networkingv1.NetworkPolicyPort
+	add := func(port int32, from, also []networkingv1.NetworkPolicyPeer) {
+		if len(from) == 0 {
+			open = append(open, policyPort(port)...)
+			return
+		}
+		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(port), From: slices.Concat(also, from)})
+	}
+	clients := p.cluster.Spec.ClientsFrom
+	add(PortClient, clients, controller)
+	for _, l := range p.listeners {
+		if len(l.From) == 0 && (l.Name == WebSocket || l.Name == MQTT) {
+			l.From = clients
+		}
+		add(l.Port, l.From, nil)
+	}
+	if len(open) == 0 { // a rule without ports would open all of them
+		return rules
+	}
+	return slices.Insert(rules, 0, networkingv1.NetworkPolicyIngressRule{Ports: open})
 }
 
 func policyPort(port int32) []networkingv1.NetworkPolicyPort {

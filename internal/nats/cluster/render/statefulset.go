@@ -96,6 +96,9 @@ func certificateAnnotations(p plan) map[string]string {
 	out := map[string]string{}
 	if p.routesTLS != nil {
 		out[v1beta1.AnnotationRouteCertificate] = p.routesTLS.Digest
+		if p.routesTLS.SecretName == MountedSecretName(p.cluster.Name, Routes) {
+			out[v1beta1.AnnotationRouteTrust] = p.routesTLS.Authorities
+		}
 	}
 	if p.clientTLS != nil {
 		out[v1beta1.AnnotationClientCertificate] = p.clientTLS.Digest

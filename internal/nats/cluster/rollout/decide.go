@@ -199,7 +199,8 @@ func (in Input) needsRestart(server observe.Server) bool {
 }
 
 // choose picks the next step. It prefers a forced restart, then a stopped server that can skip the gates (the others
-// may be waiting for it), then an interrupted or journalled step, and finally the first pending one.
+// may be waiting for it), then an interrupted step, one that a removal waits for, the journalled one, and finally the
+// first pending one.
 func choose(v view, waiting []Step) (next *Step, forced bool) {
 	if i := slices.IndexFunc(waiting, func(s Step) bool { return s.Kind == Restart && s.Server == v.Force }); i >= 0 {
 		return &waiting[i], true
@@ -207,6 +208,7 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 	for _, is := range []func(Step) bool{
 		func(s Step) bool { return s.Kind == Restart && v.canSkipGates(s.Server) },
 		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
+		func(s Step) bool { return v.blocksRemoval(s.Server) },
 		func(s Step) bool { return s.Server == v.current() },
 	} {
 		if i := slices.IndexFunc(waiting, is); i >= 0 {
@@ -345,11 +347,18 @@ func notReady(v view) (string, bool) {
 			why = append(why, fmt.Sprintf("Pod %s still exists", server.Pod.Name))
 		}
 	}
-	if v.Removing != "" {
+	if v.Removing != "" && !v.blocksRemoval(v.next) {
 		why = append(why, v.Removing+" is being removed or replaced")
 	}
 	why = append(why, v.Settled.MissingRoutes(v.next)...)
 	return msgfmt.Reasons(why), len(why) > 0
+}
+
+// blocksRemoval reports whether a removal waits for the server's Pod to become ready. The pending restart may be what
+// repairs it, so it must not wait for the removal in turn.
+func (v view) blocksRemoval(name string) bool {
+	return v.Removing != "" && name != v.Removing && slices.Contains(v.Planned, name) &&
+		v.servers.Get(name).NotServing() != ""
 }
 
 // unready returns why the named server blocks the Ready gate, or "".

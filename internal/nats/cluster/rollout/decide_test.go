@@ -1032,3 +1032,29 @@ func TestEvacuated(t *testing.T) {
 		})
 	}
 }
+
+// A removal waits for every other server, so a new template must reach one that fails meanwhile.
+func TestFailingServerIsRepairedDuringARemoval(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault func(*observe.Server)
+		want  *Step
+	}{
+		"healthy":        {func(*observe.Server) {}, nil},
+		"sidecar fails":  {sidecarDown, &Step{Restart, "demo-0"}},
+		"server crashes": {crashes, &Step{Restart, "demo-0"}},
+	} {
+		in := newInput(func(in *Input) {
+			in.Removing = "demo-2"
+			in.Servers = fact.Known(observe.Servers{
+				server(0, revisionOld, test.fault), server(1, revisionOld), server(2, revisionOld),
+			})
+		})
+		if servers, _ := in.Servers.Get(); servers[0].Stopped() {
+			in.Settled.Settled, in.Settled.Silent = false, []string{"demo-0"}
+			delete(in.Settled.Servers, "demo-0")
+		}
+		if diff := cmp.Diff(test.want, Decide(in, now).Step); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}

@@ -18,16 +18,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 )
 
-// ready returns the Ready condition. Surplus servers count until they are removed. Servers that are being added to a
-// running cluster do not count towards its quorum until they have started.
+// ready returns the Ready condition. Surplus servers count until they are removed.
 func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 	servers, known := r.Servers.Get()
-	count, wanted, members := countReady(next.Servers), len(next.Servers), 0
+	count, wanted, members := countReady(next.Servers), len(next.Servers), countMembers(next)
 	var causes []string
 	for _, entry := range next.Servers {
-		if entry.Version != "" || next.Version == "" {
-			members++
-		}
 		if servers.Get(entry.Name).Cause != "" || slices.Contains(r.Settled.WriteFailed, entry.Name) {
 			causes = append(causes, entry.Message)
 		}

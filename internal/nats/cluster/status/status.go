@@ -41,6 +41,8 @@ type Report struct {
 	Deletion deletion.Plan
 	// Waiting lists the certificates that are not ready.
 	Waiting []certificates.Wait
+	// Rotations lists the CA changes in progress.
+	Rotations []certificates.Wait
 	// Rendered holds the desired objects, or nil if they were not rendered.
 	Rendered *render.Output
 	// Servers holds the Kubernetes objects of each server.
@@ -99,9 +101,11 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	}
 	next.JetStream = jetstreamStatus(r)
 	progress := progressing(r, next, now)
-	wanted := append([]metav1.Condition{ready(r, next), settledCondition(r), progress}, kstatusConditions(progress)...)
+	next.NoQuorumSince = noQuorumSince(r, next, now)
+	wanted := append([]metav1.Condition{withQuorum(ready(r, next), r, next, now), settledCondition(r), progress},
+		kstatusConditions(progress)...)
 	wanted = append(wanted, optionalStatus(r, &next)...)
-	wanted = append(wanted, colocation(r, servers)...)
+	wanted = slices.Concat(wanted, colocation(r, servers), notices(r))
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
 	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
 		wanted = append(wanted, *pressure)
@@ -149,7 +153,8 @@ func whyUnready(r Report, server observe.Server) string {
 		return server.Name + " cannot write: " + health.Problem
 	case why != "" && health.NeedsRestart() && server.PVC != nil && !server.PVCTerminating():
 		return why + "; the server reports: " + health.Problem +
-			". If this persists after the account and its limits are restored, delete the Pod and keep its PVC."
+			". Once the account and its limits are restored, the controller restarts the server once if that is safe. " +
+			"If this persists, delete the Pod and keep its PVC."
 	case why != "" && health.Problem != "":
 		return why + "; the server reports: " + health.Problem
 	}

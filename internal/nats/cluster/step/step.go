@@ -73,6 +73,14 @@ func (e Env) Delete(ctx context.Context, cluster *v1beta1.NatsCluster, kind stri
 	return err
 }
 
+// Budget returns a function that reports whether less than half of the time that ctx has left now is used. A step that
+// writes one object per server stops then, so that the later steps run, and continues in the next reconcile.
+func Budget(ctx context.Context) (left func() bool) {
+	deadline, limited := ctx.Deadline()
+	half := time.Until(deadline) / 2
+	return func() bool { return !limited || time.Until(deadline) >= half }
+}
+
 // AsRead returns the precondition that the object is unchanged or, if it is nil, still absent.
 func AsRead(object client.Object) apply.Precondition {
 	if reflect.ValueOf(object).IsNil() {

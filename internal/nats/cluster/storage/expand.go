@@ -54,14 +54,18 @@ func SmallestUndersized(cluster *v1beta1.NatsCluster, servers observe.Servers) i
 	return smallest
 }
 
-// Run raises the storage request of every undersized PVC, and finds the servers that need a new volume instead, whose
-// rendered StatefulSets keep the current one. Expansion needs no gate, because it does not interrupt a server.
+// Run updates the metadata of the PVCs and raises the storage request of every undersized one. It finds the servers
+// that need a new volume instead, whose rendered StatefulSets keep the current one. Expansion needs no gate, because it
+// does not interrupt a server.
 //
 // The API server checks the StorageClass and quotas, so the controller needs no cluster-wide permission. A refusal is
 // part of the result, not an error. A dry run relies on a dry-run client.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output,
 ) (Expansion, outcome.Outcome) {
+	if err := syncMetadata(ctx, env, snap); err != nil {
+		return Expansion{}, step.Fail(snap.Cluster, err)
+	}
 	cluster, result := snap.Cluster, Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
 	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster, rendered) == ""
 	size, found := undersized(cluster, slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {

@@ -1,4 +1,4 @@
-// Package storage compares JetStream limits with what the servers use and what their Pods provide, and expands PVCs.
+// Package storage compares JetStream limits with what the servers use and what their Pods provide, and updates PVCs.
 // It keeps no state: every result is derived from the current objects, and an expansion request is idempotent.
 package storage
 
@@ -110,12 +110,15 @@ func CheckLimits(
 
 // checkUsage blocks lowering the limit so far that the server could not recover its streams after a restart.
 func (s store) checkUsage(server string, limit *resource.Quantity) *workload.Blocker {
-	if limit == nil || limit.Value() >= min(s.Limit, max(s.Used, s.Reserved)) {
+	if limit == nil || limit.Value() >= min(s.Limit, max(s.Used, s.Reserved, s.Accounts)) {
 		return nil
 	}
 	usage, remedy := "stores "+format(s.Used), "delete messages"
 	if s.Reserved > s.Used {
 		usage, remedy = "has reserved "+format(s.Reserved)+" for streams", "lower the streams' max_bytes"
+	}
+	if s.Accounts > max(s.Used, s.Reserved) {
+		usage, remedy = "needs "+format(s.Accounts)+" for the limits of its accounts to start", "lower those limits"
 	}
 	return &workload.Blocker{Reason: v1beta1.ReasonLimitBelowUsage, Message: fmt.Sprintf(
 		"%s would be %s, but %s %s. Raise spec.jetstream.limits.%s or the %s that it defaults from, or %s.",

@@ -40,6 +40,7 @@ func TestCheckLimits(t *testing.T) {
 	}{
 		"below usage":       {file: mebibytes(10, 0, 100), limit: "4Mi", want: "would be 4Mi, but q-0 stores 10Mi"},
 		"below reservation": {memory: mebibytes(1, 10, 100), limit: "4Mi", want: "q-0 has reserved 10Mi"},
+		"below accounts":    {file: settled.Store{Accounts: 8 << 20, Limit: 9 << 20}, limit: "4Mi", want: "needs 8Mi"},
 		"equal to usage":    {file: mebibytes(10, 10, 100), limit: "10Mi"},
 		"already exceeded":  {file: mebibytes(101, 0, 100), limit: "100Mi"},
 		"above the Pod's":   {memory: mebibytes(0, 0, 100), limit: "1Gi", want: "limits the memory of q-0 to 200Mi"},

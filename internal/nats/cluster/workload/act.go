@@ -67,10 +67,13 @@ func Run(
 // ConfigMap or wait for peers that cannot start.
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Output, plan Plan) error {
 	applier, cluster := env.Applier, snap.Cluster
-	errs := []error{applyShared(ctx, env, cluster, out.Shared)}
-	for _, server := range out.Servers {
-		errs = append(errs, applier.Check(ctx, cluster, server.ConfigMap), applier.Check(ctx, cluster, server.StatefulSet))
-	}
+	errs := make([]error, 1+len(out.Servers))
+	errs[0] = applyShared(ctx, env, cluster, out.Shared)
+	observe.Concurrently(len(out.Servers), func(i int) {
+		server := out.Servers[i]
+		errs[1+i] = errors.Join(applier.Check(ctx, cluster, server.ConfigMap),
+			applier.Check(ctx, cluster, server.StatefulSet))
+	})
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
@@ -81,8 +84,9 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 		env.Events.Action(cluster, object, "ObjectDeleted", "Delete",
 			"Deleted "+object.GetName()+", which has no data, to apply the corrected spec")
 	}
+	timeLeft := step.Budget(ctx)
 	for ordinal, server := range out.Servers {
-		if slices.Contains(plan.Create, server.Name) {
+		if slices.Contains(plan.Create, server.Name) && timeLeft() {
 			if plan.Held != "" {
 				server.ConfigMap = render.Unelectable(server.ConfigMap, ordinal)
 			}

@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -281,7 +284,7 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 }
 
 // PreservePVCTemplates keeps the parts of an existing StatefulSet's immutable PVC template that need no new volume: a
-// missing system account annotation, and a smaller size, since the PVC itself is expanded.
+// missing system account annotation, and a smaller size and the user's metadata, since the PVC itself is updated.
 func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 	for _, wanted := range out.Servers {
 		server := servers.Get(wanted.Name)
@@ -291,13 +294,32 @@ func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 		}
 		size := live.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage()
 		requests := wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests
-		if size.Cmp(*requests.Storage()) < 0 && (!lacksVolume(server) || !server.Stuck()) {
-			requests[corev1.ResourceStorage] = *size
+		if !lacksVolume(server) || !server.Stuck() { // otherwise the old template may be the cause
+			if size.Cmp(*requests.Storage()) < 0 {
+				requests[corev1.ResourceStorage] = *size
+			}
+			has, wants := live.Spec.VolumeClaimTemplates[0], &wanted.StatefulSet.Spec.VolumeClaimTemplates[0]
+			wants.Labels = withMutableOf(has.Labels, wants.Labels)
+			wants.Annotations = withMutableOf(has.Annotations, wants.Annotations)
 		}
 		if _, has := live.Spec.VolumeClaimTemplates[0].Annotations[v1beta1.AnnotationSystemAccount]; !has {
 			delete(wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations, v1beta1.AnnotationSystemAccount)
 		}
 	}
+}
+
+// MutableKey reports whether a label or annotation of the PVC template can be changed on an existing PVC.
+func MutableKey(key string) bool {
+	return !render.IsOwnKey(key) &&
+		!slices.Contains([]string{owner.Annotation, owner.AnnotationAdopt, corev1.BetaStorageClassAnnotation}, key)
+}
+
+// withMutableOf returns the mutable entries of live and the other entries of wanted.
+func withMutableOf(live, wanted map[string]string) map[string]string {
+	mutable, fixed := maps.Clone(live), maps.Clone(wanted)
+	maps.DeleteFunc(mutable, func(key, _ string) bool { return !MutableKey(key) })
+	maps.DeleteFunc(fixed, func(key, _ string) bool { return MutableKey(key) })
+	return podspec.Overlay(mutable, fixed)
 }
 
 // checkScaleDown blocks removing a JetStream server that may have data, unless it can be evacuated.

@@ -551,7 +551,7 @@ func TestManualChangesToServers(t *testing.T) {
 	}
 }
 
-// A StatefulSet that predates the system account annotation keeps its PVC template.
+// A StatefulSet that predates the system account annotation, or one of the user's, keeps its PVC template.
 func TestPreservePVCTemplates(t *testing.T) {
 	marked := func(name string) *appsv1.StatefulSet {
 		made := set("d1")
@@ -573,7 +573,7 @@ func TestPreservePVCTemplates(t *testing.T) {
 	for i, want := range []string{"", "A", "A", "A"} {
 		template := out.Servers[i].StatefulSet.Spec.VolumeClaimTemplates[0]
 		if got := template.Annotations; got[v1beta1.AnnotationSystemAccount] != want ||
-			got["note"] != "kept" {
+			(got["note"] == "kept") != (i > 0) {
 			t.Errorf("demo-%d: %v, want %q", i, got, want)
 		}
 	}

@@ -70,7 +70,7 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		Rendered: rendered, JetStream: cluster.Spec.JetStream != nil, Servers: snap.Servers, NeverReady: snap.NeverReady(),
 		Deleting:      snap.InPhase(v1beta1.RemovalDeleting),
 		CannotRemove:  cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
-		CannotReplace: removal.CannotReplace(cluster, rendered), Routes: render.RoutesSecret(cluster),
+		CannotReplace: removal.CannotReplace(cluster, rendered), Routes: render.MountedRoutesSecret(cluster),
 		Created: cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
 		RolloutMinors: ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
 		Unfinished:    map[string]bool{}, Edited: map[string]bool{},

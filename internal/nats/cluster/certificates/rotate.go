@@ -1,0 +1,195 @@
+package certificates
+
+import (
+	"bytes"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// keyPreviousCA is the key of the gateway copy with the CAs that other members may still use. It is not mounted.
+const keyPreviousCA = "previous-ca.crt"
+
+// A rotation decides the next content of a copy. Its methods return that content and, while the copy differs from the
+// source, the explanation.
+type rotation struct {
+	snap observe.Snapshot
+	// source is the usable Secret that the spec names. current is the copy, or nil if there is none.
+	source, current *corev1.Secret
+	now             time.Time
+}
+
+// routes keeps every certificate that a server may present valid for the CAs that any server may have loaded.
+func (r rotation) routes() (map[string][]byte, *Wait) {
+	if !r.mounted() {
+		return files(r.source, r.source.Data[render.KeyCA]), nil
+	}
+	trusted, previous := rootsOf(r.current.Data[render.KeyCA]), r.previous(render.KeyCA)
+	// Every server is known to trust the anchors. There are none if the certificate has expired, so it is not kept.
+	anchors := anchorsOf(r.current, trusted, r.now)
+	if len(anchors) > 0 && r.allTrust() {
+		anchors = trusted
+	}
+	switch {
+	case len(anchors) > 0 && len(anchorsOf(r.source, anchors, r.now)) == 0:
+		return files(r.current, r.bundle(previous)), &Wait{v1beta1.ReasonTrustingNewCA, fmt.Sprintf(
+			"Secret %s has a new route CA. The servers restart to trust it, and keep their certificate, which expires on "+
+				"%s, until all of them have. See Progressing.", r.source.Name, expiryDate(r.current))}
+	case len(previous) == 0, bytes.Equal(r.current.Data[corev1.TLSCertKey], r.source.Data[corev1.TLSCertKey]) &&
+		r.allPresent(v1beta1.AnnotationRouteCertificate, routesCertificate(r.current),
+			func(process settled.ServerFacts) time.Time { return process.RouteCertNotAfter }):
+		return files(r.source, r.source.Data[render.KeyCA]), nil
+	}
+	return files(r.source, r.bundle(previous)), &Wait{v1beta1.ReasonRetiringOldCA, fmt.Sprintf(
+		"The servers trust a route CA that is no longer in Secret %s. They restart without it once all of them present "+
+			"the certificate in that Secret. See Progressing.", r.source.Name)}
+}
+
+// gateway handles a source that no longer trusts the CA of the mounted certificate. The other members may not know the
+// new CA yet, and the controller cannot observe that. Every other change is copied at once.
+func (r rotation) gateway() (map[string][]byte, *Wait) {
+	cluster, hash := r.snap.Cluster, authoritiesOf(r.source)
+	confirmed := cluster.Annotations[v1beta1.AnnotationGatewayCA]
+	if !r.mounted() || r.snap.NeverReady() || confirmed == "only:"+hash {
+		return files(r.source, r.source.Data[render.KeyCA]), nil
+	}
+	replaced := r.missing(anchorsOf(r.current, rootsOf(r.current.Data[render.KeyCA]), r.now))
+	previous := distinct(append(r.previous(keyPreviousCA), replaced...))
+	if len(previous) == 0 {
+		return files(r.source, r.source.Data[render.KeyCA]), nil
+	}
+	confirm := fmt.Sprintf("kubectl annotate natscluster %s -n %s --overwrite %s=", cluster.Name, cluster.Namespace,
+		v1beta1.AnnotationGatewayCA)
+	from, message := r.source, "The servers present the new gateway certificate and still trust the old CA. Once every "+
+		"member reports this and is up to date, run: "+confirm+"only:"+hash
+	if len(replaced) > 0 && confirmed != "present:"+hash && !nearlyExpired(r.current, r.now) {
+		from, message = r.current, fmt.Sprintf("Secret %s has a new gateway CA. The servers trust both CAs and keep their "+
+			"certificate, which expires on %s. Once every member trusts the new CA and is up to date, run: %spresent:%s",
+			r.source.Name, expiryDate(r.current), confirm, hash)
+	}
+	data := files(from, r.bundle(previous))
+	data[keyPreviousCA] = encodeAll(previous...)
+	return data, &Wait{v1beta1.ReasonAwaitingConfirmation, message}
+}
+
+// clientCAs keeps the CAs that the controller needs to reach servers that have not loaded the source yet.
+func (r rotation) clientCAs() (map[string][]byte, *Wait) {
+	var previous []*x509.Certificate
+	if r.current != nil && !r.allPresent(v1beta1.AnnotationClientCertificate, clientCertificate(r.source),
+		func(process settled.ServerFacts) time.Time { return process.ClientCertNotAfter }) {
+		previous = r.previous(render.KeyCA)
+	}
+	return map[string][]byte{render.KeyCA: r.bundle(previous)}, nil
+}
+
+// all reports whether the servers are known, and each that may be running has a Pod, responds and satisfies is.
+func (r rotation) all(is func(observe.Server) bool) bool {
+	servers, known := r.snap.Servers.Get()
+	return known && !slices.ContainsFunc(servers.Running(), func(s observe.Server) bool {
+		_, answers := r.snap.Settled.Servers[s.Name]
+		return s.Pod == nil || !answers || !is(s)
+	})
+}
+
+// mounted reports whether a server may use the copy.
+func (r rotation) mounted() bool {
+	servers, known := r.snap.Servers.Get()
+	mounts := func(pod corev1.PodSpec) bool {
+		return slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool {
+			return v.Secret != nil && v.Secret.SecretName == r.current.Name
+		})
+	}
+	return r.current != nil && (!known || slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return s.Pod != nil && mounts(s.Pod.Spec) || s.StatefulSet != nil && mounts(s.StatefulSet.Spec.Template.Spec)
+	}))
+}
+
+// allTrust reports whether every server started with the CAs of the copy.
+func (r rotation) allTrust() bool {
+	hash := authoritiesOf(r.current)
+	return r.all(func(s observe.Server) bool { return s.Pod.Annotations[v1beta1.AnnotationRouteTrust] == hash })
+}
+
+// allPresent reports whether every server started with the certificate or has reloaded it. The reported expiry time
+// alone proves nothing, but package reload requests a reload only if it differs from the previous one.
+func (r rotation) allPresent(
+	annotation string, certificate *render.Certificate, reported func(settled.ServerFacts) time.Time,
+) bool {
+	return r.all(func(s observe.Server) bool {
+		process := r.snap.Settled.Servers[s.Name]
+		return s.Pod.Annotations[annotation] == certificate.Digest ||
+			s.ConfigMap != nil && s.ConfigMap.Annotations[annotation] == certificate.Digest &&
+				s.ConfigMap.Annotations[v1beta1.AnnotationConfigApply] == string(v1beta1.ApplyReload) &&
+				s.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision] == process.ConfigRevision &&
+				reported(process).Equal(certificate.NotAfter)
+	})
+}
+
+// previous returns the unexpired CAs under the copy's key that the source lacks.
+func (r rotation) previous(key string) []*x509.Certificate {
+	return r.missing(rootsOf(r.current.Data[key]))
+}
+
+func (r rotation) missing(roots []*x509.Certificate) []*x509.Certificate {
+	wanted := rootsOf(r.source.Data[render.KeyCA])
+	return slices.DeleteFunc(roots, func(root *x509.Certificate) bool {
+		return r.now.After(root.NotAfter) || slices.ContainsFunc(wanted, func(other *x509.Certificate) bool {
+			return bytes.Equal(root.RawSubject, other.RawSubject) &&
+				bytes.Equal(root.RawSubjectPublicKeyInfo, other.RawSubjectPublicKeyInfo)
+		})
+	})
+}
+
+// bundle returns the source's ca.crt with the previous CAs.
+func (r rotation) bundle(previous []*x509.Certificate) []byte {
+	if len(previous) == 0 {
+		return r.source.Data[render.KeyCA]
+	}
+	return encodeAll(distinct(append(rootsOf(r.source.Data[render.KeyCA]), previous...))...)
+}
+
+// distinct sorts the certificates, so that their order cannot cause a restart, and removes duplicates.
+func distinct(roots []*x509.Certificate) []*x509.Certificate {
+	slices.SortFunc(roots, func(a, b *x509.Certificate) int { return bytes.Compare(a.Raw, b.Raw) })
+	return slices.CompactFunc(roots, (*x509.Certificate).Equal)
+}
+
+// anchorsOf returns the roots against which the Secret's certificate verifies.
+func anchorsOf(secret *corev1.Secret, roots []*x509.Certificate, now time.Time) (anchors []*x509.Certificate) {
+	pair, problem := pairOf(secret)
+	if problem != "" {
+		return nil
+	}
+	chains, _ := pair.leaf.Verify(x509.VerifyOptions{ // an error leaves no chain
+		Roots: pool(roots), Intermediates: pair.intermediates, CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
+	for _, chain := range chains {
+		anchors = append(anchors, chain[len(chain)-1])
+	}
+	return anchors
+}
+
+// files returns the key pair of from together with a CA bundle.
+func files(from *corev1.Secret, bundle []byte) map[string][]byte {
+	return map[string][]byte{
+		corev1.TLSCertKey: from.Data[corev1.TLSCertKey], corev1.TLSPrivateKeyKey: from.Data[corev1.TLSPrivateKeyKey],
+		render.KeyCA: bundle,
+	}
+}
+
+// nearlyExpired reports whether at most a tenth of the certificate's lifetime remains. No member accepts it afterwards.
+func nearlyExpired(secret *corev1.Secret, now time.Time) bool {
+	pair, problem := pairOf(secret)
+	return problem != "" || pair.leaf.NotAfter.Sub(now) <= pair.leaf.NotAfter.Sub(pair.leaf.NotBefore)/10
+}
+
+func expiryDate(secret *corev1.Secret) string { return notAfter(secret).UTC().Format(time.DateOnly) }

@@ -1,0 +1,32 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+)
+
+func TestReadyPodsWithoutAMetaLeaderLoseReadiness(t *testing.T) {
+	var previous v1beta1.NatsClusterStatus
+	for _, poll := range []struct {
+		second       time.Duration
+		leader, want string
+	}{
+		{0, "demo-1", v1beta1.ReasonAllServersReady},
+		{10, "", v1beta1.ReasonAllServersReady},
+		{20, "demo-0", v1beta1.ReasonAllServersReady},
+		{30, "", v1beta1.ReasonAllServersReady},
+		{59, "", v1beta1.ReasonAllServersReady},
+		{60, "", v1beta1.ReasonQuorumUnavailable},
+		{70, "demo-2", v1beta1.ReasonAllServersReady},
+	} {
+		previous = Build(healthy(func(r *Report) { r.Cluster.Status, r.Settled.MetaLeader = previous, poll.leader }),
+			now.Add(poll.second*time.Second))
+		if got := meta.FindStatusCondition(previous.Conditions, v1beta1.ConditionReady); got.Reason != poll.want {
+			t.Errorf("second %d: %+v", poll.second, got)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package storage
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+)
+
+// templateKeys is the value of v1beta1.AnnotationTemplateKeys.
+type templateKeys struct {
+	Labels      []string `json:"labels,omitempty"`
+	Annotations []string `json:"annotations,omitempty"`
+}
+
+func mutableKeys(of map[string]string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(of)), func(key string) bool { return !workload.MutableKey(key) })
+}
+
+// syncMetadata applies the labels and annotations in the spec to the existing PVCs, which it updates in snap.
+func syncMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+	js, timeLeft := snap.Cluster.Spec.JetStream, step.Budget(ctx)
+	if js == nil || js.VolumeClaimTemplate == nil {
+		return nil
+	}
+	for _, server := range snap.Known().Existing() {
+		if server.PVC == nil || server.Ephemeral() || !timeLeft() {
+			continue
+		}
+		pvc := server.PVC
+		labels, annotations := nextMetadata(pvc.ObjectMeta, server.StatefulSet.Spec.VolumeClaimTemplates[0].ObjectMeta,
+			js.VolumeClaimTemplate.Metadata)
+		if maps.Equal(labels, pvc.Labels) && maps.Equal(annotations, pvc.Annotations) {
+			continue
+		}
+		written, err := apply.Patch(ctx, env.Client, pvc, func(next *corev1.PersistentVolumeClaim) {
+			next.Labels, next.Annotations = labels, annotations
+		}, client.FieldOwner(env.Applier.Owner+"-metadata"))
+		if err != nil {
+			return fmt.Errorf("updating the labels and annotations of PVC %s: %w", pvc.Name, err)
+		}
+		*pvc = *written
+		env.Events.Action(snap.Cluster, pvc, "ObjectApplied", "Apply", "Applied the labels and annotations of PVC "+pvc.Name)
+	}
+	return nil
+}
+
+// nextMetadata returns the metadata of a PVC that was created from template. It removes the keys that the spec no
+// longer has, and keeps those that it never had.
+func nextMetadata(
+	pvc, template metav1.ObjectMeta, wanted v1beta1.EmbeddedObjectMetadata,
+) (labels, annotations map[string]string) {
+	var had templateKeys
+	if json.Unmarshal([]byte(pvc.Annotations[v1beta1.AnnotationTemplateKeys]), &had) != nil {
+		had = templateKeys{mutableKeys(template.Labels), mutableKeys(template.Annotations)}
+	}
+	update := func(present, wanted map[string]string, had []string) map[string]string {
+		next := maps.Collect(maps.All(present))
+		maps.DeleteFunc(next, func(key, _ string) bool { return slices.Contains(had, key) && workload.MutableKey(key) })
+		for _, key := range mutableKeys(wanted) {
+			next[key] = wanted[key]
+		}
+		return next
+	}
+	labels = update(pvc.Labels, wanted.Labels, had.Labels)
+	annotations = update(pvc.Annotations, wanted.Annotations, had.Annotations)
+	has := templateKeys{mutableKeys(wanted.Labels), mutableKeys(wanted.Annotations)}
+	if !slices.Equal(has.Labels, had.Labels) || !slices.Equal(has.Annotations, had.Annotations) {
+		text, _ := json.Marshal(has) // it has only strings
+		annotations[v1beta1.AnnotationTemplateKeys] = string(text)
+	}
+	return labels, annotations
+}
