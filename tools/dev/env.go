@@ -19,17 +19,14 @@ type server struct{ version, tool string }
 // servers are the server builds that integration tests run, oldest first.
 type servers struct {
 	nats, garage []server
-	// natsTools selects the nats command and cert-manager, which only the full tier needs.
+	// natsTools selects the nats command, cert-manager and older NATS servers, which only the full tier needs.
 	natsTools bool
 }
 
 // selectServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
 // the newest version, so that Garage is compiled once.
 func selectServers(full bool, system string) servers {
-	s := servers{natsTools: full && inSystem("nats", system)}
-	for _, version := range toolbox.NATSServers {
-		s.nats = append(s.nats, server{version, toolbox.NATSServer(version)})
-	}
+	s := servers{nats: natsServers(toolbox.NATSServers), natsTools: full && inSystem("nats", system)}
 	for _, version := range toolbox.GarageServers {
 		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
 	}
@@ -37,6 +34,13 @@ func selectServers(full bool, system string) servers {
 		s.garage = []server{{toolbox.Newest(toolbox.GarageServers), toolbox.GarageShortDelay}}
 	}
 	return s
+}
+
+func natsServers(versions []string) (all []server) {
+	for _, version := range versions {
+		all = append(all, server{version, toolbox.NATSServer(version)})
+	}
+	return all
 }
 
 // checkIntegration returns an error, with the remedy, if this host cannot run the integration tests.
@@ -89,6 +93,7 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 	}
 	if s.natsTools {
 		env = append(env, "HOLDFAST_NATS_CLI="+program("natscli", "nats"),
+			"HOLDFAST_OLDER_NATS_SERVERS="+list(natsServers(toolbox.OlderNATSServers), "nats-server"),
 			"HOLDFAST_CERT_MANAGER="+program("cert-manager", "cert-manager"))
 	}
 	if err != nil {

@@ -54,6 +54,10 @@ func KubernetesAt(version string) string { return Kubernetes + "/" + version }
 // NATSServers lists the nats-server versions under test, oldest first.
 var NATSServers = []string{"2.15.2", "2.15.3"}
 
+// OlderNATSServers lists the versions that only the JetStream controller supports, oldest first. Only the full tier
+// builds them.
+var OlderNATSServers = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10"}
+
 // NATSServer returns the tool name of one nats-server version.
 func NATSServer(version string) string { return "nats-server/" + version }
 
@@ -92,7 +96,7 @@ func Tools() []Tool {
 		prebuilt := conda("kubernetes-server="+version, "kubernetes-client="+version)
 		tools = append(tools, Tool{Name: KubernetesAt(version), Conda: prebuilt})
 	}
-	for _, version := range NATSServers {
+	for _, version := range slices.Concat(OlderNATSServers, NATSServers) {
 		tools = append(tools, Tool{
 			Name:     NATSServer(version),
 			Programs: map[string]string{"nats-server": "github.com/nats-io/nats-server/v2"},
