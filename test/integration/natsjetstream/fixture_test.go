@@ -3,6 +3,7 @@
 package natsjetstream
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -62,6 +63,7 @@ type fixture struct {
 	watched   []string
 	ownerID   owner.ID
 	user      *rest.Config
+	program   string // replaces the newest nats-server
 	servers   []*realnats.Server
 	js        jetstream.JetStream
 	requests  env.Requests
@@ -120,7 +122,7 @@ func (f *fixture) serve(size int, settings map[string]any, options ...nats.Optio
 	f.Helper()
 	program, err := realnats.Program()
 	f.must(err)
-	f.servers, err = realnats.Make(program, f.TempDir(), size, func(dir string) map[string]any {
+	f.servers, err = realnats.Make(cmp.Or(f.program, program), f.TempDir(), size, func(dir string) map[string]any {
 		if settings != nil {
 			return settings
 		}
@@ -129,6 +131,10 @@ func (f *fixture) serve(size int, settings map[string]any, options ...nats.Optio
 	f.must(err)
 	var monitors []string
 	for _, server := range f.servers {
+		if f.program != "" {
+			delete(server.Config, "server_metadata") // it needs 2.12
+			f.must(server.Write(server.Config))
+		}
 		f.must(server.Start())
 		f.Cleanup(func() { f.must(server.Kill()) })
 		monitors = append(monitors, server.URL)

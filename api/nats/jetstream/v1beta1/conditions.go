@@ -53,6 +53,7 @@ const (
 	ReasonWouldDiscard          = "WouldDiscard"
 	ReasonDisplaced             = "Displaced"
 	ReasonConflict              = "Conflict"
+	ReasonUnsupportedByServer   = "UnsupportedByServer"
 	ReasonNoLeader              = "NoLeader"
 	ReasonOriginConnecting      = "OriginConnecting"
 	ReasonOriginUnreachable     = "OriginUnreachable"

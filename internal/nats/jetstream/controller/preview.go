@@ -59,7 +59,7 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	if err != nil {
 		return nil, err
 	}
-	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
+	next, err := s.nextStep(ctx, state)
 	switch {
 	case err != nil:
 		return nil, err

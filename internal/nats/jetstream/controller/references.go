@@ -67,8 +67,9 @@ func (s *session) resolveStream(
 // Interest stream drops messages for as long as a consumer is missing, and the update can depend on a consumer's.
 func wasUsable(stream managed.Resource) bool {
 	reason := stream.Ready().Reason
+	waits := reason == v1beta1.ReasonConflict || reason == v1beta1.ReasonUnsupportedByServer
 	return stream.WasApplied() || reason == v1beta1.ReasonWouldDiscard ||
-		reason == v1beta1.ReasonConflict && stream.Status.Ownership.UID == stream.UID()
+		waits && stream.Status.Ownership.UID == stream.UID()
 }
 
 // isUsable is wasUsable for the current generation.

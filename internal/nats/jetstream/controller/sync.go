@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/compat"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -134,13 +135,23 @@ func decide[T any](
 	return decision(state)
 }
 
+// nextStep returns the next step of the lifecycle, or a problem if it is blocked or the server is too old for it.
+func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycle.Step, error) {
+	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
+	if err != nil {
+		return next, err
+	}
+	server := compat.Server{Transport: s.api.Transport, Version: s.conn.ConnectedServerVersion()}
+	return next, server.Check(ctx, s.Spec, state.Current, next.Desired)
+}
+
 // converge reads the server object, takes the next step of its lifecycle and returns the resulting state.
 func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	state, err := s.read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
+	next, err := s.nextStep(ctx, state)
 	if next.Reclaims { // a cached earlier incarnation must not displace its successor
 		if err := s.CheckCurrent(ctx); err != nil {
 			return nil, err

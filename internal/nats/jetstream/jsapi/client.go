@@ -66,7 +66,7 @@ func (t Transport) InDomain(domain string) Transport {
 	}
 }
 
-var readOnly = regexp.MustCompile(`^\$SYS\.|^\$JS\.API\.(STREAM|CONSUMER)\.(INFO|LIST)(\.|$)`)
+var readOnly = regexp.MustCompile(`^\$SYS\.|^\$JS\.API\.INFO$|^\$JS\.API\.(STREAM|CONSUMER)\.(INFO|LIST)(\.|$)`)
 
 // Guarded returns a Transport that sends a request that can change something only if allow returns nil.
 func (t Transport) Guarded(allow func(context.Context) error) Transport {
@@ -206,6 +206,23 @@ func (t Transport) call(ctx context.Context, subject string, body any) (*reply, 
 		return nil, out.Error
 	}
 	return out, nil
+}
+
+// Level returns the JetStream API level of the server that manages the account's streams. It is 0 before 2.11.
+func (t Transport) Level(ctx context.Context) (int, error) {
+	var out struct {
+		Error *Error `json:"error"`
+		API   struct {
+			Level int `json:"level"`
+		} `json:"api"`
+	}
+	if err := t.Request(ctx, "$JS.API.INFO", nil, &out); err != nil {
+		return 0, err
+	}
+	if out.Error != nil {
+		return 0, out.Error
+	}
+	return out.API.Level, nil
 }
 
 // Request sends body as JSON, unless it is nil, and decodes the reply into out.

@@ -1,0 +1,114 @@
+// Package compat finds the fields of a configuration that an older nats-server does not have. Up to 2.11, the server
+// drops such a field without an error. Later versions reject it under its name in the JetStream API.
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// A release is a minor version of nats-server and its lowest JetStream API level.
+type release struct {
+	name  string
+	level int
+}
+
+var v211, v212, v214 = release{"2.11", 1}, release{"2.12", 2}, release{"2.14", 4}
+
+// A feature is a field, or a part or value of one, that nats-server 2.10 does not have.
+type feature struct {
+	since release
+	field string
+	// detail follows the field's name in a message. If it is set, uses reports whether a value needs the feature.
+	detail string
+	uses   func(value any) bool
+}
+
+var features = []feature{
+	{since: v211, field: "allow_msg_ttl"},
+	{since: v211, field: "subject_delete_marker_ttl"},
+	{since: v211, field: "pause_until"},
+	{since: v211, field: "priority_groups"},
+	{since: v211, field: "priority_timeout"},
+	{v211, "priority_policy", " Overflow", is("overflow")},
+	{v211, "priority_policy", " PinnedClient", is("pinned_client")},
+	{v212, "priority_policy", " Prioritized", is("prioritized")},
+	{since: v212, field: "allow_msg_counter"},
+	{since: v212, field: "allow_atomic"},
+	{since: v212, field: "allow_msg_schedules"},
+	{since: v212, field: "persist_mode"},
+	{since: v214, field: "allow_batched"},
+	{v214, "ack_policy", " FlowControl", is("flow_control")},
+	{v214, "mirror", ".consumer", namesConsumer},
+	{v214, "sources", "[].consumer", namesConsumer},
+}
+
+func is(text string) func(any) bool { return func(value any) bool { return value == text } }
+
+func namesConsumer(value any) bool {
+	if sources, isList := value.([]any); isList {
+		return slices.ContainsFunc(sources, namesConsumer)
+	}
+	source, _ := value.(map[string]any)
+	return source["consumer"] != nil
+}
+
+func (f feature) isIn(c config.Config) bool {
+	return !config.Same(c, nil, f.field) && (f.uses == nil || f.uses(c[f.field]))
+}
+
+// A Server is the JetStream API behind a connection.
+type Server struct {
+	Transport jsapi.Transport
+	// Version is that of the connected server. Behind a leaf node or a gateway, another server stores the data.
+	Version string
+}
+
+// Check returns a resource.Problem if the server cannot store desired. current is nil for a new object. It sends a
+// request only if desired has a feature that current lacks, or if the connected server is older than 2.10.
+func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info, desired config.Config) error {
+	needed := slices.DeleteFunc(slices.Clone(features), func(f feature) bool {
+		return !f.isIn(desired) || current != nil && f.isIn(current.Config)
+	})
+	connected, err := version.ParseGeneric(s.Version)
+	lacksMetadata := err == nil && connected.LessThan(version.MajorMinor(2, 10))
+	if len(needed) == 0 && !lacksMetadata {
+		return nil
+	}
+	level, err := s.Transport.Level(ctx)
+	switch {
+	case errors.Is(err, nats.ErrPermissionViolation) && !lacksMetadata:
+		return nil // the Synced condition then names a field that the server drops or rejects
+	case err != nil:
+		return err
+	case level == 0 && lacksMetadata:
+		return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "nats-server %s has no metadata in which to record "+
+			"the owner. Nothing was changed. Upgrade the servers to 2.10 or later.", connected)
+	}
+	return checkLevel(spec, needed, level)
+}
+
+func checkLevel(spec config.Spec, needed []feature, level int) error {
+	var missing []string
+	for _, f := range needed {
+		if level < f.since.level {
+			missing = append(missing, fmt.Sprintf("%s%s (needs %s)", spec.FieldNames([]string{f.field}), f.detail, f.since.name))
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "This nats-server version does not support %s. "+
+		"The spec is not applied. Remove these fields, or upgrade the servers.", strings.Join(missing, ", "))
+}

@@ -1,0 +1,47 @@
+package compat
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+func TestCheck(t *testing.T) {
+	ttl := config.Config{"allow_msg_ttl": true}
+	for name, tc := range map[string]struct {
+		version, reply   string
+		err              error
+		current, desired config.Config
+		want             string
+	}{
+		"defaults need no request": {
+			err: nats.ErrTimeout, desired: config.Config{"allow_batched": false, "persist_mode": "default"},
+		},
+		"a stored field needs no request": {err: nats.ErrTimeout, current: ttl, desired: ttl},
+		"only missing fields are named": {
+			reply: `{"api":{"level":1}}`, desired: ttl.With(config.Config{"allow_atomic": true}),
+			want: "support allowAtomicPublish (needs 2.12).",
+		},
+		"a new leaf node of an old hub": {version: "2.15.3", reply: `{"api":{}}`, desired: ttl, want: "allowMsgTTL"},
+		"an old leaf node of a new hub": {version: "2.9.25", reply: `{"api":{"level":5}}`, desired: ttl},
+		"no metadata":                   {version: "2.9.25", reply: `{"api":{}}`, want: "2.9.25 has no metadata"},
+		"an error is not level 0":       {reply: `{"error":{"description":"no leader"}}`, desired: ttl, want: "no leader"},
+		"the request is not permitted":  {err: nats.ErrPermissionViolation, desired: ttl},
+	} {
+		server := Server{Version: tc.version, Transport: func(context.Context, string, []byte) ([]byte, error) {
+			return []byte(tc.reply), tc.err
+		}}
+		err := server.Check(t.Context(), config.Spec{Fields: &v1beta1.StreamConfig{}}, &jsapi.Info{Config: tc.current},
+			tc.desired)
+		if (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
+			t.Errorf("%s: got %v, want %q", name, err, tc.want)
+		}
+	}
+}
