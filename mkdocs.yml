@@ -89,6 +89,7 @@ nav:
       - JetStream:
           - how-to/jetstream.md
           - how-to/jetstream-connections.md
+          - how-to/migrate-from-nack.md
           - how-to/jetstream-balancing.md
           - how-to/jetstream-moves.md
           - troubleshooting/jetstream.md

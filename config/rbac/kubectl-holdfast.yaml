@@ -21,6 +21,7 @@ rules:
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
+  - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}

@@ -71,13 +71,7 @@ Deleting them keeps the data. With --all, an existing JetStream resource is prin
 			if len(exporter.Manifests) == 0 {
 				a.warn("found nothing to export")
 			}
-			if a.output == "json" {
-				return a.encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": exporter.Manifests})
-			}
-			for _, manifest := range exporter.Manifests {
-				err = cmp.Or(err, a.encode(manifest))
-			}
-			return err
+			return a.printManifests(exporter.Manifests)
 		}),
 	}
 	command.Flags().BoolVar(&exporter.All, "all", false, "Include objects that a resource already manages")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-dev/holdfast/internal/cli/export"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
 
@@ -46,6 +48,17 @@ func (a *app) print(result interface{ Print(p *view.Printer) }) error {
 	}
 	result.Print(a.printer)
 	return nil
+}
+
+// printManifests writes YAML documents, or one JSON List.
+func (a *app) printManifests(manifests []export.Manifest) (err error) {
+	if a.output == "json" {
+		return a.encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": manifests})
+	}
+	for _, manifest := range manifests {
+		err = cmp.Or(err, a.encode(manifest))
+	}
+	return err
 }
 
 // encode writes one document of a JSON or YAML stream.

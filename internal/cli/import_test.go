@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+)
+
+func TestImportReportsBadInputInOneLineWithoutQuotingIt(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "in.yaml")
+	for content, want := range map[string]string{
+		"":                                "no objects",
+		"password: CANARY":                "in.yaml: each document",
+		"a: b\nCANARY: [\nb":              `in.yaml, line \d`,
+		"{[CANARY]: b}":                   "each document",
+		"CANARY":                          "each document",
+		`{"kind": "Secret", "a": CANARY}`: "no objects|each document",
+
+		"{apiVersion: v1, kind: List, items: [{password: CANARY}]}":                  "no objects|each document",
+		"apiVersion: v1\nkind: Secret\nstringData: {a: CANARY}":                      "no objects of API group",
+		"apiVersion: jetstream.nats.io/v1beta2\nkind: Stream\nmetadata: {name: s}\n": "Stream s: spec must be a mapping",
+	} {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		streams, _, out, errOut := genericiooptions.NewTestIOStreams()
+		code := Run(t.Context(), []string{"import", "nack", "-f", file}, streams)
+		printed := out.String() + errOut.String()
+		if code != ExitError || strings.Contains(printed, "CANARY") ||
+			!regexp.MustCompile(`^error: .*(`+want+`).*\n$`).MatchString(printed) {
+			t.Errorf("%q: exit %d: %s", content, code, printed)
+		}
+	}
+}
