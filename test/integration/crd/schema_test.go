@@ -46,7 +46,8 @@ var standardFields = []string{".metadata", ".status.conditions[]", ".apiVersion"
 var embedded = map[string][]string{
 	clusterFile: {
 		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]",
-		".spec.clientsFrom[]", ".spec.gateway.from[]", ".spec.leafnodes.from[]", ".spec.mqtt.from[]", ".spec.websocket.from[]",
+		".spec.clientsFrom[]", ".spec.gateway.from[]", ".spec.leafnodes.from[]",
+		".spec.mqtt.from[]", ".spec.websocket.from[]",
 		".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
 	},
 	garageFile: append(slices.Concat(
