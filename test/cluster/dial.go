@@ -31,32 +31,42 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, 
 	return dialIn(ctx, c.state.HubPID, network, net.JoinHostPort(host, port))
 }
 
-// dialIn connects from the network namespace of a process. The address must be numeric, because name resolution runs on
-// other threads. A socket stays in the namespace in which it was created.
-func dialIn(ctx context.Context, pid int, network, address string) (net.Conn, error) {
-	type result struct {
-		conn net.Conn
-		err  error
-	}
-	results := make(chan result, 1)
-	go func() {
-		// The thread stays locked, so it exits with the goroutine and is not reused in the wrong namespace.
-		runtime.LockOSThread()
-		conn, err := dialHere(ctx, pid, network, address)
-		results <- result{conn, err}
-	}()
-	r := <-results
-	return r.conn, r.err
+// Listen listens on a free loopback port of the control plane, for a webhook that runs in the test's process.
+func (c *Cluster) Listen(ctx context.Context) (net.Listener, error) {
+	return inNetworkOf(c.state.HubPID, func() (net.Listener, error) {
+		return (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
+	})
 }
 
-func dialHere(ctx context.Context, pid int, network, address string) (net.Conn, error) {
+// dialIn connects from the network namespace of a process. The address must be numeric, because name resolution runs on
+// other threads.
+func dialIn(ctx context.Context, pid int, network, address string) (net.Conn, error) {
+	return inNetworkOf(pid, func() (net.Conn, error) { return (&net.Dialer{}).DialContext(ctx, network, address) })
+}
+
+// inNetworkOf opens a socket in the network namespace of a process. The socket stays in that namespace.
+func inNetworkOf[T any](pid int, open func() (T, error)) (socket T, err error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		// The thread stays locked, so it exits with the goroutine and is not reused in the wrong namespace.
+		runtime.LockOSThread()
+		if err = enterNetwork(pid); err == nil {
+			socket, err = open()
+		}
+	}()
+	<-done
+	return socket, err
+}
+
+func enterNetwork(pid int) error {
 	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer namespace.Close()
 	if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
-		return nil, fmt.Errorf("entering the cluster's network: %w", err)
+		return fmt.Errorf("entering the cluster's network: %w", err)
 	}
-	return (&net.Dialer{}).DialContext(ctx, network, address)
+	return nil
 }

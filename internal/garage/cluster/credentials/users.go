@@ -47,10 +47,9 @@ func (in *Input) addUsers(ctx context.Context, env step.Env, cluster *v1beta2.Ga
 
 // mayRun reports whether the Pod may have a Garage process. A waiting container needs the Secret in order to start.
 func mayRun(pod corev1.Pod) bool {
-	isGarage := func(container corev1.Container) bool { return container.Name == render.ContainerGarage }
 	garage := pods.Container(&pod, render.ContainerGarage)
 	return pod.Spec.NodeName != "" && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded &&
-		slices.ContainsFunc(pod.Spec.Containers, isGarage) && (garage == nil || garage.State.Waiting == nil)
+		pods.Has(&pod, render.ContainerGarage) && (garage == nil || garage.State.Waiting == nil)
 }
 
 // edgeCopy returns the Secret into which edge gateways have copied the cluster's RPC secret, or nil.

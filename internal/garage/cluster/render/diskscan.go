@@ -1,8 +1,8 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +17,10 @@ import (
 )
 
 const containerDiskScan = "listing"
+
+// neverReady is a readiness gate that nothing opens. It keeps a helper Pod out of a user's Service that selects the
+// inherited labels.
+const neverReady = "garage.rajsingh.info/helper-pod-serves-nothing"
 
 // diskScanDeadline is the time limit of a disk scan, in seconds.
 const diskScanDeadline = 900
@@ -65,14 +69,16 @@ func claimOf(pod *corev1.Pod, volume string) string {
 // DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. It is
 // needed because the Garage image has no tools. The Pod mounts the volumes read-only, has no service account token, and
 // reports its result in its termination message.
-func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, token string) (*corev1.Pod, error) {
+func DiskScanPod(
+	cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, token string,
+) (*corev1.Pod, error) {
 	directories, err := DataDirectories(node, pod, nil)
 	if err != nil {
 		return nil, err
 	}
-	out := helperPod(cluster, pod, image, append([]string{"blocks"}, directories...))
+	out := helperPod(cluster, pod, user, image, append([]string{"blocks"}, directories...))
 	out.Namespace, out.Name = node.Namespace, node.Name+"-listing-"+token
-	out.Annotations = map[string]string{v1beta2.AnnotationListing: token}
+	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta2.AnnotationListing, token)
 	if node.InPool() {
 		for i, host := range hostDataDisks(pod) {
 			name := fmt.Sprintf("%s-%d", volumeData, i)
@@ -95,13 +101,15 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 }
 
 // helperPod returns a Pod without volumes that runs an operator subcommand once, next to a Garage Pod and as its user.
-func helperPod(cluster string, pod *corev1.Pod, image string, args []string) *corev1.Pod {
-	labels := Labels(cluster)
-	maps.DeleteFunc(labels, func(name, _ string) bool { return name == "app.kubernetes.io/component" })
+func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image string, args []string) *corev1.Pod {
+	meta := metav1.ObjectMeta{Labels: Labels(cluster)}
+	user.AddTo(&meta)
+	delete(meta.Labels, "app.kubernetes.io/component")
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Labels: labels},
+		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
-			NodeName: pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
+			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: neverReady}},
+			NodeName:       pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
 			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
 			TerminationGracePeriodSeconds: ptr.To[int64](1),
 			ServiceAccountName:            pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false),
@@ -138,7 +146,8 @@ func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 	return out
 }
 
-// DiskScanResult returns the output of a finished disk-scan Pod, or why it failed. Both are empty while it runs.
+// DiskScanResult returns the output of a finished disk scan, or why it failed or cannot start. Both are empty while it
+// runs.
 func DiskScanResult(pod *corev1.Pod) (output, failed string) {
 	if scanner := pods.Container(pod, containerDiskScan); scanner != nil && scanner.State.Terminated != nil {
 		end := scanner.State.Terminated
@@ -148,7 +157,7 @@ func DiskScanResult(pod *corev1.Pod) (output, failed string) {
 		return "", fmt.Sprintf("the scan exited with code %d: %s", end.ExitCode, end.Message)
 	}
 	if pod.Status.Phase == corev1.PodFailed {
-		return "", "the disk-scan Pod failed: " + pod.Status.Reason
+		return "", "the disk-scan Pod failed: " + cmp.Or(pods.TaskProblem(pod, containerDiskScan), "no reason is reported")
 	}
-	return "", ""
+	return "", pods.TaskProblem(pod, containerDiskScan)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // drainedNode returns a node with two data paths, and its Pod.
@@ -49,7 +50,7 @@ func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 // The disk-scan Pod mounts only data volumes, read-only, and does not have the labels of a Garage Pod.
 func TestDiskScanPod(t *testing.T) {
 	node, pod := drainedNode()
-	scanner, err := render.DiskScanPod("garage", node, pod, "own", "token")
+	scanner, err := render.DiskScanPod("garage", node, pod, podspec.Metadata{}, "own", "token")
 	if err != nil {
 		t.Fatal(err)
 	}

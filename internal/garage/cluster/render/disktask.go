@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // The operator subcommands that task Pods run. Their first argument is the metadata directory.
@@ -27,9 +29,9 @@ func MetadataTaskName(node, task, purgeID string) string { return node + "-" + t
 // a stopped node. It can be scheduled wherever the node can.
 func MetadataTaskPod(cluster *v1beta2.GarageCluster, node Node, image, task string) *corev1.Pod {
 	garage, purgeID := &corev1.Pod{Spec: node.StatefulSet.Spec.Template.Spec}, cluster.Status.FactorMigration.PurgeID
-	out := helperPod(cluster.Name, garage, image, []string{task, dirMetadata, purgeID})
+	out := helperPod(cluster.Name, garage, node.PodMetadata, image, []string{task, dirMetadata, purgeID})
 	out.Namespace, out.Name = cluster.Namespace, MetadataTaskName(node.Name, task, purgeID)
-	out.Annotations, out.Spec.Containers[0].Name = map[string]string{v1beta2.AnnotationDiskTask: task}, task
+	setTask(out, task)
 	out.Spec.NodeSelector = garage.Spec.NodeSelector
 	out.Spec.Affinity = &corev1.Affinity{NodeAffinity: deref(garage.Spec.Affinity).NodeAffinity}
 	out.Spec.Volumes = []corev1.Volume{{Name: volumeMetadata, VolumeSource: corev1.VolumeSource{
@@ -42,8 +44,8 @@ func MetadataTaskPod(cluster *v1beta2.GarageCluster, node Node, image, task stri
 }
 
 // ResetDataLayoutPod returns the Pod that lets the Garage process in pod start on an empty data volume.
-func ResetDataLayoutPod(node *v1beta1.GarageNode, pod *corev1.Pod, image string) *corev1.Pod {
-	out := taskPod(node.Spec.ClusterRef.Name, pod, image, TaskResetDataLayout)
+func ResetDataLayoutPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image string) *corev1.Pod {
+	out := taskPod(node.Spec.ClusterRef.Name, pod, user, image, TaskResetDataLayout)
 	out.Namespace, out.Name = node.Namespace, node.Name+"-"+TaskResetDataLayout
 	container := &out.Spec.Containers[0]
 	for i, mount := range container.VolumeMounts {
@@ -69,7 +71,8 @@ func (p *Plan) CheckIdentityPod(pool, host, image string) *corev1.Pod {
 	if !known || len(ids) == 0 {
 		return nil
 	}
-	out := taskPod(p.cluster.Name, &corev1.Pod{Spec: rendered.DaemonSet.Spec.Template.Spec}, image, TaskCheckIdentity)
+	garage := &corev1.Pod{Spec: rendered.DaemonSet.Spec.Template.Spec}
+	out := taskPod(p.cluster.Name, garage, rendered.PodMetadata, image, TaskCheckIdentity)
 	out.Spec.NodeName, out.Spec.Containers[0].Args = host, append(out.Spec.Containers[0].Args, ids...)
 	out.Namespace, out.Name = p.cluster.Namespace, p.cluster.Name+"-"+TaskCheckIdentity+"-"+
 		digest.Of(out.Spec)[:hashLength]
@@ -77,10 +80,10 @@ func (p *Plan) CheckIdentityPod(pool, host, image string) *corev1.Pod {
 }
 
 // taskPod mounts the metadata and data volumes of a Garage Pod read-only, together with their markers.
-func taskPod(cluster string, pod *corev1.Pod, image, task string) *corev1.Pod {
+func taskPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image, task string) *corev1.Pod {
 	pod = pod.DeepCopy()
-	out := helperPod(cluster, pod, image, []string{task, dirMetadata})
-	out.Annotations, out.Spec.Containers[0].Name = map[string]string{v1beta2.AnnotationDiskTask: task}, task
+	out := helperPod(cluster, pod, user, image, []string{task, dirMetadata})
+	setTask(out, task)
 	isDisk := func(volume string) bool { return storageVolume.MatchString(strings.TrimPrefix(volume, markerPrefix)) }
 	out.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return !isDisk(v.Name) })
 	for _, container := range pod.Spec.Containers {
@@ -92,4 +95,10 @@ func taskPod(cluster string, pod *corev1.Pod, image, task string) *corev1.Pod {
 		}
 	}
 	return out
+}
+
+// setTask records the task in an annotation and as the name of its container.
+func setTask(pod *corev1.Pod, task string) {
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, v1beta2.AnnotationDiskTask, task)
+	pod.Spec.Containers[0].Name = task
 }

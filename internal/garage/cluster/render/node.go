@@ -35,6 +35,8 @@ type Node struct {
 	DaemonSet *appsv1.DaemonSet
 	// PVCs are the node's desired PVCs.
 	PVCs []PVC
+	// PodMetadata is what the node's helper Pods inherit.
+	PodMetadata podspec.Metadata
 }
 
 // Node renders the objects of one GarageNode, which must not be external.
@@ -66,7 +68,7 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
-	out := Node{Name: node.Name, Config: config.encode(), PVCs: claimsOf(node.Name, disks)}
+	out := Node{Name: node.Name, Config: config.encode(), PVCs: claimsOf(node.Name, disks), PodMetadata: t.metadata()}
 	out.ConfigHash = hashOf(out.Config)
 	out.ConfigMap, out.Shared = p.configMap(node.Name, out.Config, out.ConfigHash)
 	out.StatefulSet = p.statefulSet(node, t, disks)

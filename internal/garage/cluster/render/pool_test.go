@@ -42,7 +42,8 @@ func TestGoldenPool(t *testing.T) {
 	single, _ := p.Pool("single")
 	multi, _ := p.Pool("multi")
 	member := p.Member(in.Pools[1], "worker-a")
-	scan, err := render.DiskScanPod("demo", member, &corev1.Pod{Spec: multi.DaemonSet.Spec.Template.Spec}, "operator", "t")
+	scan, err := render.DiskScanPod("demo", member, &corev1.Pod{Spec: multi.DaemonSet.Spec.Template.Spec},
+		multi.PodMetadata, "operator", "t")
 	if err != nil {
 		t.Fatal(err)
 	}

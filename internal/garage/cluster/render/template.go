@@ -2,7 +2,9 @@ package render
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -20,6 +22,15 @@ type template struct {
 	serviceAccountName string
 	logging            v1beta2.Logging
 	readinessProbe     *corev1.Probe // nil selects the default
+}
+
+// metadata returns the user's labels and annotations, without any by which the operator recognizes a Pod.
+func (t template) metadata() podspec.Metadata {
+	out := podspec.Metadata{Labels: maps.Clone(t.PodLabels), Annotations: maps.Clone(t.PodAnnotations)}
+	isReserved := func(name, _ string) bool { return strings.HasPrefix(name, v1beta2.GroupVersion.Group+"/") }
+	maps.DeleteFunc(out.Labels, isReserved)
+	maps.DeleteFunc(out.Annotations, isReserved)
+	return out
 }
 
 // templateOf overrides the cluster's settings with the node's. Labels, annotations and environment variables are merged

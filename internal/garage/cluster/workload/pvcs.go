@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
 // rejectForeignPVCs returns an error for each existing PVC that the workload would adopt by name although it lacks the
@@ -47,21 +48,21 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 // detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
 func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.Node, claims []render.PVC) error {
 	var (
-		others v1beta1.GarageNodeList
-		pods   corev1.PodList
-		errs   []error
+		others  v1beta1.GarageNodeList
+		podList corev1.PodList
+		errs    []error
 	)
 	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.PVC) bool { return !claim.Existing })
 	if len(claims) == 0 {
 		return nil
 	}
-	for _, list := range []client.ObjectList{&others, &pods} {
+	for _, list := range []client.ObjectList{&others, &podList} {
 		if err := reader.List(ctx, list, client.InNamespace(node.GarageNode.Namespace)); err != nil {
 			return fmt.Errorf("listing other users of the PVCs of %s: %w", node.Name(), err)
 		}
 	}
 	for _, claim := range claims {
-		if user := userOf(claim.Name, node, others.Items, pods.Items); user != "" {
+		if user := userOf(claim.Name, node, others.Items, podList.Items); user != "" {
 			errs = append(errs, fmt.Errorf("PVC %s of GarageNode %s is also used by %s: two processes would "+
 				"corrupt its data; choose another PVC, or delete the other user first", claim.Name, node.Name(), user))
 		}
@@ -70,16 +71,16 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 }
 
 // userOf returns the kind and name of another user of the PVC, or "".
-func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, pods []corev1.Pod) string {
+func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, all []corev1.Pod) string {
 	for i := range others {
 		if usesPVC(&others[i], claim) && others[i].Name != node.Name() &&
 			(node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
 			return "GarageNode " + others[i].Name // a node that has run takes precedence over one that has not
 		}
 	}
-	for i := range pods {
-		if pods[i].Labels[v1beta2.LabelNode] != node.Name() && mayWrite(&pods[i], claim) {
-			return "Pod " + pods[i].Name
+	for i := range all {
+		if all[i].Labels[v1beta2.LabelNode] != node.Name() && mayWrite(&all[i], claim) {
+			return "Pod " + all[i].Name
 		}
 	}
 	return ""
@@ -91,8 +92,8 @@ func usesPVC(node *v1beta1.GarageNode, claim string) bool {
 }
 
 func mayWrite(pod *corev1.Pod, claim string) bool {
-	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-	readOnly := pod.Annotations[v1beta2.AnnotationListing] != "" // disk-scan Pods only read
+	ended := pods.TaskEnded(pod, pod.Annotations[v1beta2.AnnotationDiskTask]) // the Pod's phase, unless it runs a task
+	readOnly := pod.Annotations[v1beta2.AnnotationListing] != ""              // disk-scan Pods only read
 	return !ended && !readOnly && slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
 		return volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim
 	})

@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
 // WithSources completes the input with the disks and disk-scan results of the nodes to drain or restore. The input
@@ -64,7 +63,7 @@ func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, n
 	}
 	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
 	if err == nil && snap.Draining() == "" {
-		err = dryRunScanPod(ctx, env, snap.Cluster.Name, node)
+		err = dryRunScanPod(ctx, env, snap, node)
 	}
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
@@ -72,9 +71,14 @@ func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, n
 	return fact.Known(paths)
 }
 
+func scanPod(env step.Env, snap observe.Snapshot, node observe.Node, token string) (*corev1.Pod, error) {
+	user := snap.Rendered[node.Name()].PodMetadata
+	return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, user, env.OperatorImage, token)
+}
+
 // dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
-func dryRunScanPod(ctx context.Context, env step.Env, cluster string, node observe.Node) error {
-	pod, err := render.DiskScanPod(cluster, node.GarageNode, node.Pod, env.OperatorImage, "try")
+func dryRunScanPod(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
+	pod, err := scanPod(env, snap, node, "try")
 	if err != nil {
 		return err
 	}
@@ -120,9 +124,6 @@ func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResul
 			continue
 		}
 		output, failure := render.DiskScanResult(pod)
-		if failure == "" && output == "" {
-			failure = pods.NotReadyReason(pod)
-		}
 		switch {
 		case failure != "":
 			return fact.Known(ScanResult{Token: token, Failed: failure}), ""

@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -164,7 +163,7 @@ func newActor(env step.Env, snap observe.Snapshot, rebuild step.Builder[Input]) 
 		},
 		Witnesses: layout.Witnesses(snap),
 		ScanPod: func(node observe.Node, token string) (*corev1.Pod, error) {
-			return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, env.OperatorImage, token)
+			return scanPod(env, snap, node, token)
 		},
 	}
 }

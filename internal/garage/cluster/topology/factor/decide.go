@@ -208,20 +208,34 @@ func (d *decision) runTask(task string) string {
 		case render.EphemeralMetadata(set.Spec.Template.Spec):
 			return ""
 		}
-		name := render.MetadataTaskName(node.Name(), task, d.Record.PurgeID)
-		at := slices.IndexFunc(node.TaskPods, func(pod corev1.Pod) bool { return pod.Name == name })
-		if at < 0 {
-			d.Actions = append(d.Actions, Action{StartTask, node.Name(), task})
-			return "is waiting for Pod " + name
-		}
-		switch pod := node.TaskPods[at]; {
-		case pod.Status.Phase == corev1.PodSucceeded:
-			return ""
-		case pod.Status.Phase == corev1.PodFailed && d.Now.Sub(pod.CreationTimestamp.Time) >= taskRetry:
+		return d.runTaskOn(node, task)
+	})
+}
+
+func (d *decision) runTaskOn(node observe.Node, task string) string {
+	name := render.MetadataTaskName(node.Name(), task, d.Record.PurgeID)
+	// The sidecar of an earlier task's Pod would keep the volume attached, and use the namespace's quota.
+	for _, pod := range node.TaskPods {
+		if pod.Name != name {
 			d.deleteTask(node, pod)
 		}
-		return msgfmt.Because("is waiting for Pod "+name, pods.NotReadyReason(&node.TaskPods[at]))
-	})
+	}
+	at := slices.IndexFunc(node.TaskPods, func(pod corev1.Pod) bool { return pod.Name == name })
+	if at < 0 && len(node.TaskPods) > 0 {
+		return "is waiting for the deletion of Pod " + node.TaskPods[0].Name
+	}
+	if at < 0 {
+		d.Actions = append(d.Actions, Action{StartTask, node.Name(), task})
+		return "is waiting for Pod " + name
+	}
+	pod := node.TaskPods[at]
+	switch phase := pods.TaskPhase(&pod, task); {
+	case phase == corev1.PodSucceeded:
+		return ""
+	case phase == corev1.PodFailed && d.Now.Sub(pod.CreationTimestamp.Time) >= taskRetry:
+		d.deleteTask(node, pod)
+	}
+	return msgfmt.Because("is waiting for Pod "+name, pods.TaskProblem(&pod, task))
 }
 
 func (d *decision) deleteTask(node observe.Node, pod corev1.Pod) {

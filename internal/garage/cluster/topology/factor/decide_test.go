@@ -119,12 +119,24 @@ func stopped(in *Input) {
 func ran(task, purgeID string, phase corev1.PodPhase) change {
 	return all(stopped, func(in *Input) {
 		for i, node := range in.Nodes {
-			pod := corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodSucceeded}}
+			pod := corev1.Pod{Status: withSidecar(task, corev1.PodSucceeded)}
 			pod.Name, pod.CreationTimestamp = render.MetadataTaskName(node.Name(), task, purgeID), metav1.NewTime(in.Now)
 			in.Nodes[i].TaskPods = []corev1.Pod{pod}
 		}
-		in.Nodes[0].TaskPods[0].Status.Phase = phase
+		in.Nodes[0].TaskPods[0].Status = withSidecar(task, phase)
 	})
+}
+
+// withSidecar returns the status of a Pod whose task is in the phase, and whose sidecar never ends.
+func withSidecar(task string, phase corev1.PodPhase) corev1.PodStatus {
+	code, ended := map[corev1.PodPhase]int32{corev1.PodSucceeded: 0, corev1.PodFailed: 1}[phase]
+	if !ended {
+		return corev1.PodStatus{Phase: phase}
+	}
+	return corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{
+		{Name: "proxy"},
+		{Name: task, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code}}},
+	}}
 }
 
 func TestGatesBlockTheStart(t *testing.T) {
@@ -197,13 +209,14 @@ func TestPhasesAdvanceOnlyOnEvidence(t *testing.T) {
 		"reverted":       {"Validating", "", specFactor(1), ""},
 		"running":        {"ScalingDown", "ScalingDown", all(), "Stop a;Stop b;Stop c;"},
 		"terminating":    {"ScalingDown", "ScalingDown", all(probed, terminating), ""},
-		"earlier probe":  {"ScalingDown", "ScalingDown", ran(probe, "old", done), "StartTask a;StartTask b;StartTask c;"},
+		"earlier probe":  {"ScalingDown", "ScalingDown", ran(probe, "old", done), "DeleteTask a;DeleteTask b;DeleteTask c;"},
 		"probe pending":  {"ScalingDown", "ScalingDown", all(ran(probe, "id", corev1.PodPending), later), ""},
 		"probed":         {"ScalingDown", "Purging", probed, ""},
 		"cancelled":      {"ScalingDown", "", all(probed, abort("true")), ""},
 		"new request":    {"ScalingDown", "", all(probed, specFactor(2), request("factor=2")), ""},
-		"too late":       {"Purging", "Purging", all(probed, abort("true")), "StartTask a;StartTask b;StartTask c;"},
-		"EmptyDir":       {"Purging", "Purging", all(probed, emptyDir("metadata")), "StartTask b;StartTask c;"},
+		"too late":       {"Purging", "Purging", all(stopped, abort("true")), "StartTask a;StartTask b;StartTask c;"},
+		"probes remain":  {"Purging", "Purging", probed, "DeleteTask a;DeleteTask b;DeleteTask c;"},
+		"EmptyDir":       {"Purging", "Purging", all(stopped, emptyDir("metadata")), "StartTask b;StartTask c;"},
 		"Pod returned":   {"Purging", "Purging", all(probed, terminating), ""},
 		"purge failed":   {"Purging", "Purging", ran(purge, "id", corev1.PodFailed), ""},
 		"purge retried":  {"Purging", "Purging", all(ran(purge, "id", corev1.PodFailed), later), "DeleteTask a;"},

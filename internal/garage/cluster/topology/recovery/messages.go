@@ -177,7 +177,7 @@ func (d *decision) resyncMessage(name string) string {
 func restartMessage(node observe.Node) string {
 	for i := range node.TaskPods {
 		pod := &node.TaskPods[i]
-		if problem := pods.NotReadyReason(pod); problem != "" {
+		if problem := pods.TaskProblem(pod, render.TaskResetDataLayout); problem != "" {
 			return fmt.Sprintf("Pod %s cannot prepare the data volume: %s. Delete that Pod to retry, or replace %s as a "+
 				"lost node.", pod.Name, problem, node.Name())
 		}

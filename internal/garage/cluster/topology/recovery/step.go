@@ -47,7 +47,7 @@ func Run(
 			return confirmAndAct(ctx, env, snap, plan, action, build, journal)
 		}
 		node, _ := snap.Nodes.Get(action.Node)
-		if err := act(ctx, env, action.Kind, node); err != nil {
+		if err := act(ctx, env, snap, action.Kind, node); err != nil {
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
@@ -138,13 +138,13 @@ func confirmAndAct(
 		env.Events.Action(snap.Cluster, nil, eventReason, string(AcceptRole),
 			fmt.Sprintf("Recorded node %s as permanently lost", action.ID))
 		env.Events.Discard(snap.Cluster, nil, declaredLost, observe.ReplicasOf(action.Node))
-	} else if err := act(ctx, env, action.Kind, node); err != nil {
+	} else if err := act(ctx, env, snap, action.Kind, node); err != nil {
 		return &plan, step.Fail(snap.Cluster, err)
 	}
 	return &plan, step.Requeue(step.WhenActed, "the recovery advanced")
 }
 
-func act(ctx context.Context, env step.Env, kind Kind, node observe.Node) (err error) {
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, node observe.Node) (err error) {
 	var note string
 	lost, consent := discards(kind, node)
 	switch kind {
@@ -160,7 +160,7 @@ func act(ctx context.Context, env step.Env, kind Kind, node observe.Node) (err e
 	case ReleasePVCs:
 		note, err = "Finalized the deleted data PVCs", releasePVCs(ctx, env, node)
 	case ResetDataLayout:
-		note, err = "Started a Pod that prepares the empty data volume", startReset(ctx, env, node)
+		note, err = "Started a Pod that prepares the empty data volume", startReset(ctx, env, snap, node)
 	case Finish:
 		note = "Restored the blocks of the lost data volume"
 		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
@@ -196,11 +196,11 @@ func releasePVCs(ctx context.Context, env step.Env, node observe.Node) error {
 	return nil
 }
 
-func startReset(ctx context.Context, env step.Env, node observe.Node) error {
+func startReset(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	if env.OperatorImage == "" {
 		return errors.New("set --operator-image on the operator")
 	}
-	pod := render.ResetDataLayoutPod(node.GarageNode, node.Pod, env.OperatorImage)
+	pod := render.ResetDataLayoutPod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage)
 	_, err := env.Applier.Apply(ctx, node.GarageNode, pod)
 	return err
 }

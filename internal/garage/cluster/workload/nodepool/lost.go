@@ -22,9 +22,6 @@ import (
 func checkDirectories(
 	ctx context.Context, env step.Env, snap observe.Snapshot, state *State,
 ) (map[slotKey]string, error) {
-	if len(snap.Cluster.Status.LostNodes) == 0 {
-		return nil, nil
-	}
 	unused, err := listChecks(ctx, env, snap.Cluster)
 	if err != nil {
 		return nil, err
@@ -62,12 +59,13 @@ func listChecks(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 }
 
 func checkResult(pod *corev1.Pod, directory string) string {
-	switch {
-	case pod.Status.Phase == corev1.PodSucceeded && pod.DeletionTimestamp == nil:
+	switch phase := pods.TaskPhase(pod, render.TaskCheckIdentity); {
+	case phase == corev1.PodSucceeded && pod.DeletionTimestamp == nil:
 		return ""
-	case pod.Status.Phase == corev1.PodFailed:
+	case phase == corev1.PodFailed:
 		return fmt.Sprintf("%s may contain the metadata of a lost node (%s). Empty it except for %s, then delete "+
-			"Pod %s to check again", directory, pods.NotReadyReason(pod), v1beta2.VolumeMarker, pod.Name)
+			"Pod %s to check again", directory, pods.TaskProblem(pod, render.TaskCheckIdentity),
+			v1beta2.VolumeMarker, pod.Name)
 	}
 	return fmt.Sprintf("Pod %s is checking %s for the metadata of a lost node. If it does not start, check that each "+
 		"directory contains %s", pod.Name, directory, v1beta2.VolumeMarker)

@@ -197,7 +197,7 @@ func (m *Memory) probe(
 	pod := &desired.DaemonSet.Spec.Template.Spec
 	failure := gateprobe.Probe{
 		Client: env.Client, Live: env.Live, Version: env.Version,
-		Image: render.Image(*pod), HostPath: hostpath.OfPod(pod).HostPaths()[0],
+		Image: render.Image(*pod), HostPath: hostpath.OfPod(pod).HostPaths()[0], Metadata: desired.PodMetadata,
 	}.Run(ctx, snap.Cluster, now)
 	if failure == nil {
 		m.probedAt = now

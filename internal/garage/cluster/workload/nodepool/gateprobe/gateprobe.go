@@ -37,6 +37,8 @@ type Probe struct {
 	// HostPath is declared as a volume but never mounted. The probe then fails in a namespace that forbids hostPath
 	// volumes, which keeps such a namespace from claiming directories on Nodes.
 	HostPath string
+	// Metadata is the user's, which admission policies may require.
+	Metadata podspec.Metadata
 }
 
 // Run returns nil if scheduling gates work. It does not wait: call it again if the probe is pending.
@@ -56,9 +58,12 @@ func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time
 		}
 	}
 	pod := p.pod(cluster)
+	p.Metadata.AddTo(&pod.ObjectMeta)
 	set := &appsv1.DaemonSet{ObjectMeta: *pod.ObjectMeta.DeepCopy(), Spec: appsv1.DaemonSetSpec{
 		Selector: &metav1.LabelSelector{MatchLabels: pod.Labels},
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels}, Spec: *pod.Spec.DeepCopy()},
+		Template: corev1.PodTemplateSpec{
+			ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations}, Spec: *pod.Spec.DeepCopy(),
+		},
 	}}
 	if err := p.Client.Create(ctx, set, client.DryRunAll); err != nil {
 		return inconclusive(err)
