@@ -82,6 +82,9 @@ operator:
   # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
   affinity: {}
   priorityClassName: ""
+  # Added to the controller's Pods and to the Pod of helm test.
+  podLabels: {}
+  podAnnotations: {}
   # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 

@@ -68,6 +68,9 @@ cluster:
   # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
   affinity: {}
   priorityClassName: ""
+  # Added to the controller's Pods and to the Pod of helm test.
+  podLabels: {}
+  podAnnotations: {}
   # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 
@@ -107,6 +110,9 @@ jetstream:
   # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
   affinity: {}
   priorityClassName: ""
+  # Added to the controller's Pods and to the Pod of helm test.
+  podLabels: {}
+  podAnnotations: {}
   # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 
@@ -152,6 +158,9 @@ auth:
   # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
   affinity: {}
   priorityClassName: ""
+  # Added to the controller's Pods and to the Pod of helm test.
+  podLabels: {}
+  podAnnotations: {}
   # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 

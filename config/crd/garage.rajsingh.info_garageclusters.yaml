@@ -242,6 +242,17 @@ spec:
                     required:
                     - name
                     type: object
+                  bootstrapPeers:
+                    description: |-
+                      bootstrapPeers has no effect, because the operator finds the peers through the Admin API. It is accepted with a
+                      warning, so that manifests of other operators apply.
+                    items:
+                      maxLength: 330
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
                   clusterRef:
                     description: |-
                       clusterRef makes this GarageCluster another name for one in the same namespace, for use by buckets and keys.
@@ -355,6 +366,12 @@ spec:
                 - Destroy
                 - Drain
                 type: string
+              discovery:
+                description: |-
+                  discovery has no effect, because the operator connects the nodes itself. It is accepted with a warning, so that
+                  manifests of other operators apply. List nodes that run elsewhere in network.bootstrapPeers.
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               gateway:
                 description: |-
                   gateway adds nodes that serve S3 requests and store no objects. With connectTo, they are edge gateways for that
@@ -1101,7 +1118,7 @@ spec:
                   metadata:
                     description: |-
                       metadata is the volume for a gateway's node ID, access keys and bucket list. Defaults to a 1Gi PVC, which is
-                      deleted with the gateway. A change applies to new gateways.
+                      deleted with the gateway. Except for labels and annotations, a change applies only to new gateways.
                     minProperties: 1
                     properties:
                       accessModes:
@@ -1120,8 +1137,7 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. A change applies
-                          to new PVCs.
+                        description: annotations are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       dataSourceRef:
@@ -1151,8 +1167,7 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. A change applies
-                          to new PVCs.
+                        description: labels are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       selector:
@@ -1291,6 +1306,30 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
+                  pvcRetentionPolicy:
+                    description: |-
+                      pvcRetentionPolicy has no effect, because a gateway stores no objects and its PVC is always deleted with it. It is
+                      accepted with a warning, so that manifests of other operators apply.
+                    properties:
+                      whenDeleted:
+                        default: Retain
+                        description: |-
+                          whenDeleted applies to a node's PVCs when its GarageNode or the GarageCluster is deleted. Defaults to Retain.
+                          Mutable.
+                        enum:
+                        - Retain
+                        - Delete
+                        type: string
+                      whenScaled:
+                        default: Retain
+                        description: |-
+                          whenScaled applies to the PVCs of a node that was drained by lowering storage.replicas. Defaults to Retain.
+                          Mutable.
+                        enum:
+                        - Retain
+                        - Delete
+                        type: string
+                    type: object
                   readinessProbe:
                     description: |-
                       readinessProbe replaces the default TCP check of the port named s3. Changing it restarts the gateways one at a
@@ -2109,6 +2148,14 @@ spec:
                       required:
                       - adminApiEndpoint
                       type: object
+                    defaultCapacity:
+                      description: |-
+                        defaultCapacity has no effect, because each site sets the capacity of its own nodes. It is accepted with a
+                        warning, so that manifests of other operators apply.
+                      maxLength: 20
+                      minLength: 1
+                      pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
+                      type: string
                     name:
                       description: name identifies the site in the status.
                       maxLength: 63
@@ -2795,8 +2842,7 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. A change applies
-                          to new PVCs.
+                        description: annotations are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       dataSourceRef:
@@ -2826,8 +2872,7 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. A change applies
-                          to new PVCs.
+                        description: labels are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       paths:
@@ -2887,8 +2932,7 @@ spec:
                                 annotations:
                                   additionalProperties:
                                     type: string
-                                  description: annotations are added to the PVC. A
-                                    change applies to new PVCs.
+                                  description: annotations are added to the PVC. Mutable.
                                   maxProperties: 64
                                   type: object
                                 dataSourceRef:
@@ -2919,8 +2963,7 @@ spec:
                                 labels:
                                   additionalProperties:
                                     type: string
-                                  description: labels are added to the PVC. A change
-                                    applies to new PVCs.
+                                  description: labels are added to the PVC. Mutable.
                                   maxProperties: 64
                                   type: object
                                 selector:
@@ -3329,8 +3372,7 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. A change applies
-                          to new PVCs.
+                        description: annotations are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       dataSourceRef:
@@ -3360,8 +3402,7 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. A change applies
-                          to new PVCs.
+                        description: labels are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       selector:
@@ -5054,14 +5095,14 @@ spec:
                 type: object
               workers:
                 description: |-
-                  workers tunes Garage's background workers. Changes apply without a restart. For an unset field, each node keeps
-                  its current value.
+                  workers tunes Garage's background workers. Changes apply without a restart. Removing a field restores Garage's
+                  default.
                 minProperties: 1
                 properties:
                   resyncTranquility:
                     description: |-
-                      resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it. If
-                      unset, each node keeps its value. Mutable.
+                      resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it.
+                      Garage's default is 2. Mutable.
                     format: int32
                     maximum: 1000
                     minimum: 0
@@ -5069,15 +5110,15 @@ spec:
                   resyncWorkerCount:
                     description: |-
                       resyncWorkerCount is the number of resync workers per node, from 1 to 8. They fetch missing blocks and hand off
-                      blocks that belong on other nodes. If unset, each node keeps its value. Mutable.
+                      blocks that belong on other nodes. Garage's default is 1. Mutable.
                     format: int32
                     maximum: 8
                     minimum: 1
                     type: integer
                   scrubTranquility:
                     description: |-
-                      scrubTranquility is how long the scrub worker pauses after each block, as a multiple of the time spent on it. If
-                      unset, each node keeps its value. Mutable.
+                      scrubTranquility is how long the scrub worker pauses after each block, as a multiple of the time spent on it.
+                      Garage's default is 4. Mutable.
                     format: int32
                     maximum: 1000
                     minimum: 0

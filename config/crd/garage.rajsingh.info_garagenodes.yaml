@@ -549,13 +549,19 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
+                  namespace:
+                    description: namespace must be the GarageNode's own namespace,
+                      which is also the default.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
                 required:
                 - name
                 type: object
                 x-kubernetes-validations:
                 - message: clusterRef is immutable; delete and recreate the GarageNode,
                     after draining it if it has had a role
-                  rule: self == oldSelf
+                  rule: self.name == oldSelf.name
               containerSecurityContext:
                 description: |-
                   containerSecurityContext replaces the default container security context: no privilege escalation, no
@@ -1259,8 +1265,7 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. A change applies
-                          to new PVCs.
+                        description: annotations are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       dataSourceRef:
@@ -1298,8 +1303,7 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. A change applies
-                          to new PVCs.
+                        description: labels are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       selector:
@@ -1391,8 +1395,7 @@ spec:
                         annotations:
                           additionalProperties:
                             type: string
-                          description: annotations are added to the PVC. A change
-                            applies to new PVCs.
+                          description: annotations are added to the PVC. Mutable.
                           maxProperties: 64
                           type: object
                         capacity:
@@ -1439,8 +1442,7 @@ spec:
                         labels:
                           additionalProperties:
                             type: string
-                          description: labels are added to the PVC. A change applies
-                            to new PVCs.
+                          description: labels are added to the PVC. Mutable.
                           maxProperties: 64
                           type: object
                         path:
@@ -1562,8 +1564,7 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. A change applies
-                          to new PVCs.
+                        description: annotations are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       dataSourceRef:
@@ -1601,8 +1602,7 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. A change applies
-                          to new PVCs.
+                        description: labels are added to the PVC. Mutable.
                         maxProperties: 64
                         type: object
                       selector:

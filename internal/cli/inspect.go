@@ -27,10 +27,12 @@ func (a *app) checkNodeCommand() *cobra.Command {
 		Use: "check-node NODE", GroupID: "inspect", Args: cobra.ExactArgs(1),
 		Short: "Check whether a Kubernetes Node can be powered off now",
 		Long: `Query every cluster with a Pod on the Node, in all namespaces, and name the data that would lose quorum or its
-only replica. Members that are down or behind do not count as replicas.
+only replica. Members that are down or behind do not count as replicas. The answer is also no while a
+PodDisruptionBudget refuses to evict one of the servers.
 
 Exits with 0 for yes, 2 for no, and 3 if the answer is unknown.`,
-		Example:           "  kubectl holdfast check-node worker-1 && kubectl drain worker-1 --ignore-daemonsets",
+		Example: "  kubectl holdfast check-node worker-1 &&\n" +
+			"    kubectl drain worker-1 --ignore-daemonsets --delete-emptydir-data",
 		ValidArgsFunction: a.complete(namesOf(corev1.SchemeGroupVersion.WithKind("Node"))),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 			result, err := nodecheck.Check(ctx, s, strings.TrimPrefix(args[0], "node/"))

@@ -341,3 +341,18 @@ func TestCommandsInMessagesIncludeNamespace(t *testing.T) {
 		t.Error("no message with a command was found")
 	}
 }
+
+// Without these flags, kubectl drain refuses a Node that has a DaemonSet's Pod or a NATS server's emptyDir.
+func TestDocumentedDrainsHaveTheFlagsTheyNeed(t *testing.T) {
+	drain := regexp.MustCompile(`(?m)(^|&& |"    )kubectl drain .*`)
+	for _, name := range files(t) {
+		if !strings.HasSuffix(name, ".md") && name != "internal/cli/inspect.go" {
+			continue
+		}
+		for _, command := range drain.FindAllString(read(t, name), -1) {
+			if !strings.Contains(command, "--ignore-daemonsets --delete-emptydir-data") {
+				t.Errorf("%s: %s", name, command)
+			}
+		}
+	}
+}

@@ -75,7 +75,7 @@ type GarageNodeList struct {
 type GarageNodeSpec struct {
 	// clusterRef names the GarageCluster that the node belongs to, in the same namespace. Immutable.
 	// +required
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterRef is immutable; delete and recreate the GarageNode, after draining it if it has had a role"
+	// +kubebuilder:validation:XValidation:rule="self.name == oldSelf.name",message="clusterRef is immutable; delete and recreate the GarageNode, after draining it if it has had a role"
 	ClusterRef ClusterReference `json:"clusterRef,omitzero"`
 
 	// zone is the node's failure domain in the layout. Garage spreads replicas across zones. Changing it rebalances
@@ -233,6 +233,11 @@ func (n *GarageNode) InPool() bool { return n.Spec.Backing == BackingNodeLocalPo
 
 // ClusterReference names a GarageCluster in the same namespace.
 type ClusterReference struct {
+	// namespace must be the GarageNode's own namespace, which is also the default.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Namespace string `json:"namespace,omitempty"`
 	// name is the name of the GarageCluster.
 	// +required
 	// +kubebuilder:validation:MinLength=1

@@ -93,11 +93,11 @@ type NodeVolumeShape struct {
 	// dataSourceRef fills the PVC from a snapshot, another PVC or a volume populator. A change applies to new PVCs.
 	// +optional
 	DataSourceRef *v1beta2.DataSourceRef `json:"dataSourceRef,omitempty"`
-	// labels are added to the PVC. A change applies to new PVCs.
+	// labels are added to the PVC. Mutable.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
-	// annotations are added to the PVC. A change applies to new PVCs.
+	// annotations are added to the PVC. Mutable.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Annotations map[string]string `json:"annotations,omitempty"`

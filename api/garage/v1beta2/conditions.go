@@ -4,7 +4,7 @@ package v1beta2
 const (
 	// ConditionReady reports whether every node is ready and the layout matches the spec.
 	ConditionReady = "Ready"
-	// ConditionQuorumAtRisk reports whether any partition has lost quorum.
+	// ConditionQuorumAtRisk reports whether any partition, or the tables of buckets and keys, have lost quorum.
 	ConditionQuorumAtRisk = "QuorumAtRisk"
 	// ConditionDiskPressure reports whether a volume of any node is at least 90% full.
 	ConditionDiskPressure = "DiskPressure"
@@ -73,6 +73,9 @@ const (
 const (
 	// ReasonPartitionsBelowQuorum (True) means that some partitions have too few connected nodes to serve requests.
 	ReasonPartitionsBelowQuorum = "PartitionsBelowQuorum"
+	// ReasonRolesBelowQuorum (True) means that no majority of the layout's nodes, including gateways, is connected.
+	// Buckets and keys then cannot change.
+	ReasonRolesBelowQuorum = "RolesBelowQuorum"
 	// ReasonAllPartitionsQuorate (False) means that every partition has quorum.
 	ReasonAllPartitionsQuorate = "AllPartitionsQuorate"
 )

@@ -47,6 +47,14 @@ type ConnectToSpec struct {
 	// network.rpcSecretRef, or to the secret of clusterRef. It is read once.
 	// +optional
 	RPCSecretRef *SecretKeyRef `json:"rpcSecretRef,omitempty"`
+	// bootstrapPeers has no effect, because the operator finds the peers through the Admin API. It is accepted with a
+	// warning, so that manifests of other operators apply.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=330
+	BootstrapPeers []string `json:"bootstrapPeers,omitempty"`
 	// s3Endpoint is the S3 URL for the Secrets of GarageKeys. Defaults to the host of adminApiEndpoint with
 	// s3Api.bindPort, or to the endpoint of clusterRef. Mutable.
 	// +optional

@@ -3,6 +3,7 @@ package v1beta2
 import (
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -57,6 +58,15 @@ type RemoteCluster struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Zone string `json:"zone,omitempty"`
+	// defaultCapacity has no effect, because each site sets the capacity of its own nodes. It is accepted with a
+	// warning, so that manifests of other operators apply.
+	// +optional
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Schemaless
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=20
+	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	DefaultCapacity *resource.Quantity `json:"defaultCapacity,omitempty"`
 	// connection describes how to reach the site.
 	// +required
 	Connection RemoteConnection `json:"connection,omitzero"`

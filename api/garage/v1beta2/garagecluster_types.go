@@ -3,6 +3,7 @@ package v1beta2
 import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // GarageCluster is a Garage object storage cluster: its storage nodes, their configuration and their shared layout.
@@ -199,6 +200,11 @@ type GarageClusterSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(a, self.exists_one(b, a.zone == b.zone))",message="each site needs its own zone"
 	RemoteClusters []RemoteCluster `json:"remoteClusters,omitempty"`
 
+	// discovery has no effect, because the operator connects the nodes itself. It is accepted with a warning, so that
+	// manifests of other operators apply. List nodes that run elsewhere in network.bootstrapPeers.
+	// +optional
+	// +kubebuilder:pruning:PreserveUnknownFields
+	Discovery *runtime.RawExtension `json:"discovery,omitempty"`
 	// publicEndpoint exposes the RPC port of the storage nodes, except for node-local pools. Each node's address is
 	// published in its layout tag rpc-address, unless it has its own rpcPublicAddr. Changes need no restart.
 	// +optional
@@ -212,8 +218,8 @@ type GarageClusterSpec struct {
 	// +optional
 	Logging Logging `json:"logging,omitzero"`
 
-	// workers tunes Garage's background workers. Changes apply without a restart. For an unset field, each node keeps
-	// its current value.
+	// workers tunes Garage's background workers. Changes apply without a restart. Removing a field restores Garage's
+	// default.
 	// +optional
 	Workers WorkersSpec `json:"workers,omitzero"`
 

@@ -47,9 +47,13 @@ type GatewaySpec struct {
 	// +kubebuilder:validation:Maximum=50
 	Replicas *int32 `json:"replicas,omitempty"`
 	// metadata is the volume for a gateway's node ID, access keys and bucket list. Defaults to a 1Gi PVC, which is
-	// deleted with the gateway. A change applies to new gateways.
+	// deleted with the gateway. Except for labels and annotations, a change applies only to new gateways.
 	// +optional
 	Metadata *VolumeConfig `json:"metadata,omitempty"`
+	// pvcRetentionPolicy has no effect, because a gateway stores no objects and its PVC is always deleted with it. It is
+	// accepted with a warning, so that manifests of other operators apply.
+	// +optional
+	PVCRetentionPolicy *PVCRetentionPolicy `json:"pvcRetentionPolicy,omitempty"`
 	// PodTemplate customizes the gateway Pods. They inherit nothing from spec.storage.
 	PodTemplate `json:",inline"`
 	// readinessProbe replaces the default TCP check of the port named s3. Changing it restarts the gateways one at a

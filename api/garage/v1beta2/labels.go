@@ -40,6 +40,12 @@ const (
 	AnnotationClusterUID = "garage.rajsingh.info/cluster-uid"
 	// AnnotationDatabaseEngine records on a PVC the engine that wrote its metadata. Other engines cannot read it.
 	AnnotationDatabaseEngine = "garage.rajsingh.info/database-engine"
+	// AnnotationDeclaredMetadata records on a PVC which of its labels and annotations come from the spec, so that the
+	// operator can remove them again.
+	AnnotationDeclaredMetadata = "garage.rajsingh.info/declared-metadata"
+	// AnnotationTunedWorkers records on a GarageNode the worker variables that spec.workers has set, so that the
+	// operator can reset them.
+	AnnotationTunedWorkers = "garage.rajsingh.info/tuned-workers"
 	// AnnotationDiskSettings records on a PVC the settings with which Garage wrote the node's disks, and the parts of
 	// the status that must survive a recreation. A Kubernetes Node has it with a suffix for each GarageCluster whose
 	// pool stores data there. It is removed when the node is drained.

@@ -161,23 +161,24 @@ type SecuritySpec struct {
 	AllowInsecureSecretPermissions *bool `json:"allowInsecureSecretPermissions,omitempty"`
 }
 
-// WorkersSpec tunes Garage's background workers. For an unset field, each node keeps its current value.
+// WorkersSpec tunes Garage's background workers. Removing a field restores Garage's default. A field that
+// was never set leaves each node's value unchanged.
 // +kubebuilder:validation:MinProperties=1
 type WorkersSpec struct {
 	// resyncWorkerCount is the number of resync workers per node, from 1 to 8. They fetch missing blocks and hand off
-	// blocks that belong on other nodes. If unset, each node keeps its value. Mutable.
+	// blocks that belong on other nodes. Garage's default is 1. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=8
 	ResyncWorkerCount int32 `json:"resyncWorkerCount,omitempty"`
-	// resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it. If
-	// unset, each node keeps its value. Mutable.
+	// resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it.
+	// Garage's default is 2. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1000
 	ResyncTranquility *int32 `json:"resyncTranquility,omitempty"`
-	// scrubTranquility is how long the scrub worker pauses after each block, as a multiple of the time spent on it. If
-	// unset, each node keeps its value. Mutable.
+	// scrubTranquility is how long the scrub worker pauses after each block, as a multiple of the time spent on it.
+	// Garage's default is 4. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1000

@@ -145,11 +145,11 @@ type VolumeShape struct {
 	// by the node's ordinal. Nodes that are created after the cluster has a layout start empty.
 	// +optional
 	DataSourceRef *DataSourceRef `json:"dataSourceRef,omitempty"` //nolint:kubeapilinter // optional, as in a PVC
-	// labels are added to the PVC. A change applies to new PVCs.
+	// labels are added to the PVC. Mutable.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
-	// annotations are added to the PVC. A change applies to new PVCs.
+	// annotations are added to the PVC. Mutable.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Annotations map[string]string `json:"annotations,omitempty"`

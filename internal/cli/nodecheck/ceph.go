@@ -15,15 +15,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
-// cephDaemon returns the type and ID of a Ceph daemon that has an ok-to-stop check, or empty strings.
-func cephDaemon(pod corev1.Pod) (daemon, id string) {
-	switch pod.Labels["app"] {
-	case "rook-ceph-osd":
-		return "osd", pod.Labels[rookapi.LabelOSD]
-	case "rook-ceph-mon":
-		return "mon", pod.Labels["mon"]
-	}
-	return "", ""
+// cephDaemons maps the app label of Rook's Pods to the daemon's type and the label with its ID. Both are empty for a
+// daemon without an ok-to-stop check, for which only Rook's PodDisruptionBudget counts.
+var cephDaemons = map[string]struct{ daemon, idLabel string }{
+	"rook-ceph-osd": {"osd", rookapi.LabelOSD}, "rook-ceph-mon": {"mon", "mon"}, "rook-ceph-mds": {"mds", "mds"},
+	"rook-ceph-mgr": {}, "rook-ceph-rgw": {},
 }
 
 // inspectCeph runs Ceph's own checks in the Rook toolbox.
@@ -46,8 +42,8 @@ func (c *Cluster) inspectCeph(ctx context.Context, s *kube.Session, onNode []cor
 func (c *Cluster) askCeph(onNode []corev1.Pod, run func(command []string) error) {
 	ids := map[string][]string{}
 	for _, pod := range onNode {
-		if daemon, id := cephDaemon(pod); daemon != "" && pod.Namespace == c.Namespace {
-			ids[daemon] = append(ids[daemon], id)
+		if kind := cephDaemons[pod.Labels["app"]]; kind.daemon != "" && pod.Namespace == c.Namespace {
+			ids[kind.daemon] = append(ids[kind.daemon], pod.Labels[kind.idLabel])
 		}
 	}
 	for _, daemon := range slices.Sorted(maps.Keys(ids)) {

@@ -56,6 +56,24 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+func TestCephChecksEveryQuorum(t *testing.T) {
+	var onNode []corev1.Pod
+	for _, daemon := range []string{"mon", "mds", "mgr", "crashcollector"} {
+		pod := corev1.Pod{Spec: corev1.PodSpec{RestartPolicy: corev1.RestartPolicyAlways}}
+		pod.Name, pod.Labels = daemon, map[string]string{"app": "rook-ceph-" + daemon, daemon: "a"}
+		onNode = append(onNode, pod)
+	}
+	c := clustersOf(onNode)[0]
+	var commands [][]string
+	c.askCeph(onNode, func(command []string) error {
+		commands = append(commands, command)
+		return nil
+	})
+	if got := fmt.Sprint(c.Pods, commands); got != "[mon mds mgr] [[ceph mds ok-to-stop a] [ceph mon ok-to-stop a]]" {
+		t.Error(got)
+	}
+}
+
 func TestCephChecksAllOSDsOfTheNodeTogether(t *testing.T) {
 	onNode := make([]corev1.Pod, 2)
 	for i := range onNode {

@@ -66,8 +66,10 @@ func Check(ctx context.Context, s *kube.Session, node string) (Result, error) {
 	var group sync.WaitGroup // concurrent, so that all answers describe about the same moment
 	for i := range clusters {
 		group.Go(func() {
-			if err := clusters[i].inspect(ctx, s, c, list.Items); err != nil {
-				clusters[i].add(Unknown, err.Error())
+			for _, err := range []error{clusters[i].inspect(ctx, s, c, list.Items), clusters[i].inspectBudgets(ctx, c)} {
+				if err != nil {
+					clusters[i].add(Unknown, err.Error())
+				}
 			}
 		})
 	}
@@ -95,13 +97,13 @@ func clustersOf(all []corev1.Pod) []Cluster {
 
 // ownerOf returns the cluster of a server's Pod, and empty strings for other Pods.
 func ownerOf(pod corev1.Pod) (kind, name string) {
-	switch daemon, _ := cephDaemon(pod); {
+	switch _, isCeph := cephDaemons[pod.Labels["app"]]; {
 	case pod.Spec.RestartPolicy != corev1.RestartPolicyAlways:
 	case pod.Labels[natscluster.LabelCluster] != "":
 		return natscluster.KindNatsCluster, pod.Labels[natscluster.LabelCluster]
 	case pod.Labels[v1beta2.LabelCluster] != "":
 		return v1beta2.KindGarageCluster, pod.Labels[v1beta2.LabelCluster]
-	case daemon != "":
+	case isCeph:
 		return rookapi.ClusterKind.Kind, "" // Rook allows one per namespace
 	}
 	return "", ""

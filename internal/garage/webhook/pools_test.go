@@ -46,7 +46,7 @@ func TestPoolChangesAreValidatedAndExplained(t *testing.T) {
 	} {
 		next := clusterWithPool()
 		change(&next.Spec.Storage.NodeLocalPools[0])
-		got := fmt.Sprint(clusterValidator().ValidateUpdate(t.Context(), clusterWithPool(), next))
+		got := fmt.Sprint(clusterValidator(fake.NewFakeClient()).ValidateUpdate(t.Context(), clusterWithPool(), next))
 		if !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -58,7 +58,7 @@ func TestPoolMemberNeedsLiveOwner(t *testing.T) {
 	if err := v1beta2.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	validate := nodeValidator(fake.NewClientBuilder().WithScheme(scheme).WithObjects(clusterWithPool()).Build())
+	validate := nodeValidator(fake.NewClientBuilder().WithScheme(scheme).WithObjects(clusterWithPool()).Build()).check
 	node := &v1beta1.GarageNode{Spec: v1beta1.GarageNodeSpec{
 		ClusterRef: v1beta1.ClusterReference{Name: "g"},
 		Backing:    v1beta1.BackingNodeLocalPool, NodeLocalPoolName: "a", KubernetesNodeName: "n",
@@ -69,5 +69,24 @@ func TestPoolMemberNeedsLiveOwner(t *testing.T) {
 	}
 	if node.OwnerReferences[0].UID = "forged"; validate(t.Context(), node) == nil {
 		t.Error("a forged owner reference was accepted")
+	}
+}
+
+func TestWarnsAboutPodSettingsThatNoNodeInherits(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := v1beta1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	cluster := clusterWithPool()
+	cluster.Spec.Storage.Replicas, cluster.Spec.Storage.PriorityClassName = new(int32(0)), "high"
+	own := &v1beta1.GarageNode{Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}}}
+	own.Namespace, own.Name = cluster.Namespace, "own"
+	for reference, want := range map[string]bool{"another": true, cluster.Name: false} {
+		own.Spec.ClusterRef.Name = reference
+		reader := fake.NewClientBuilder().WithScheme(scheme).WithObjects(own.DeepCopy()).Build()
+		got := fmt.Sprint(clusterValidator(reader).ValidateCreate(t.Context(), cluster))
+		if strings.Contains(got, "spec.storage.priorityClassName has no effect") != want {
+			t.Errorf("with a node of cluster %s: got %s", reference, got)
+		}
 	}
 }

@@ -65,7 +65,7 @@ func Setup(mgr manager.Manager, o Options) error {
 		server.Register("/validate-garagecluster-v1beta1",
 			&admission.Webhook{Handler: &v1beta1Validator{reader: mgr.GetAPIReader()}})
 	}
-	clusters := admission.WithValidator(mgr.GetScheme(), clusterValidator())
+	clusters := admission.WithValidator(mgr.GetScheme(), clusterValidator(mgr.GetAPIReader()))
 	clusters.Handler = requireConvertible(clusters.Handler)
 	server.Register("/validate-garagecluster", clusters)
 	server.Register("/validate-garagenode", admission.WithValidator(mgr.GetScheme(), nodeValidator(mgr.GetAPIReader())))

@@ -2,6 +2,8 @@ package webhook
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
@@ -11,8 +13,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-func clusterValidator() validator[*v1beta2.GarageCluster] {
-	return func(_ context.Context, cluster *v1beta2.GarageCluster) error { return validateCluster(cluster) }
+func clusterValidator(reader client.Reader) validator[*v1beta2.GarageCluster] {
+	return validator[*v1beta2.GarageCluster]{
+		check: func(_ context.Context, cluster *v1beta2.GarageCluster) error { return validateCluster(cluster) },
+		ineffective: func(ctx context.Context, cluster *v1beta2.GarageCluster) []string {
+			return render.IneffectiveSettings(cluster, mayHaveStatefulNodes(ctx, reader, cluster))
+		},
+	}
+}
+
+// mayHaveStatefulNodes sends a request only for a cluster with pools, because the answer matters only there.
+func mayHaveStatefulNodes(ctx context.Context, reader client.Reader, cluster *v1beta2.GarageCluster) bool {
+	var nodes v1beta1.GarageNodeList
+	return len(cluster.Spec.Storage.NodeLocalPools) == 0 ||
+		reader.List(ctx, &nodes, client.InNamespace(cluster.Namespace)) != nil ||
+		slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
+			return node.Spec.ClusterRef.Name == cluster.Name && render.IsStatefulStorage(&node)
+		})
 }
 
 func validateCluster(cluster *v1beta2.GarageCluster) error {
@@ -27,7 +44,10 @@ func validateCluster(cluster *v1beta2.GarageCluster) error {
 // nodeValidator checks a node together with the lists that it inherits. If its GarageCluster is unreadable or invalid,
 // only the node's own lists are checked, so that the two objects can be applied in any order.
 func nodeValidator(reader client.Reader) validator[*v1beta1.GarageNode] {
-	return func(ctx context.Context, node *v1beta1.GarageNode) error {
+	check := func(ctx context.Context, node *v1beta1.GarageNode) error {
+		if namespace := node.Spec.ClusterRef.Namespace; namespace != "" && namespace != node.Namespace {
+			return errors.New("spec.clusterRef.namespace: a GarageNode must be in the namespace of its GarageCluster")
+		}
 		if node.InPool() {
 			return validatePoolMember(ctx, reader, node)
 		}
@@ -40,24 +60,35 @@ func nodeValidator(reader client.Reader) validator[*v1beta1.GarageNode] {
 		own.Ports, own.UnknownVolumes = nil, node.Spec.ExtraVolumes == nil
 		return own.Validate()
 	}
+	return validator[*v1beta1.GarageNode]{
+		check: check,
+		ineffective: func(_ context.Context, node *v1beta1.GarageNode) []string {
+			return render.IneffectiveNodeSettings(node)
+		},
+	}
 }
 
-// A validator returns the first problem of an object.
-type validator[T client.Object] func(context.Context, T) error
+// A validator rejects or warns about an object.
+type validator[T client.Object] struct {
+	// check returns the first problem.
+	check func(context.Context, T) error
+	// ineffective describes the settings that have no effect.
+	ineffective func(context.Context, T) []string
+}
 
 // ValidateCreate implements admission.Validator.
 func (v validator[T]) ValidateCreate(ctx context.Context, object T) (admission.Warnings, error) {
-	return poolWarnings(nil, object), v(ctx, object)
+	return append(poolWarnings(nil, object), v.ineffective(ctx, object)...), v.check(ctx, object)
 }
 
 // ValidateUpdate implements admission.Validator. A problem that the object already had is only a warning, so that an
 // object admitted without the webhook can still be edited and finalized.
 func (v validator[T]) ValidateUpdate(ctx context.Context, old, object T) (admission.Warnings, error) {
-	problem := v(ctx, object)
+	problem := v.check(ctx, object)
 	if problem == nil {
-		return poolWarnings(old, object), nil
+		return append(poolWarnings(old, object), v.ineffective(ctx, object)...), nil
 	}
-	if previous := v(ctx, old); previous == nil || previous.Error() != problem.Error() {
+	if previous := v.check(ctx, old); previous == nil || previous.Error() != problem.Error() {
 		return nil, problem
 	}
 	return admission.Warnings{problem.Error()}, nil

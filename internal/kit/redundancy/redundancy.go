@@ -55,6 +55,11 @@ func (g Group) Names(matches func(Member) bool) []string {
 	return names
 }
 
+// Down returns the names of the unavailable members.
+func (g Group) Down() []string {
+	return g.Names(func(member Member) bool { return member.Unavailable })
+}
+
 // On returns a predicate for the members on a Node.
 func On(node string) func(Member) bool {
 	return func(member Member) bool { return member.Node == node }

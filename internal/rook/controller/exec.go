@@ -18,7 +18,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 )
 
-const execTimeout = 90 * time.Second
+const (
+	execTimeout = 90 * time.Second
+	// toolboxContainer is the container of Rook's toolbox, which may have sidecars.
+	toolboxContainer = "rook-ceph-tools"
+)
 
 // Exec runs a command in the Pod of one of the controller's Jobs and returns its standard output.
 type Exec func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error)
@@ -35,7 +39,10 @@ func NewExec(config *rest.Config) (Exec, error) {
 		command := append([]string{"timeout", "--signal=KILL", fmt.Sprint(execTimeout.Seconds() - 10)}, argv...)
 		options := &corev1.PodExecOptions{Container: jobs.Container, Command: command, Stdout: true, Stderr: true}
 		if pods.Container(pod, jobs.Container) == nil {
-			options.Container = "" // the only container of another Pod, such as Rook's toolbox
+			options.Container = "" // the only container of another Pod
+		}
+		if pods.Has(pod, toolboxContainer) {
+			options.Container = toolboxContainer
 		}
 		url := core.RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
 			VersionedParams(options, scheme.ParameterCodec).URL()

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 )
 
-// A jobPendingError means that a Job has no ready Pod yet.
+// A jobPendingError means that a Job has no running agent yet.
 type jobPendingError struct{ namespace, name string }
 
 // Error returns the status message.
@@ -35,7 +35,10 @@ func (e jobPendingError) Error() string {
 
 // startJobs creates the Jobs in which the controller runs commands for the OSD.
 func (o *operation) startJobs(ctx context.Context, record replace.Record) error {
-	o.builder = jobs.Builder{Settings: record.Pod, Namespace: o.namespace, Node: record.Node, AgentImage: o.AgentImage}
+	o.builder = jobs.Builder{
+		Settings: record.Pod, Namespace: o.namespace, Node: record.Node, AgentImage: o.AgentImage,
+		Metadata: o.cluster.PodMetadata(),
+	}
 	return errors.Join(o.ensureJob(ctx, o.builder.Ceph()), o.ensureJob(ctx, o.builder.Host()))
 }
 
@@ -89,6 +92,24 @@ func hasTerminated(pod corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
 
+// rookPrepareContainer is the container of Rook's prepare Jobs that provisions disks.
+const rookPrepareContainer = "provision"
+
+// isProvisioning reports whether one of Rook's prepare Jobs may still write to a disk. With an injected sidecar the Job
+// never finishes, but it also starts no other Pod while that one runs.
+func (s *scope) isProvisioning(ctx context.Context, job *batchv1.Job) (bool, error) {
+	if jobs.IsFinished(job) {
+		return false, nil
+	}
+	found, err := s.podsOf(ctx, job.Name)
+	found = slices.DeleteFunc(found, func(pod corev1.Pod) bool {
+		return !metav1.IsControlledBy(&pod, job) || hasTerminated(pod)
+	})
+	return len(found) == 0 || slices.ContainsFunc(found, func(pod corev1.Pod) bool {
+		return pods.TaskPhase(&pod, rookPrepareContainer) != corev1.PodSucceeded
+	}), err
+}
+
 // observePrepareJob also considers the Pods, which can outlive a deleted Job.
 func (s *scope) observePrepareJob(ctx context.Context, name string) (replace.Job, error) {
 	found, err := s.podsOf(ctx, name)
@@ -97,7 +118,7 @@ func (s *scope) observePrepareJob(ctx context.Context, name string) (replace.Job
 	}
 	var result agent.Result
 	for _, pod := range found {
-		if !hasTerminated(pod) {
+		if !pods.TaskEnded(&pod, jobs.Container) {
 			return replace.Job{Running: true}, nil
 		}
 		if container := pods.Container(&pod, jobs.Container); container != nil && container.State.Terminated != nil {
@@ -121,7 +142,11 @@ func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte
 	}
 	job := s.job(name)
 	for _, pod := range found {
-		if job != nil && metav1.IsControlledBy(&pod, job) && pods.Ready(&pod) && pod.DeletionTimestamp == nil {
+		switch container := pods.Container(&pod, jobs.Container); {
+		case job == nil || !metav1.IsControlledBy(&pod, job) || pod.DeletionTimestamp != nil || container == nil:
+		case container.State.Terminated != nil: // a sidecar would keep the Job from failing
+			return nil, cmp.Or(s.deleteJob(ctx, job), error(jobPendingError{s.namespace, name}))
+		case container.State.Running != nil && !hasTerminated(pod):
 			return s.Exec(ctx, &pod, argv)
 		}
 	}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
-	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -114,7 +113,14 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 	}
 	for _, job := range rookJobs.Items {
 		selected := slices.Collect(maps.Values(job.Spec.Template.Spec.NodeSelector))
-		if slices.Contains(selected, in.Record.Hostname) && !jobs.IsFinished(&job) {
+		if !slices.Contains(selected, in.Record.Hostname) {
+			continue
+		}
+		provisioning, err := o.isProvisioning(ctx, &job)
+		if err != nil {
+			return err
+		}
+		if provisioning {
 			in.RookJob = job.Name
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -55,6 +56,8 @@ type Builder struct {
 	Namespace, Node string
 	// AgentImage is the controller's own image.
 	AgentImage string
+	// Metadata is added to the Jobs' Pods.
+	Metadata podspec.Metadata
 }
 
 // Ceph returns the Job in which the controller runs ceph commands. It is unprivileged and can run on any Kubernetes
@@ -76,6 +79,7 @@ func (b Builder) Host() *batchv1.Job {
 func (b Builder) Prepare(name string, request agent.PrepareRequest) *batchv1.Job {
 	job := b.job("prepare", agent.CommandLine(agent.CommandPrepare, request)...)
 	job.Name, job.Labels[LabelOSD] = name, strconv.Itoa(request.OSD)
+	job.Spec.Template.Labels[LabelOSD] = job.Labels[LabelOSD]
 	pod := &job.Spec.Template.Spec
 	b.connect(&job.Spec.Template)
 	b.attach(pod)
@@ -115,12 +119,14 @@ func (b Builder) job(component string, command ...string) *batchv1.Job {
 	main.Name, main.Image, main.Command = Container, b.Image, command
 	main.TerminationMessagePath = agent.ResultFile // the default would create a file in the host's /dev
 	labels := map[string]string{LabelComponent: component, "app.kubernetes.io/part-of": "holdfast"}
+	podMeta := metav1.ObjectMeta{Labels: labels}
+	b.Metadata.AddTo(&podMeta)
 	return &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Labels: labels},
 		Spec: batchv1.JobSpec{
 			BackoffLimit: new(int32(0)),
 			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				ObjectMeta: podMeta,
 				Spec: corev1.PodSpec{
 					RestartPolicy:                corev1.RestartPolicyNever,
 					ServiceAccountName:           b.ServiceAccount,
@@ -142,7 +148,7 @@ func (b Builder) job(component string, command ...string) *batchv1.Job {
 func (b Builder) connect(pod *corev1.PodTemplateSpec) {
 	pod.Spec.HostNetwork = b.HostNetwork
 	if b.Networks != "" {
-		pod.Annotations = map[string]string{multusNetworks: b.Networks}
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, multusNetworks, b.Networks)
 	}
 	secret := func(name, key string) corev1.VolumeProjection {
 		return corev1.VolumeProjection{Secret: &corev1.SecretProjection{

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 )
 
@@ -31,7 +32,9 @@ type Cluster struct {
 			DaemonHealth struct{ OSD struct{ Disabled bool } }
 		}
 		Placement map[string]struct{ Tolerations []corev1.Toleration }
-		Storage   storage
+		// Labels and Annotations are keyed by component, such as all or osd.
+		Labels, Annotations map[string]map[string]string
+		Storage             storage
 	}
 	Status struct{ Conditions []metav1.Condition }
 }
@@ -55,6 +58,16 @@ type selection struct {
 		Name, FullPath string
 		Config         map[string]string
 	}
+}
+
+// PodMetadata returns the labels and annotations that the user has declared for the OSDs and their prepare Jobs.
+func (c *Cluster) PodMetadata() (metadata podspec.Metadata) {
+	for _, component := range []string{"all", "osd", "prepareosd"} {
+		metadata.Labels = podspec.Overlay(metadata.Labels, c.Spec.Labels[component])
+		metadata.Annotations = podspec.Overlay(metadata.Annotations, c.Spec.Annotations[component])
+	}
+	delete(metadata.Labels, "app") // Rook ignores it, and selects its own Pods by it
+	return metadata
 }
 
 // earlySteps are the progress messages at the start of a reconcile, before Rook reads the OSDs' labels and the nodes.

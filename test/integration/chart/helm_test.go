@@ -188,6 +188,7 @@ func only[T client.Object](tb testing.TB, from objects) T {
 func (c chart) variants(one, other string) map[string]map[string]any {
 	more := map[string]any{
 		"replicas": 1, "extraArgs": []any{"--log-level=debug"}, "priorityClassName": "system-cluster-critical",
+		"podLabels": map[string]any{"team": "a"}, "podAnnotations": map[string]any{"example.com/mesh": "b"},
 		"nodeSelector": map[string]any{"kubernetes.io/os": "linux"},
 		"tolerations":  []any{map[string]any{"operator": "Exists"}},
 		"affinity":     map[string]any{"nodeAffinity": map[string]any{}}, "resources": map[string]any{},

@@ -219,6 +219,16 @@ func TestGarageCreate(t *testing.T) {
 		"compression below minimum":   {fields{"blocks.compressionLevel": "-100"}, "must be none or a level from -99 to 22"},
 		"malformed compression level": {fields{"blocks.compressionLevel": "some"}, "spec.blocks.compressionLevel"},
 		"zero concurrent reads":       {fields{"blocks.maxConcurrentReads": int64(0)}, "spec.blocks.maxConcurrentReads"},
+		"discovery of another operator": {
+			changes: fields{"discovery": map[string]any{"kubernetes": map[string]any{"enabled": true}}},
+		},
+		"edge gateways with the peers of another operator": {
+			changes: fields{"storage": nil, "gateway": map[string]any{"replicas": int64(1)}, "connectTo": map[string]any{
+				"adminApiEndpoint": "http://192.0.2.5:3903", "adminTokenSecretRef": map[string]any{"name": "nas"},
+				"rpcSecretRef":   map[string]any{"name": "nas"},
+				"bootstrapPeers": []any{strings.Repeat("ab", 32) + "@192.0.2.5:3901"},
+			}},
+		},
 		"workers": {
 			changes: fields{"workers": map[string]any{"resyncWorkerCount": int64(8), "resyncTranquility": int64(0)}},
 		},

@@ -140,6 +140,8 @@ type controllerOptions struct {
 	clock clock.PassiveClock
 	// ownerID is the installation.
 	ownerID owner.ID
+	// stepTime is the lowest time limit of a reconcile's steps.
+	stepTime time.Duration
 }
 
 // startController runs the controller until stop is called, or the test ends.
@@ -158,7 +160,7 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 			Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
-			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID,
+			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
 		}
 		if o.api != nil {
 			reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)

@@ -158,7 +158,8 @@ func TestPlanPredictsGarage(t *testing.T) {
 		edit{"replicas: 3", "replicas: 4", "Create", nil},
 	)
 	f.await("status garage", 0, "Warning garage-storage-0, garage-storage-3 share Node "+f.node(0))
-	f.await("check-node "+f.node(0), cli.ExitNo, "Can lose quorum with 1 of 3 replicas: object data")
+	f.await("check-node "+f.node(0), cli.ExitNo, "Can lose quorum with 1 of 3 replicas: object data",
+		"Loses quorum with 2 of 4 replicas: buckets and access keys")
 	f.await("check-node "+f.node(1), 0, "Stays available with 2 of 3 replicas")
 	current = get(f, "garage", &v1beta2.GarageCluster{}).Annotations[corev1.LastAppliedConfigAnnotation]
 	f.checkEdits("garage", current, edit{`"replicas":4`, `"replicas":3`, "Drain", nil})

@@ -125,15 +125,19 @@ func (f *fixture) runJob(job *batchv1.Job) {
 	owner := metav1.NewControllerRef(job, batchv1.SchemeGroupVersion.WithKind("Job"))
 	pod := f.createPod(string(job.UID), job.Spec.Template.Labels, *owner)
 	pod.Status.Phase = corev1.PodRunning
-	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	// An injected sidecar never ends and is never ready, so the Pod's phase and conditions do not change.
+	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+		{Name: "proxy", State: running}, {Name: jobs.Container, State: running},
+	}
 	if command := job.Spec.Template.Spec.Containers[0].Command; command[1] == agent.CommandPrepare {
 		var request agent.PrepareRequest
 		f.must(json.Unmarshal([]byte(command[2]), &request))
 		message, err := json.Marshal(f.prepare(request))
 		f.must(err)
-		state := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: string(message)}}
-		pod.Status.Phase, pod.Status.Conditions = corev1.PodSucceeded, nil
-		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: jobs.Container, State: state}}
+		pod.Status.ContainerStatuses[1].State = corev1.ContainerState{
+			Terminated: &corev1.ContainerStateTerminated{Message: string(message)},
+		}
 	}
 	f.must(f.admin.Status().Update(f.t.Context(), pod))
 }

@@ -6,7 +6,7 @@
   labels: {severity: critical}
   annotations:
     summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot write some partitions, or no node responds.
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has lost a quorum, or no node responds.
 - alert: GarageClusterNotReady
   expr: |
     max by (kind, namespace, name) (garage_operator_condition{

@@ -11,7 +11,14 @@ spec:
     matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
   template:
     metadata:
+      {{- with .values.podLabels }}
+      labels: {{- merge (include "holdfast.labels" $ | fromYaml) . | toYaml | nindent 8 }}
+      {{- else }}
       labels: {{- include "holdfast.labels" . | nindent 8 }}
+      {{- end }}
+      {{- with .values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       serviceAccountName: {{ include "holdfast.name" . }}
       securityContext: {{- include "holdfast.pod-security" . | nindent 8 }}

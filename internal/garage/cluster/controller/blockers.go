@@ -18,6 +18,8 @@ import (
 type blockerLog struct {
 	// last maps an operation to the key of the blocker that was last seen.
 	last map[string]string
+	// ineffective is the last warning about settings without effect.
+	ineffective string
 }
 
 // A blocker is what an operation waits for. The key omits details that change on every poll, such as counters.

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
@@ -71,7 +72,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	layoutInput := inputs.Layout(ctx, snap)
 	layoutPlan := layout.Decide(layoutInput)
 	steps := slices.Concat(pools.Preview(), expansion.Preview(ctx, env, snap), tuning.Preview(ctx, env, snap),
-		factor.Preview(cluster), operations.Preview(cluster.Annotations, layoutInput),
+		workload.PreviewPVCMetadata(snap), factor.Preview(cluster), operations.Preview(cluster.Annotations, layoutInput),
 		recovery.Preview(recovery.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}))
 	previewMembers(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -39,9 +40,6 @@ import (
 
 // Owner is the operator's field manager and user agent.
 const Owner = "garage-operator"
-
-// statusReserve is the part of the reconcile deadline that steps cannot use, so that the status is always written.
-const statusReserve = 5 * time.Second
 
 // A Reconciler reconciles GarageClusters.
 type Reconciler struct {
@@ -61,6 +59,9 @@ type Reconciler struct {
 	DefaultImage string
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration
+	// StepTime is the lowest time limit of the steps of a reconcile, which rises while they are slow. Zero means one
+	// minute.
+	StepTime time.Duration
 	// OwnerID is the installation in ownership markers.
 	OwnerID owner.ID
 	// Pools enables node-local pools and zoneFrom, and reports the Kubernetes version for them. It requires the cache
@@ -86,8 +87,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	steps := reconciliation{
 		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
 	}
-	stepCtx, cancel := step.Reserve(ctx, statusReserve)
-	defer cancel()
+	stepCtx, done := memory.limit.start(ctx, r.StepTime)
 	if cluster.IsHandle() {
 		steps.runHandle(stepCtx)
 	} else {
@@ -98,6 +98,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	if errors.Is(stepCtx.Err(), context.DeadlineExceeded) {
 		out.timedOut()
 	}
+	done()
+	out.ineffective(workload.IneffectiveSettings(steps.snap))
 	return out.finish(ctx)
 }
 
@@ -167,6 +169,7 @@ type clusterMemory struct {
 	uid      types.UID
 	factor   factor.Memory
 	blockers blockerLog
+	limit    timeLimit
 	pools    nodepool.Memory
 }
 

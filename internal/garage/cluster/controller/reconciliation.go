@@ -179,6 +179,7 @@ func (r *reconciliation) renderSpec(
 ) (workload.Objects, bool) {
 	plan, objects, result := workload.Render(r.snap, secrets, retained, r.defaultImage)
 	r.snap.Plan, r.snap.Rendered = plan, objects.Rendered
+	r.out.report.PodExtras.Invalid = objects.InvalidExtras
 	if !result.Stops() {
 		r.out.report.Endpoints = new(plan.Endpoints())
 		r.warnAboutTags()

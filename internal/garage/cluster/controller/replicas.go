@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
-// Replicas queries the nodes and returns the placement and health of the cluster's data and gateways. It writes
-// nothing.
+// Replicas queries the nodes and returns the placement and health of the cluster's objects, buckets, keys and
+// gateways. It writes nothing.
 func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluster) ([]redundancy.Group, error) {
 	env := r.env()
 	nodes, err := observe.Read(ctx, env.Live, env.Backing, cluster)
@@ -24,12 +24,9 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 	if snap.Newest().Layout.Version == 0 {
 		return nil, errors.New(health.Why(health.Members(snap), ""))
 	}
-	data := health.Replicas(snap)
-	for i, member := range data.Members {
-		if node, exists := nodes.Get(member.Name); exists && !evictions.IsHealthy(snap, node) {
-			data.Members[i].Unavailable = true
-		}
-	}
+	data, roles := health.Replicas(snap), health.Roles(snap)
+	markUnhealthy(snap, data.Members)
+	markUnhealthy(snap, roles.Members)
 	// A node without a role is not a member of data, but can have the only replica of a block that has not moved yet.
 	moving := redundancy.Group{Unknown: data.Unknown}
 	if name := snap.Recovering(); name != "" {
@@ -43,9 +40,19 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 	moving.Members, gateways.Members = membersByTier(nodes)
 	gateways.Replicas = len(gateways.Members)
 	if moving.Unknown != "" {
-		return []redundancy.Group{moving, gateways}, nil
+		return []redundancy.Group{moving, roles, gateways}, nil
 	}
-	return []redundancy.Group{data, gateways}, nil
+	return []redundancy.Group{data, roles, gateways}, nil
+}
+
+// markUnhealthy discounts the members that the eviction gate does not count.
+func markUnhealthy(snap observe.Snapshot, members []redundancy.Member) {
+	for i, member := range members {
+		node, exists := snap.Nodes.Get(member.Name)
+		if exists && !node.Gateway() && !evictions.IsHealthy(snap, node) {
+			members[i].Unavailable = true
+		}
+	}
 }
 
 func membersByTier(nodes observe.Nodes) (storage, gateways []redundancy.Member) {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
@@ -47,7 +48,7 @@ var (
 			},
 			Warnings: []string{
 				v1beta2.ReasonRemotesUnreachable, v1beta2.ReasonConcurrentLayoutWriter, v1beta2.ReasonLayoutDiverged,
-				v1beta2.ReasonRetirementBlocked, v1beta2.ReasonRecordsMissing,
+				v1beta2.ReasonRetirementBlocked, v1beta2.ReasonRecordsMissing, v1beta2.ReasonRolesBelowQuorum,
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
 				v1beta2.ReasonDataVolumeLost, v1beta2.ReasonMetadataVolumeLost, v1beta2.ReasonNodeUnreachable,
@@ -131,6 +132,19 @@ func (r *reporter) timedOut() {
 	}
 }
 
+// ineffective reports the settings that have no effect. The event also reaches the user while the cluster is not ready.
+func (r *reporter) ineffective(warnings []string) {
+	if r.report.Nodes == nil {
+		return
+	}
+	r.proceed(step.Outcome{Warnings: warnings})
+	note := msgfmt.Clauses(warnings)
+	if note != "" && note != r.blockers.ineffective {
+		r.env.Events.Warning(r.report.Cluster, nil, "SettingsWithoutEffect", "Validate", note)
+	}
+	r.blockers.ineffective = note
+}
+
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
 func (r *reporter) setRecovery(plan recovery.Plan)           { r.report.Recovery = &plan }
 func (r *reporter) setFactor(plan factor.Plan)               { r.report.Factor = &plan }
@@ -164,13 +178,27 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
-	return outcome.Finish(r.total.Outcome, r.report.Failure.Text, func() error {
+	result, err := outcome.Finish(r.total.Outcome, r.report.Failure.Text, func() error {
 		if err := r.writeStatus(ctx); err != nil {
 			return err
 		}
 		r.blockers.emitChanges(r.env.Events, r.report, !r.total.Stops())
 		return nil
 	}, r.requeueAfter)
+	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {
+		result.RequeueAfter = step.WhenInvalid
+	}
+	return result, err
+}
+
+// onlyExtrasAreInvalid reports whether nothing but invalid extras needs a retry. Unhealthy members still need polling,
+// for the S3 Service and the PodDisruptionBudget.
+func (r *reporter) onlyExtrasAreInvalid() bool {
+	s := r.report.Cluster.Status
+	healthy := s.Health != nil && ptr.Deref(s.Health.Healthy, false) &&
+		!slices.ContainsFunc(ptr.Deref(r.report.Nodes, nil), func(node observe.Node) bool { return !node.Ready() })
+	return r.report.PodExtras.Invalid != nil && !r.total.Acted && !r.total.Incomplete &&
+		(healthy || len(r.report.Processes) == 0)
 }
 
 // writeStatus writes the statuses that changed. Nodes come first, because the cluster's status summarizes them.

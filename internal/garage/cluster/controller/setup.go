@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -47,6 +48,7 @@ func labelled() []client.Object {
 
 // Setup registers the reconciler and its watches with the manager.
 func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
+	options.ReconciliationTimeout = cmp.Or(options.ReconciliationTimeout, reconcileTimeout)
 	build := builder.ControllerManagedBy(mgr).
 		Named("garagecluster").
 		WithOptions(options).

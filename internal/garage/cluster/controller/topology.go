@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/catchup"
@@ -86,9 +87,13 @@ func (r *reconciliation) changeLayout(
 	return plan, tuning.Run(spare, r.env, r.snap)
 }
 
-// spareTime limits connecting peers and tuning workers to the time that a rollout does not need.
+// spareTime limits connecting peers and tuning workers to a minute of the time that a rollout does not need.
 func (r *reconciliation) spareTime(ctx context.Context) (context.Context, context.CancelFunc) {
-	return step.Reserve(ctx, rollout.TimeNeeded(r.snap, r.queryTime))
+	reserved := rollout.TimeNeeded(r.snap, r.queryTime)
+	if deadline, ok := ctx.Deadline(); ok {
+		reserved = max(reserved, time.Until(deadline)-time.Minute)
+	}
+	return step.Reserve(ctx, reserved)
 }
 
 // rollOut replaces at most one Pod, lets a restarted node catch up, and prunes unused configuration.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -24,10 +25,32 @@ func Replicas(snap observe.Snapshot) redundancy.Group {
 		group.Unknown = fmt.Sprintf("layout version %d is still syncing", view.Layout.Version)
 	}
 	zones := map[string]bool{}
-	for _, role := range view.Layout.Roles {
-		if _, stores := role.Capacity.Storage(); !stores {
-			continue
-		}
+	group.Members = holders(snap, view, slices.DeleteFunc(slices.Clone(view.Layout.Roles), func(r adminapi.NodeRole) bool {
+		_, stores := r.Capacity.Storage()
+		return !stores
+	}))
+	for _, member := range group.Members {
+		zones[member.Zone] = true
+	}
+	group.MinZones = min(factor, cmp.Or(int(view.Layout.Redundancy.AtLeast), len(zones)))
+	return group
+}
+
+// Roles returns all nodes of the newest layout, including gateways. Each has a replica of every bucket and access key,
+// and a change to those needs a majority, whatever the replication factor.
+func Roles(snap observe.Snapshot) redundancy.Group { return RolesSeenBy(snap, snap.Newest()) }
+
+// RolesSeenBy is like Roles, with the layout and the connections of one member.
+func RolesSeenBy(snap observe.Snapshot, view observe.Process) redundancy.Group {
+	group := redundancy.Majority("buckets and access keys", holders(snap, view, view.Layout.Roles))
+	if render.Consistency(snap.Cluster) == "dangerous" {
+		group.Quorum = 1
+	}
+	return group
+}
+
+func holders(snap observe.Snapshot, view observe.Process, roles []adminapi.NodeRole) (members []redundancy.Member) {
+	for _, role := range roles {
 		member := redundancy.Member{
 			Name: fmt.Sprintf("node %.16s", role.ID), ID: string(role.ID), Zone: role.Zone,
 			Unavailable: !view.SeesUp(role.ID),
@@ -35,9 +58,8 @@ func Replicas(snap observe.Snapshot) redundancy.Group {
 		if node, exists := snap.Nodes.WithID(role.ID); exists {
 			member.Name, member.Node = node.Name(), pods.NodeName(node.Pod)
 		}
-		group.Members, zones[role.Zone] = append(group.Members, member), true
+		members = append(members, member)
 	}
-	slices.SortFunc(group.Members, func(a, b redundancy.Member) int { return cmp.Compare(a.Name, b.Name) })
-	group.MinZones = min(factor, cmp.Or(int(view.Layout.Redundancy.AtLeast), len(zones)))
-	return group
+	slices.SortFunc(members, func(a, b redundancy.Member) int { return cmp.Compare(a.Name, b.Name) })
+	return members
 }

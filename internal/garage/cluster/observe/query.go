@@ -28,17 +28,23 @@ const (
 
 // Concurrently calls do for every item, at most 64 at a time, and returns the results in the order of items.
 func Concurrently[T, R any](items []T, do func(T) R) []R {
+	results := make([]R, len(items))
+	ForEach(len(items), func(i int) { results[i] = do(items[i]) })
+	return results
+}
+
+// ForEach calls do for each index below count, concurrently and with a bound, and waits for all calls.
+func ForEach(count int, do func(i int)) {
 	var group sync.WaitGroup
-	results, slots := make([]R, len(items)), make(chan struct{}, maxConcurrentNodes)
-	for i, item := range items {
+	slots := make(chan struct{}, maxConcurrentNodes)
+	for i := range count {
 		slots <- struct{}{}
 		group.Go(func() {
 			defer func() { <-slots }()
-			results[i] = do(item)
+			do(i)
 		})
 	}
 	group.Wait()
-	return results
 }
 
 // Observe queries all managed nodes concurrently and returns within 15 seconds. A node that has not answered every

@@ -160,7 +160,7 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 	case len(node.Name) > maxNodeName || len(validation.IsDNS1123Label(node.Name)) > 0:
 		return bad("metadata.name",
 			"must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)
-	case node.Namespace != p.cluster.Namespace || spec.ClusterRef.Name != p.cluster.Name:
+	case !refersTo(node, p.cluster):
 		return bad("spec.clusterRef", "must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
 	case spec.Zone == "":
 		return bad("spec.zone", "is required")
@@ -173,6 +173,12 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 		}
 	}
 	return nil
+}
+
+func refersTo(node *v1beta1.GarageNode, cluster *v1beta2.GarageCluster) bool {
+	ref := node.Spec.ClusterRef
+	return node.Namespace == cluster.Namespace && cmp.Or(ref.Namespace, node.Namespace) == node.Namespace &&
+		ref.Name == cluster.Name
 }
 
 // checkVolumes rejects overlapping paths and invalid volume settings.

@@ -109,8 +109,9 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
 			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: neverReady}},
-			NodeName:       pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
-			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
+			NodeName:       pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations,
+			PriorityClassName: pod.Spec.PriorityClassName,
+			RestartPolicy:     corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
 			TerminationGracePeriodSeconds: ptr.To[int64](1),
 			ServiceAccountName:            pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false),
 			EnableServiceLinks: new(false),

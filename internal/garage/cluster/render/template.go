@@ -2,9 +2,7 @@ package render
 
 import (
 	"cmp"
-	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -24,13 +22,8 @@ type template struct {
 	readinessProbe     *corev1.Probe // nil selects the default
 }
 
-// metadata returns the user's labels and annotations, without any by which the operator recognizes a Pod.
 func (t template) metadata() podspec.Metadata {
-	out := podspec.Metadata{Labels: maps.Clone(t.PodLabels), Annotations: maps.Clone(t.PodAnnotations)}
-	isReserved := func(name, _ string) bool { return strings.HasPrefix(name, v1beta2.GroupVersion.Group+"/") }
-	maps.DeleteFunc(out.Labels, isReserved)
-	maps.DeleteFunc(out.Annotations, isReserved)
-	return out
+	return podspec.Metadata{Labels: t.PodLabels, Annotations: t.PodAnnotations}
 }
 
 // templateOf overrides the cluster's settings with the node's. Labels, annotations and environment variables are merged

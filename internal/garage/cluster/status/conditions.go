@@ -181,6 +181,9 @@ func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 			fmt.Sprintf("%d of %d partitions have no write quorum. Bring the unavailable nodes back.",
 				*health.Partitions-*health.PartitionsQuorum, *health.Partitions))
 	}
+	if problem := r.missingMajority(); problem != "" {
+		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionTrue, v1beta2.ReasonRolesBelowQuorum, problem)
+	}
 	return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionFalse, v1beta2.ReasonAllPartitionsQuorate,
 		"All partitions have write quorum.")
 }

@@ -1,11 +1,17 @@
 package status
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // colocation returns the ReplicasColocated condition if it applies.
@@ -17,4 +23,20 @@ func (r Report) colocation() []metav1.Condition {
 	return []metav1.Condition{
 		condition(v1beta2.ConditionReplicasColocated, metav1.ConditionTrue, v1beta2.ReasonSharedNode, warning),
 	}
+}
+
+// missingMajority explains why no member can change buckets and keys, or returns "". Garage's own health ignores that
+// quorum, and the gateways that count towards it.
+func (r Report) missingMajority() (problem string) {
+	snap, members := observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}, r.members()
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		roles := health.RolesSeenBy(snap, members[name])
+		down := roles.Down()
+		if len(down) == 0 || roles.Replicas-len(down) >= roles.Quorum {
+			return ""
+		}
+		problem = cmp.Or(problem, fmt.Sprintf("Buckets and keys cannot change, because that needs %d of the layout's %d "+
+			"nodes, including gateways. Bring back or remove %s.", roles.Quorum, roles.Replicas, msgfmt.Names(down)))
+	}
+	return problem
 }

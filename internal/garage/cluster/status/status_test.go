@@ -556,6 +556,17 @@ func TestConditions(t *testing.T) {
 				risk: "True PartitionsBelowQuorum: 56 of 256 partitions have no write quorum. Bring the unavailable nodes back.",
 			},
 		},
+		"gateways hold the majority and are down": {
+			change: func(r *Report) {
+				for i := range 3 {
+					editProcess(*r, i, func(p *observe.Process) {
+						p.Layout.Roles = append(slices.Clip(p.Layout.Roles), []adminapi.NodeRole{{ID: "x"}, {ID: "y"}, {ID: "z"}}...)
+					})
+				}
+			},
+			want: map[string]string{risk: "True RolesBelowQuorum: Buckets and keys cannot change, because that needs 4 of " +
+				"the layout's 6 nodes, including gateways. Bring back or remove node x, node y, node z."},
+		},
 		"restarted member has no peers": {
 			change: func(r *Report) {
 				editProcess(*r, 1, func(p *observe.Process) {

@@ -31,6 +31,8 @@ import (
 
 // Requeue intervals. The operator has to poll, because Garage's state and referenced Secrets are not watched.
 const (
+	// WhenInvalid applies while only invalid Pod extras block a cluster. An edit does not wait for it.
+	WhenInvalid = 5 * time.Minute
 	// WhenSettled applies in steady state.
 	WhenSettled = time.Minute
 	// WhenUnsettled applies while the cluster is degraded or blocked.

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -29,6 +30,8 @@ type Objects struct {
 	Rendered map[string]render.Node
 	// Adoptable is the set of Nodes that do not exist yet and will adopt a retained PVC.
 	Adoptable map[string]bool
+	// InvalidExtras is set if an extra container or volume collides with the Pod that the operator builds.
+	InvalidExtras *podextras.Error
 }
 
 // act continues after an error, so that the joined error names every object that has another owner.

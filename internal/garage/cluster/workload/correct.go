@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // correctVolumes applies changed volume settings to the nodes that have never started. Claim templates and PVC specs
@@ -135,25 +134,4 @@ func discardPVC(ctx context.Context, env step.Env, node observe.Node, pvc *corev
 	}
 	env.Events.Action(node.GarageNode, pvc, "VolumesCorrected", "Delete", "Deleted unbound PVC "+pvc.Name)
 	return nil
-}
-
-// classWarnings reports the PVCs that keep a StorageClass other than the one in the spec.
-func classWarnings(snap observe.Snapshot) []string {
-	var names []string
-	for _, node := range snap.Nodes {
-		desired := snap.Rendered[node.Name()].StatefulSet
-		if desired == nil {
-			continue
-		}
-		for _, template := range desired.Spec.VolumeClaimTemplates {
-			class, pvc := template.Spec.StorageClassName, node.PVC(render.PVCName(template.Name, node.Name()))
-			if class != nil && pvc != nil && *class != ptr.Deref(pvc.Spec.StorageClassName, "") {
-				names = append(names, pvc.Name)
-			}
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{"The new StorageClass applies only to new nodes, not to PVC " + msgfmt.Names(names)}
 }

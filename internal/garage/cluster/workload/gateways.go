@@ -7,13 +7,16 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // syncGateways creates, updates and deletes the GarageNodes, Service and PodDisruptionBudget of spec.gateway. The
@@ -23,7 +26,7 @@ func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 	names := render.GatewayNames(snap.Cluster)
 	for _, desired := range snap.Plan.Gateways() {
 		if current, exists := snap.Nodes.Get(desired.Name); exists && !neverStarted(snap, current) {
-			desired.Spec.Storage = current.GarageNode.Spec.Storage
+			desired.Spec.Storage = startedStorage(desired, current)
 		}
 		errs = append(errs, applyNode(ctx, env, snap, desired, Plan{Add: names}))
 	}
@@ -40,6 +43,30 @@ func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 	shared := metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.GatewayName(snap.Cluster.Name)}
 	return errors.Join(append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, snap.Plan.GatewayObjects(count),
 		&corev1.Service{ObjectMeta: shared}, &policyv1.PodDisruptionBudget{ObjectMeta: shared}))...)
+}
+
+// startedStorage returns the storage of a gateway that has started. Only its PVC's labels and annotations change.
+func startedStorage(desired *v1beta1.GarageNode, current observe.Node) *v1beta1.NodeStorage {
+	storage, wanted := current.GarageNode.Spec.Storage.DeepCopy(), desired.Spec.Storage.Metadata
+	if storage != nil && storage.Metadata.Size != nil {
+		storage.Metadata.Labels, storage.Metadata.Annotations = wanted.Labels, wanted.Annotations
+	}
+	return storage
+}
+
+// gatewayWarnings reports the gateways that keep a volume other than the one in the spec.
+func gatewayWarnings(snap observe.Snapshot) []string {
+	var names []string
+	for _, desired := range snap.Plan.Gateways() {
+		if current, exists := snap.Nodes.Get(desired.Name); exists && !neverStarted(snap, current) &&
+			!equality.Semantic.DeepEqual(startedStorage(desired, current), desired.Spec.Storage) {
+			names = append(names, desired.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"The new spec.gateway.metadata applies only to new gateways, not to " + msgfmt.Names(names)}
 }
 
 // releaseGateway deletes a gateway that the spec no longer includes, or hands it to the user under the Manual policy.

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,7 +63,6 @@ func CheckRetained(
 func SettingsHolders(
 	ctx context.Context, env step.Env, snap observe.Snapshot, wanted []*v1beta1.GarageNode,
 ) ([]disksettings.Holder, error) {
-	var holders []disksettings.Holder
 	specs := slices.DeleteFunc(slices.Clone(wanted), func(node *v1beta1.GarageNode) bool {
 		_, exists := snap.Nodes.Get(node.Name)
 		return exists
@@ -70,23 +70,29 @@ func SettingsHolders(
 	for _, node := range snap.WithoutGateways().Nodes {
 		specs = append(specs, node.GarageNode)
 	}
-	for _, spec := range specs {
-		claims, _ := render.PVCs(spec) // Render reports invalid volumes
-		node, _ := snap.Nodes.Get(spec.Name)
-		for _, claim := range claims {
-			reader, pvc := client.Reader(env.Client), &corev1.PersistentVolumeClaim{}
-			if claim.Existing { // the cache has only labelled PVCs
-				reader = env.Live
-			}
-			switch err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc); {
-			case client.IgnoreNotFound(err) != nil:
-				return nil, fmt.Errorf("reading PVC %s: %w", claim.Name, err)
-			case err == nil && pvc.DeletionTimestamp == nil:
-				holders = append(holders, disksettings.Holder{
-					Object: pvc, Kind: "PVC", Key: v1beta2.AnnotationDiskSettings, Node: node.GarageNode,
-					Next: settingsOf(snap.Cluster, claims), Image: snap.Plan.ImageOf(spec),
-				})
-			}
+	errs, found := make([]error, len(specs)), make([][]disksettings.Holder, len(specs))
+	observe.ForEach(len(specs), func(i int) { found[i], errs[i] = holdersOf(ctx, env, snap, specs[i]) })
+	return slices.Concat(found...), cmp.Or(errs...)
+}
+
+func holdersOf(
+	ctx context.Context, env step.Env, snap observe.Snapshot, spec *v1beta1.GarageNode,
+) (holders []disksettings.Holder, _ error) {
+	claims, _ := render.PVCs(spec) // Render reports invalid volumes
+	node, _ := snap.Nodes.Get(spec.Name)
+	for _, claim := range claims {
+		reader, pvc := client.Reader(env.Client), &corev1.PersistentVolumeClaim{}
+		if claim.Existing { // the cache has only labelled PVCs
+			reader = env.Live
+		}
+		switch err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc); {
+		case client.IgnoreNotFound(err) != nil:
+			return nil, fmt.Errorf("reading PVC %s: %w", claim.Name, err)
+		case err == nil && pvc.DeletionTimestamp == nil:
+			holders = append(holders, disksettings.Holder{
+				Object: pvc, Kind: "PVC", Key: v1beta2.AnnotationDiskSettings, Node: node.GarageNode,
+				Next: settingsOf(snap.Cluster, claims), Image: snap.Plan.ImageOf(spec),
+			})
 		}
 	}
 	return holders, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 )
 
@@ -109,6 +110,10 @@ func Render(
 		objects, err = renderObjects(plan, snap)
 	}
 	objects.Adoptable = retained.Adoptable
+	if invalid, ok := errors.AsType[*podextras.Error](err); ok {
+		objects.InvalidExtras = invalid
+		return plan, objects, step.Block(invalid.Error())
+	}
 	if unsupported, ok := errors.AsType[*render.UnsupportedError](err); ok {
 		return plan, objects, step.Block(unsupported.Error())
 	}
@@ -192,8 +197,13 @@ func Run(
 	if err := errors.Join(act(ctx, env, snap, objects, plan), syncGateways(ctx, env, snap)); err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+	rejected, err := syncPVCMetadata(ctx, env, snap)
+	if err != nil {
+		return plan, step.Fail(snap.Cluster, err)
+	}
 	return plan, step.Outcome{
-		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0, Warnings: classWarnings(snap),
+		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0,
+		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), rejected),
 	}
 }
 

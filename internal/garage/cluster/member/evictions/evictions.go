@@ -113,12 +113,25 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 		unhealthy = append(unhealthy, disruption.Member{Name: name, State: disruption.Down})
 		reasons = append(reasons, name+" has lost data")
 	}
+	if down := missingForMajority(snap); len(down) > 0 && len(unhealthy) == 0 {
+		unhealthy = append(unhealthy, disruption.Member{Name: render.GatewayName(snap.Cluster.Name), State: disruption.Down})
+		reasons = append(reasons, "buckets and keys would lose their majority while "+msgfmt.Names(down)+" is down")
+	}
 	if disruption.Restrict(budget, v1beta2.LabelNode, unhealthy) {
 		// Only an integer minAvailable works for Pods whose controller has no scale subresource.
 		budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = new(intstr.FromInt(len(snap.Nodes))), nil
 		delete(budget.Spec.Selector.MatchLabels, v1beta2.LabelS3Member) // a Pod outside the Service still counts for quorum
 	}
 	return reasons
+}
+
+// missingForMajority returns the unavailable nodes, such as gateways, if buckets and keys cannot spare another.
+func missingForMajority(snap observe.Snapshot) []string {
+	roles := health.Roles(snap)
+	if down := roles.Down(); roles.Replicas-len(down) <= roles.Quorum {
+		return down
+	}
+	return nil
 }
 
 // members returns the nodes that store data.

@@ -19,6 +19,7 @@ import (
 
 func healthyCluster() observe.Snapshot {
 	snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{}}
+	snap.Cluster.Name = "g"
 	for _, name := range []string{"a", "b", "c"} {
 		node := observe.Node{GarageNode: &v1beta1.GarageNode{}, Pod: &corev1.Pod{}}
 		node.GarageNode.Name, node.GarageNode.Status = name, v1beta1.GarageNodeStatus{NodeID: name, InLayout: new(true)}
@@ -37,6 +38,17 @@ func editFirst(change func(*observe.Process)) func(observe.Snapshot) {
 		change(&process)
 		snap.Processes["a"] = fact.Known(process)
 	}
+}
+
+// gatewaysDown adds roles that no member sees.
+func gatewaysDown(ids ...adminapi.NodeID) func(observe.Snapshot) {
+	return editFirst(func(p *observe.Process) {
+		p.Layout.Version = 1
+		for _, id := range append(ids, "a", "b", "c") {
+			p.Layout.Roles = append(p.Layout.Roles, adminapi.NodeRole{ID: id})
+			p.Status.Nodes = append(p.Status.Nodes, adminapi.NodeStatus{ID: id, Up: !slices.Contains(ids, id)})
+		}
+	})
 }
 
 var restartFirst = editFirst(func(p *observe.Process) { p.Restarts++ })
@@ -60,6 +72,9 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 		"rollout": {
 			func(s observe.Snapshot) { s.Cluster.Status.StorageRollout.GarageNodeName = "a" }, "a is restarting",
 		},
+		"one gateway down": {
+			gatewaysDown("x"), "buckets and keys would lose their majority while node x is down",
+		},
 		"joining node": {func(s observe.Snapshot) { s.Nodes[0].Pod, s.Nodes[0].GarageNode.Status.InLayout = nil, nil }, ""},
 		"fixed budget": {func(s observe.Snapshot) {
 			s.Nodes[0].Pod = nil
@@ -78,6 +93,9 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 		minimum, selector := 2, v1beta2.LabelS3Member+"=true"
 		if c.want != "" {
 			minimum, selector = 3, v1beta2.LabelNode+" notin (a)"
+		}
+		if name == "one gateway down" { // no storage node is exempt
+			selector = v1beta2.LabelNode + " notin (g-gateway)"
 		}
 		if got != c.want || budget.Spec.MinAvailable.IntValue() != minimum ||
 			metav1.FormatLabelSelector(budget.Spec.Selector) != selector {

@@ -3,15 +3,17 @@
 // # Guarantees
 //
 // Every reachable node with a confirmed ID gets the values in spec.workers, without a restart. Manual changes to those
-// values are reverted; variables that the spec leaves unset are neither read nor changed. A rejected value, such as a
-// scrub setting when scrubbing is disabled, is reported and does not block the others.
+// values are reverted; a variable that is removed from the spec returns to Garage's default, and one that the spec has
+// never set is neither read nor changed. A rejected value, such as a scrub setting when scrubbing is disabled, is
+// reported and does not block the others.
 //
 // No value is changed during a drain, because the drain's verification depends on the number and pacing of the workers.
 //
 // # Crash safety
 //
 // Garage persists the values, every reconcile reads them, and setting one is idempotent. At worst, a stale cache or a
-// stalled leader sets an outdated value, which the next reconcile corrects. Steady state writes nothing.
+// stalled leader sets an outdated value, which the next reconcile corrects. Steady state writes nothing. The
+// GarageNode records a variable before it is set, and until it has been reset.
 package tuning
 
 import (
@@ -23,10 +25,15 @@ import (
 	"strconv"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -126,9 +133,6 @@ func Act(ctx context.Context, clientFor func(node string) (API, error), plan Pla
 // Failures are warnings and do not stop the reconcile.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
 	desired := desiredVariables(snap.Cluster)
-	if len(desired) == 0 {
-		return step.Outcome{}
-	}
 	warnings := observe.Concurrently(snap.Nodes, func(node observe.Node) []string {
 		return tuneNode(ctx, env, snap, node, desired)
 	})
@@ -139,24 +143,61 @@ func tuneNode(
 	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, desired map[string]string,
 ) (warnings []string) {
 	process, known := snap.Processes.Verified(node).Get()
-	if !known || node.Suspended() != "" {
+	wanted := withResets(snap.Cluster, node)
+	if !known || node.Suspended() != "" || len(wanted) == 0 {
 		return nil
+	}
+	if err := recordTuned(ctx, env, node, wanted); err != nil {
+		return []string{err.Error()}
 	}
 	api, err := env.Admin.Client(ctx, node)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	current := Member{Name: node.Name(), Has: Read(ctx, api, process.ID, desired)}
-	plan := Decide(Input{Wanted: desired, Drained: snap.Draining(), Members: []Member{current}})
+	current := Member{Name: node.Name(), Has: Read(ctx, api, process.ID, wanted)}
+	plan := Decide(Input{Wanted: wanted, Drained: snap.Draining(), Members: []Member{current}})
 	if len(plan.Unknown) > 0 {
 		warnings = append(warnings, plan.Unknown[0])
 	}
 	applied, err := Act(ctx, func(string) (API, error) { return api, nil }, plan)
+	if err == nil && len(plan.Unknown) == 0 && snap.Draining() == "" {
+		err = recordTuned(ctx, env, node, desired)
+	}
 	if err != nil {
 		warnings = append(warnings, err.Error())
 	}
 	emitSettings(env.Events, node, applied)
 	return warnings
+}
+
+const resyncWorkerCount, scrubTranquility = "resync-worker-count", "scrub-tranquility"
+
+// defaults are Garage's values of the variables in spec.workers.
+var defaults = map[string]string{resyncWorkerCount: "1", adminapi.ResyncTranquility: "2", scrubTranquility: "4"}
+
+// withResets returns the values in the spec, and the default of each variable that it has set on the node before.
+func withResets(cluster *v1beta2.GarageCluster, node observe.Node) map[string]string {
+	wanted := desiredVariables(cluster)
+	for variable := range strings.SplitSeq(node.GarageNode.Annotations[v1beta2.AnnotationTunedWorkers], ",") {
+		exists := variable != scrubTranquility || !ptr.Deref(cluster.Spec.Blocks.DisableScrub, false)
+		if value, known := defaults[variable]; known && exists && wanted[variable] == "" {
+			wanted[variable] = value
+		}
+	}
+	return wanted
+}
+
+func recordTuned(ctx context.Context, env step.Env, node observe.Node, variables map[string]string) error {
+	names := strings.Join(slices.Sorted(maps.Keys(variables)), ",")
+	if node.GarageNode.Annotations[v1beta2.AnnotationTunedWorkers] == names {
+		return nil
+	}
+	return apply.Edit(ctx, env.Client, node.GarageNode, func(object *v1beta1.GarageNode) {
+		metav1.SetMetaDataAnnotation(&object.ObjectMeta, v1beta2.AnnotationTunedWorkers, names)
+		if names == "" {
+			delete(object.Annotations, v1beta2.AnnotationTunedWorkers)
+		}
+	})
 }
 
 // emitSettings emits one event per node, because client-go merges events that differ only in their notes.
@@ -174,31 +215,32 @@ func emitSettings(recorder events.Recorder, node observe.Node, applied []Setting
 func desiredVariables(cluster *v1beta2.GarageCluster) map[string]string {
 	spec, desired := cluster.Spec.Workers, map[string]string{}
 	if spec.ResyncWorkerCount != 0 {
-		desired["resync-worker-count"] = strconv.Itoa(int(spec.ResyncWorkerCount))
+		desired[resyncWorkerCount] = strconv.Itoa(int(spec.ResyncWorkerCount))
 	}
 	if spec.ResyncTranquility != nil {
 		desired[adminapi.ResyncTranquility] = strconv.Itoa(int(*spec.ResyncTranquility))
 	}
 	if spec.ScrubTranquility != nil {
-		desired["scrub-tranquility"] = strconv.Itoa(int(*spec.ScrubTranquility))
+		desired[scrubTranquility] = strconv.Itoa(int(*spec.ScrubTranquility))
 	}
 	return desired
 }
 
 // Preview returns the settings that Run would change.
 func Preview(ctx context.Context, env step.Env, snap observe.Snapshot) (steps preview.Steps) {
-	desired := desiredVariables(snap.Cluster)
-	if len(desired) == 0 {
-		return nil
-	}
-	members := observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
-		api, err := env.Admin.Client(ctx, node)
-		if err != nil || node.Suspended() != "" {
-			return Member{}
+	settings := observe.Concurrently(snap.Nodes, func(node observe.Node) []Setting {
+		wanted := withResets(snap.Cluster, node)
+		if len(wanted) == 0 || node.Suspended() != "" {
+			return nil
 		}
-		return Member{Name: node.Name(), Has: Read(ctx, api, observe.Recorded(node.GarageNode), desired)}
+		api, err := env.Admin.Client(ctx, node)
+		if err != nil {
+			return nil
+		}
+		member := Member{Name: node.Name(), Has: Read(ctx, api, observe.Recorded(node.GarageNode), wanted)}
+		return Decide(Input{Wanted: wanted, Members: []Member{member}}).Set
 	})
-	for _, setting := range Decide(Input{Wanted: desired, Members: members}).Set {
+	for _, setting := range slices.Concat(settings...) {
 		steps.Add(preview.Reload, setting.Variable+" becomes "+setting.Value+" without a restart", setting.Node)
 	}
 	return steps

@@ -305,6 +305,8 @@ spec:
       name: data-1
       readOnly: true
   enableServiceLinks: false
+  readinessGates:
+  - conditionType: garage.rajsingh.info/helper-pod-serves-nothing
   restartPolicy: Never
   securityContext:
     fsGroup: 1000

@@ -85,7 +85,11 @@ func addReferences(configs, secrets map[string]bool, spec corev1.PodSpec) {
 	for _, volume := range spec.Volumes {
 		addVolumeReferences(configs, secrets, volume)
 	}
-	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
+	containers := slices.Concat(spec.InitContainers, spec.Containers)
+	for _, debug := range spec.EphemeralContainers {
+		containers = append(containers, corev1.Container(debug.EphemeralContainerCommon))
+	}
+	for _, container := range containers {
 		for _, env := range container.Env {
 			if env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
 				secrets[env.ValueFrom.SecretKeyRef.Name] = true

@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -176,10 +177,12 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		in.Cluster.Deleting = in.Cluster.Deleting || in.Cluster.Orphaning
 	}
 	nodes := slices.Clone(snap.Nodes)
+	errs := make([]error, len(nodes))
+	observe.ForEach(len(nodes), func(i int) { errs[i] = addUnlabelled(ctx, env, &nodes[i]) })
+	if err := cmp.Or(errs...); err != nil {
+		return observed{}, err
+	}
 	for i := range nodes {
-		if err := addUnlabelled(ctx, env, &nodes[i]); err != nil {
-			return observed{}, err
-		}
 		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Verified(nodes[i]))
 		var err error
 		if built.Orphaning, err = isOrphaningNode(ctx, env, nodes[i]); err != nil {

@@ -1,0 +1,112 @@
+package nodecheck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+// inspectBudgets reads the eviction gate. The operators close it for reasons that one query of the servers cannot show,
+// such as a member that has not caught up since its restart.
+func (c *Cluster) inspectBudgets(ctx context.Context, reader client.Reader) error {
+	var (
+		budgets policyv1.PodDisruptionBudgetList
+		all     corev1.PodList
+	)
+	namespace := client.InNamespace(c.Namespace)
+	if err := cmp.Or(reader.List(ctx, &budgets, namespace), reader.List(ctx, &all, namespace)); err != nil {
+		return err
+	}
+	c.checkBudgets(budgets.Items, all.Items)
+	return nil
+}
+
+// checkBudgets follows the rules of the Eviction API. all are the Pods of the cluster's namespace.
+func (c *Cluster) checkBudgets(budgets []policyv1.PodDisruptionBudget, all []corev1.Pod) {
+	coveredBy := map[string][]string{}
+	for i := range budgets {
+		budget := &budgets[i]
+		selected := selectPods(budget, all)
+		status := currentStatus(budget, selected)
+		var counted []string
+		for _, pod := range selected {
+			if !slices.Contains(c.Pods, pod.Name) || ignoresBudgets(&pod) {
+				continue
+			}
+			coveredBy[pod.Name] = append(coveredBy[pod.Name], budget.Name)
+			if pods.Ready(&pod) || !releasesUnhealthyPods(budget, status) {
+				counted = append(counted, pod.Name)
+			}
+		}
+		c.judgeBudget(budget.Name, int(status.DisruptionsAllowed), counted)
+	}
+	for _, pod := range c.Pods {
+		if len(coveredBy[pod]) > 1 {
+			c.add(Unsafe, "Kubernetes cannot evict a Pod with several PodDisruptionBudgets. Delete one of "+
+				msgfmt.Names(coveredBy[pod]), pod)
+		}
+	}
+}
+
+func (c *Cluster) judgeBudget(budget string, allowed int, evicted []string) {
+	switch {
+	case len(evicted) <= allowed:
+	case allowed == 0:
+		c.add(Unsafe, fmt.Sprintf("PodDisruptionBudget %s allows no eviction now (see kubectl events -n %s)",
+			budget, c.Namespace), evicted...)
+	case c.Kind != rookapi.ClusterKind.Kind: // after the first eviction, Rook opens the budget for the failure domain
+		c.add(Safe, fmt.Sprintf("PodDisruptionBudget %s allows %d at a time, so kubectl drain ends only if the evicted "+
+			"Pods can start on other Nodes", budget, allowed), evicted...)
+	}
+}
+
+func selectPods(budget *policyv1.PodDisruptionBudget, all []corev1.Pod) []corev1.Pod {
+	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
+	return slices.DeleteFunc(slices.Clone(all), func(pod corev1.Pod) bool {
+		return err != nil || !selector.Matches(labels.Set(pod.Labels))
+	})
+}
+
+func ignoresBudgets(pod *corev1.Pod) bool {
+	return pod.DeletionTimestamp != nil ||
+		slices.Contains([]corev1.PodPhase{corev1.PodPending, corev1.PodSucceeded, corev1.PodFailed}, pod.Status.Phase)
+}
+
+func releasesUnhealthyPods(budget *policyv1.PodDisruptionBudget, status policyv1.PodDisruptionBudgetStatus) bool {
+	return ptr.Deref(budget.Spec.UnhealthyPodEvictionPolicy, "") == policyv1.AlwaysAllow ||
+		status.DesiredHealthy > 0 && status.CurrentHealthy >= status.DesiredHealthy
+}
+
+// currentStatus returns the budget's status, or an estimate from the Pods if Kubernetes has not seen its latest spec.
+func currentStatus(budget *policyv1.PodDisruptionBudget, selected []corev1.Pod) policyv1.PodDisruptionBudgetStatus {
+	if budget.Status.ObservedGeneration >= budget.Generation {
+		return budget.Status
+	}
+	var status policyv1.PodDisruptionBudgetStatus
+	for _, pod := range selected {
+		if pod.DeletionTimestamp == nil && pods.Ready(&pod) {
+			status.CurrentHealthy++
+		}
+	}
+	limit := cmp.Or(budget.Spec.MaxUnavailable, budget.Spec.MinAvailable)
+	desired, _ := intstr.GetScaledValueFromIntOrPercent(limit, len(selected), true)
+	if budget.Spec.MaxUnavailable != nil {
+		desired = max(0, len(selected)-desired)
+	}
+	status.DesiredHealthy = int32(desired) //nolint:gosec // a budget holds an int32
+	status.DisruptionsAllowed = max(0, status.CurrentHealthy-status.DesiredHealthy)
+	return status
+}

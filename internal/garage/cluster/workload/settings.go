@@ -1,0 +1,175 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+)
+
+// IneffectiveSettings returns warnings about the settings of the cluster and its GarageNodes that have no effect.
+func IneffectiveSettings(snap observe.Snapshot) []string {
+	warnings := render.IneffectiveSettings(snap.Cluster, slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
+		return render.IsStatefulStorage(node.GarageNode)
+	}))
+	for _, node := range snap.Nodes {
+		for _, warning := range render.IneffectiveNodeSettings(node.GarageNode) {
+			warnings = append(warnings, "GarageNode "+node.Name()+": "+warning)
+		}
+	}
+	return warnings
+}
+
+// A volume is an existing PVC and its desired template.
+type volume struct {
+	node     observe.Node
+	pvc      *corev1.PersistentVolumeClaim
+	template corev1.PersistentVolumeClaim
+}
+
+func existingVolumes(snap observe.Snapshot) (volumes []volume) {
+	for _, node := range snap.Nodes {
+		desired := snap.Rendered[node.Name()].StatefulSet
+		if desired == nil {
+			continue
+		}
+		for _, template := range desired.Spec.VolumeClaimTemplates {
+			if pvc := node.PVC(render.PVCName(template.Name, node.Name())); pvc != nil && pvc.DeletionTimestamp == nil {
+				volumes = append(volumes, volume{node, pvc, template})
+			}
+		}
+	}
+	return volumes
+}
+
+// immutableWarnings reports the PVCs that keep a setting other than the one in the spec, because it is immutable.
+func immutableWarnings(snap observe.Snapshot) (warnings []string) {
+	stale := map[string][]string{}
+	for _, v := range existingVolumes(snap) {
+		want, has := v.template.Spec, v.pvc.Spec
+		for setting, differs := range map[string]bool{
+			"StorageClass": want.StorageClassName != nil && *want.StorageClassName != ptr.Deref(has.StorageClassName, ""),
+			"access mode":  !slices.Equal(want.AccessModes, has.AccessModes),
+			"selector":     want.Selector != nil && !equality.Semantic.DeepEqual(want.Selector, has.Selector),
+			"data source":  want.DataSourceRef != nil && want.DataSourceRef.Name != dataSourceName(has),
+		} {
+			if differs {
+				stale[setting] = append(stale[setting], v.pvc.Name)
+			}
+		}
+	}
+	for _, setting := range slices.Sorted(maps.Keys(stale)) {
+		warnings = append(warnings,
+			"The new "+setting+" applies only to new nodes, not to PVC "+msgfmt.Names(stale[setting]))
+	}
+	return warnings
+}
+
+func dataSourceName(spec corev1.PersistentVolumeClaimSpec) string {
+	return ptr.Deref(spec.DataSourceRef, corev1.TypedObjectReference{}).Name
+}
+
+// declaredKeys is the value of AnnotationDeclaredMetadata.
+type declaredKeys struct {
+	Labels      []string `json:"labels,omitempty"`
+	Annotations []string `json:"annotations,omitempty"`
+}
+
+func keysOf(template metav1.ObjectMeta) declaredKeys {
+	keys := func(values map[string]string) []string {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), isReservedKey)
+	}
+	return declaredKeys{keys(template.Labels), keys(template.Annotations)}
+}
+
+func isReservedKey(key string) bool { return strings.HasPrefix(key, v1beta2.GroupVersion.Group+"/") }
+
+// previousKeys returns the keys that came from the spec. Without a record, those are the keys of the claim template
+// from which the StatefulSet created the PVC.
+func (v volume) previousKeys() (keys declaredKeys) {
+	if json.Unmarshal([]byte(v.pvc.Annotations[v1beta2.AnnotationDeclaredMetadata]), &keys) == nil {
+		return keys
+	}
+	if live, exists := v.node.Workload.(statefulset.Workload); exists {
+		for _, template := range live.Set.Spec.VolumeClaimTemplates {
+			if template.Name == v.template.Name {
+				return keysOf(template.ObjectMeta)
+			}
+		}
+	}
+	return declaredKeys{}
+}
+
+// desiredMetadata returns the PVC's metadata with the declared labels and annotations, and without those that the spec
+// no longer has. It keeps all others, and reports whether anything changed.
+func (v volume) desiredMetadata() (next metav1.ObjectMeta, changed bool) {
+	previous, declared := v.previousKeys(), keysOf(v.template.ObjectMeta)
+	if v.node.Suspended() != "" ||
+		len(slices.Concat(previous.Labels, previous.Annotations, declared.Labels, declared.Annotations)) == 0 {
+		return next, false
+	}
+	merge := func(live, wanted map[string]string, previous, declared []string) map[string]string {
+		out := map[string]string{}
+		maps.Copy(out, live)
+		maps.DeleteFunc(out, func(key, _ string) bool { return slices.Contains(previous, key) && !isReservedKey(key) })
+		for _, key := range declared {
+			out[key] = wanted[key]
+		}
+		return out
+	}
+	next.Labels = merge(v.pvc.Labels, v.template.Labels, previous.Labels, declared.Labels)
+	next.Annotations = merge(v.pvc.Annotations, v.template.Annotations, previous.Annotations, declared.Annotations)
+	record, _ := json.Marshal(declared) // cannot fail for strings
+	next.Annotations[v1beta2.AnnotationDeclaredMetadata] = string(record)
+	return next, !maps.Equal(next.Labels, v.pvc.Labels) || !maps.Equal(next.Annotations, v.pvc.Annotations)
+}
+
+// syncPVCMetadata applies the declared labels and annotations to existing PVCs, which a StatefulSet does not do. A
+// rejected change is only a warning.
+func syncPVCMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
+	for _, v := range existingVolumes(snap) {
+		next, changed := v.desiredMetadata()
+		if !changed {
+			continue
+		}
+		switch err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
+			pvc.Labels, pvc.Annotations = next.Labels, next.Annotations
+		}); {
+		case apierrors.IsInvalid(err) || apierrors.IsForbidden(err):
+			warnings = append(warnings, "Cannot update the labels and annotations of PVC "+v.pvc.Name+": "+err.Error())
+		case err != nil:
+			return nil, fmt.Errorf("updating the labels and annotations of PVC %s: %w", v.pvc.Name, err)
+		default:
+			env.Events.Action(v.node.GarageNode, v.pvc, "PVCMetadataUpdated", "Update",
+				"Applied the declared labels and annotations to PVC "+v.pvc.Name)
+		}
+	}
+	return warnings, nil
+}
+
+// PreviewPVCMetadata returns the PVCs whose labels or annotations would change.
+func PreviewPVCMetadata(snap observe.Snapshot) (steps preview.Steps) {
+	for _, v := range existingVolumes(snap) {
+		if _, changed := v.desiredMetadata(); changed {
+			steps.Add(preview.Update, "labels and annotations change without a restart", v.pvc.Name)
+		}
+	}
+	return steps
+}

@@ -1,0 +1,35 @@
+package jobs_test
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	batchv1 "k8s.io/api/batch/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+func TestPodsInheritTheMetadataOfTheCephCluster(t *testing.T) {
+	var cluster rookapi.Cluster
+	if err := yaml.Unmarshal([]byte(`spec:
+  labels: {all: {team: a, app: rook-ceph-osd}, prepareosd: {team: b}, mon: {other: x}}
+  annotations: {osd: {mesh: skip, container.apparmor.security.beta.kubernetes.io/osd: unconfined}}`),
+		&cluster); err != nil {
+		t.Fatal(err)
+	}
+	b := jobs.Builder{Settings: jobs.Settings{Networks: "public"}, Metadata: cluster.PodMetadata()}
+	for _, job := range []*batchv1.Job{b.Ceph(), b.Prepare("prepare", agent.PrepareRequest{})} {
+		pod := job.Spec.Template
+		if pod.Labels["team"] != "b" || pod.Labels["app"]+pod.Labels["other"] != "" ||
+			pod.Labels[jobs.LabelComponent] == "" {
+			t.Errorf("%s has the labels %v", job.Name, pod.Labels)
+		}
+		want := map[string]string{"mesh": "skip", "k8s.v1.cni.cncf.io/networks": "public"}
+		if diff := cmp.Diff(want, pod.Annotations); diff != "" {
+			t.Errorf("annotations of %s (-want +got):\n%s", job.Name, diff)
+		}
+	}
+}
