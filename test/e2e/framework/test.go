@@ -140,7 +140,7 @@ func (f *Test) VerifyLoad(load *ledger.Client) ledger.Report {
 	report, err := load.Finish(f.Context())
 	f.Must(err)
 	if !report.OK {
-		f.Errorf("data verification failed: %v", report.Reasons)
+		f.Errorf("data verification failed: %v\n%+v", report.Reasons, report.Findings)
 	}
 	for _, change := range report.Changes {
 		f.Logf("%s: %d acknowledged in %.0f s, longest gap %d ms, p99 %d ms; %d lost and %d duplicated in total",

@@ -44,7 +44,8 @@ func TestDrainAndMigrationUnderSidecarInjection(t *testing.T) {
 		f.ApplyManifest("injection.yaml", "$IMAGE", images.ShortDelayGarage(), "$REPLICAS", replicas, "$FACTOR", factor)
 		return f.Until(within, "ready", garageenv.Ready)
 	}
-	load := f.StartLoad(apply("3", "1", 8*time.Minute), "--rate=1")
+	// A migration supports only clients of the S3 Service. The final verification still reads through every member.
+	load := f.StartLoad(apply("3", "1", 8*time.Minute), "--rate=1", "--sdk-defaults")
 	f.UntilWritesProgress(load)
 
 	f.Must(load.Mark(ctx, "three nodes to two"))
