@@ -78,6 +78,7 @@ nav:
           - how-to/nats-clients.md
           - how-to/nats-tls.md
           - how-to/nats-configuration.md
+          - how-to/nats-static-auth.md
           - how-to/nats-system-user.md
           - how-to/nats-scale.md
           - how-to/nats-upgrade.md

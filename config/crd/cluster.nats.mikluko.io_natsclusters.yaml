@@ -1255,6 +1255,13 @@ spec:
                       required:
                       - name
                       type: object
+                    localAccount:
+                      description: localAccount names an account of spec.staticAuth.
+                        Defaults to the account $G.
+                      maxLength: 55
+                      minLength: 1
+                      pattern: ^(\$SYS|[A-Za-z0-9][A-Za-z0-9_-]*)$
+                      type: string
                     localAccountTrustRef:
                       description: localAccountTrustRef names the NatsAccountTrust
                         of the local account. Its JWT, if any, is preloaded.
@@ -1290,8 +1297,8 @@ spec:
                 x-kubernetes-list-type: atomic
               leafnodes:
                 description: |-
-                  leafnodes accepts leaf nodes on port 7422 of the Service NAME-leafnodes. It requires auth. Changing it restarts
-                  the servers one at a time.
+                  leafnodes accepts leaf nodes on port 7422 of the Service NAME-leafnodes. It requires auth or staticAuth.
+                  Changing it restarts the servers one at a time.
                 properties:
                   advertise:
                     description: advertise is the host:port at which peers reach this
@@ -2079,6 +2086,515 @@ spec:
                   rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
                     || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
                     || size(self.loadBalancerSourceRanges) == 0))
+              staticAuth:
+                description: |-
+                  staticAuth defines users and accounts with passwords, NKeys or a token from Secrets. Adding or removing it restarts
+                  the servers one at a time. Other changes, including those of its Secrets, are reloaded if there is a system user.
+                properties:
+                  accounts:
+                    description: |-
+                      accounts are isolated from each other. Adding the first or removing the last, not counting the system account,
+                      restarts the servers one at a time. The controller blocks an edit that would strand streams.
+                    items:
+                      description: StaticAccount is an account with its own subjects
+                        and streams.
+                      properties:
+                        exports:
+                          description: exports offers subjects to other accounts.
+                          items:
+                            description: StaticExport offers a subject to other accounts.
+                            properties:
+                              importers:
+                                description: importers lists the accounts that may
+                                  import the subject. By default, all may.
+                                items:
+                                  description: AccountName is the name of a static
+                                    account.
+                                  maxLength: 55
+                                  minLength: 1
+                                  pattern: ^(\$SYS|[A-Za-z0-9][A-Za-z0-9_-]*)$
+                                  type: string
+                                maxItems: 128
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: set
+                              responseType:
+                                description: responseType is the number of responses
+                                  to a request. Defaults to Singleton.
+                                enum:
+                                - Singleton
+                                - Stream
+                                - Chunked
+                                type: string
+                              subject:
+                                description: subject is the exported subject.
+                                maxLength: 256
+                                minLength: 1
+                                pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                type: string
+                              type:
+                                description: type is Stream for published messages
+                                  or Service for requests.
+                                enum:
+                                - Stream
+                                - Service
+                                type: string
+                            required:
+                            - subject
+                            - type
+                            type: object
+                            x-kubernetes-validations:
+                            - message: responseType requires type Service
+                              rule: '!has(self.responseType) || self.type == ''Service'''
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        imports:
+                          description: imports uses the exports of other accounts.
+                          items:
+                            description: StaticImport uses an export of another account.
+                            properties:
+                              account:
+                                description: account is the exporting account.
+                                maxLength: 55
+                                minLength: 1
+                                pattern: ^(\$SYS|[A-Za-z0-9][A-Za-z0-9_-]*)$
+                                type: string
+                              localSubject:
+                                description: localSubject is the subject in this account,
+                                  with the same wildcards. Defaults to subject.
+                                maxLength: 256
+                                minLength: 1
+                                pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                type: string
+                              subject:
+                                description: subject is the exported subject, or a
+                                  part of it.
+                                maxLength: 256
+                                minLength: 1
+                                pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                type: string
+                              type:
+                                description: type is the type of the export.
+                                enum:
+                                - Stream
+                                - Service
+                                type: string
+                            required:
+                            - account
+                            - subject
+                            - type
+                            type: object
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        jetstream:
+                          description: jetstream enables JetStream for the account.
+                            Disabled by default.
+                          properties:
+                            maxConsumers:
+                              description: maxConsumers limits the number of consumers
+                                of each stream.
+                              format: int32
+                              minimum: 1
+                              type: integer
+                            maxFileStore:
+                              anyOf:
+                              - type: integer
+                              - type: string
+                              description: maxFileStore limits file streams, in bytes,
+                                counting every replica.
+                              pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                              x-kubernetes-int-or-string: true
+                            maxMemoryStore:
+                              anyOf:
+                              - type: integer
+                              - type: string
+                              description: maxMemoryStore limits memory streams, in
+                                bytes, counting every replica.
+                              pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                              x-kubernetes-int-or-string: true
+                            maxStreams:
+                              description: maxStreams limits the number of streams.
+                              format: int32
+                              minimum: 1
+                              type: integer
+                          type: object
+                        name:
+                          description: name identifies the account. Its streams are
+                            stored under this name, so it cannot be renamed while
+                            it has any.
+                          maxLength: 55
+                          minLength: 1
+                          pattern: ^(\$SYS|[A-Za-z0-9][A-Za-z0-9_-]*)$
+                          type: string
+                        users:
+                          description: users can log in to the account.
+                          items:
+                            description: StaticUser is a login. While its Secret is
+                              missing or invalid, the servers refuse the user.
+                            properties:
+                              anonymous:
+                                description: |-
+                                  anonymous makes this the user of clients without credentials. At most one user can be. Changing it restarts the
+                                  servers one at a time.
+                                type: boolean
+                              connectionTypes:
+                                description: |-
+                                  connectionTypes lists the protocols that the user can connect with. By default, it can use all, except that the
+                                  anonymous user cannot be a leaf node.
+                                items:
+                                  description: ConnectionType is a client protocol.
+                                  enum:
+                                  - STANDARD
+                                  - WEBSOCKET
+                                  - LEAFNODE
+                                  - LEAFNODE_WS
+                                  - MQTT
+                                  - MQTT_WS
+                                  type: string
+                                maxItems: 6
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: set
+                              name:
+                                description: name is the user name, which must be
+                                  unique across all accounts.
+                                maxLength: 128
+                                minLength: 1
+                                pattern: ^[A-Za-z0-9][A-Za-z0-9@._-]*$
+                                type: string
+                              nkeySecretRef:
+                                description: nkeySecretRef selects the user's public
+                                  NKey or its seed. The servers get only the public
+                                  key.
+                                properties:
+                                  key:
+                                    description: key is the key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: name is the Secret's name.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              passwordSecretRef:
+                                description: passwordSecretRef selects the password
+                                  or its bcrypt hash. A final newline is ignored.
+                                properties:
+                                  key:
+                                    description: key is the key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: name is the Secret's name.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              permissions:
+                                description: permissions restricts the user's subjects.
+                                  By default, it can use all subjects of its account.
+                                properties:
+                                  allowResponses:
+                                    description: |-
+                                      allowResponses lets the user reply once to each request that it receives. It can then publish only those replies
+                                      and the subjects in publish.allow.
+                                    type: boolean
+                                  publish:
+                                    description: publish restricts publishing.
+                                    properties:
+                                      allow:
+                                        description: allow lists the allowed subjects.
+                                          If it is unset, all subjects are allowed.
+                                        items:
+                                          description: Subject is a NATS subject,
+                                            which can contain the wildcards * and
+                                            >.
+                                          maxLength: 256
+                                          minLength: 1
+                                          pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                          type: string
+                                        maxItems: 256
+                                        minItems: 1
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      deny:
+                                        description: deny lists the denied subjects.
+                                          It overrides allow.
+                                        items:
+                                          description: Subject is a NATS subject,
+                                            which can contain the wildcards * and
+                                            >.
+                                          maxLength: 256
+                                          minLength: 1
+                                          pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                          type: string
+                                        maxItems: 256
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    type: object
+                                  subscribe:
+                                    description: subscribe restricts subscribing.
+                                      A client that sends requests needs its inbox,
+                                      usually `_INBOX.>`.
+                                    properties:
+                                      allow:
+                                        description: allow lists the allowed subjects.
+                                          If it is unset, all subjects are allowed.
+                                        items:
+                                          description: Subject is a NATS subject,
+                                            which can contain the wildcards * and
+                                            >.
+                                          maxLength: 256
+                                          minLength: 1
+                                          pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                          type: string
+                                        maxItems: 256
+                                        minItems: 1
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      deny:
+                                        description: deny lists the denied subjects.
+                                          It overrides allow.
+                                        items:
+                                          description: Subject is a NATS subject,
+                                            which can contain the wildcards * and
+                                            >.
+                                          maxLength: 256
+                                          minLength: 1
+                                          pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                          type: string
+                                        maxItems: 256
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    type: object
+                                type: object
+                            required:
+                            - name
+                            type: object
+                            x-kubernetes-validations:
+                            - message: set exactly one of passwordSecretRef, nkeySecretRef
+                                and anonymous
+                              rule: '(has(self.passwordSecretRef) ? 1 : 0) + (has(self.nkeySecretRef)
+                                ? 1 : 0) + (has(self.anonymous) && self.anonymous
+                                ? 1 : 0) == 1'
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-map-keys:
+                          - name
+                          x-kubernetes-list-type: map
+                      required:
+                      - name
+                      type: object
+                    maxItems: 128
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  systemAccount:
+                    description: systemAccount names the system account. List it in
+                      accounts to give it users. Defaults to $SYS. Immutable.
+                    maxLength: 55
+                    minLength: 1
+                    pattern: ^[A-Za-z0-9][A-Za-z0-9_-]*$
+                    type: string
+                  tokenSecretRef:
+                    description: |-
+                      tokenSecretRef selects one token for all clients. Such a cluster cannot have a system user: every change, including
+                      a new token, restarts the servers one at a time, and JetStream servers cannot be removed or replaced.
+                    properties:
+                      key:
+                        description: key is the key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                  users:
+                    description: |-
+                      users belong to the default account $G, which has the streams of a cluster without authentication. That account has
+                      JetStream only while accounts lists nothing but the system account.
+                    items:
+                      description: StaticUser is a login. While its Secret is missing
+                        or invalid, the servers refuse the user.
+                      properties:
+                        anonymous:
+                          description: |-
+                            anonymous makes this the user of clients without credentials. At most one user can be. Changing it restarts the
+                            servers one at a time.
+                          type: boolean
+                        connectionTypes:
+                          description: |-
+                            connectionTypes lists the protocols that the user can connect with. By default, it can use all, except that the
+                            anonymous user cannot be a leaf node.
+                          items:
+                            description: ConnectionType is a client protocol.
+                            enum:
+                            - STANDARD
+                            - WEBSOCKET
+                            - LEAFNODE
+                            - LEAFNODE_WS
+                            - MQTT
+                            - MQTT_WS
+                            type: string
+                          maxItems: 6
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: set
+                        name:
+                          description: name is the user name, which must be unique
+                            across all accounts.
+                          maxLength: 128
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9][A-Za-z0-9@._-]*$
+                          type: string
+                        nkeySecretRef:
+                          description: nkeySecretRef selects the user's public NKey
+                            or its seed. The servers get only the public key.
+                          properties:
+                            key:
+                              description: key is the key in the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: name is the Secret's name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
+                        passwordSecretRef:
+                          description: passwordSecretRef selects the password or its
+                            bcrypt hash. A final newline is ignored.
+                          properties:
+                            key:
+                              description: key is the key in the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: name is the Secret's name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
+                        permissions:
+                          description: permissions restricts the user's subjects.
+                            By default, it can use all subjects of its account.
+                          properties:
+                            allowResponses:
+                              description: |-
+                                allowResponses lets the user reply once to each request that it receives. It can then publish only those replies
+                                and the subjects in publish.allow.
+                              type: boolean
+                            publish:
+                              description: publish restricts publishing.
+                              properties:
+                                allow:
+                                  description: allow lists the allowed subjects. If
+                                    it is unset, all subjects are allowed.
+                                  items:
+                                    description: Subject is a NATS subject, which
+                                      can contain the wildcards * and >.
+                                    maxLength: 256
+                                    minLength: 1
+                                    pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                    type: string
+                                  maxItems: 256
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                deny:
+                                  description: deny lists the denied subjects. It
+                                    overrides allow.
+                                  items:
+                                    description: Subject is a NATS subject, which
+                                      can contain the wildcards * and >.
+                                    maxLength: 256
+                                    minLength: 1
+                                    pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                              type: object
+                            subscribe:
+                              description: subscribe restricts subscribing. A client
+                                that sends requests needs its inbox, usually `_INBOX.>`.
+                              properties:
+                                allow:
+                                  description: allow lists the allowed subjects. If
+                                    it is unset, all subjects are allowed.
+                                  items:
+                                    description: Subject is a NATS subject, which
+                                      can contain the wildcards * and >.
+                                    maxLength: 256
+                                    minLength: 1
+                                    pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                    type: string
+                                  maxItems: 256
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                deny:
+                                  description: deny lists the denied subjects. It
+                                    overrides allow.
+                                  items:
+                                    description: Subject is a NATS subject, which
+                                      can contain the wildcards * and >.
+                                    maxLength: 256
+                                    minLength: 1
+                                    pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                    type: string
+                                  maxItems: 256
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set exactly one of passwordSecretRef, nkeySecretRef
+                          and anonymous
+                        rule: '(has(self.passwordSecretRef) ? 1 : 0) + (has(self.nkeySecretRef)
+                          ? 1 : 0) + (has(self.anonymous) && self.anonymous ? 1 :
+                          0) == 1'
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
+                x-kubernetes-validations:
+                - message: set either tokenSecretRef, or users or accounts, because
+                    nats-server accepts no token beside users
+                  rule: has(self.tokenSecretRef) != (has(self.users) || has(self.accounts))
               systemUser:
                 description: systemUser configures the system account users that the
                   controller generates if auth is not set.
@@ -2447,9 +2963,9 @@ spec:
             - version
             type: object
             x-kubernetes-validations:
-            - message: leafnodes requires auth, because the listener would admit any
-                leaf node
-              rule: '!has(self.leafnodes) || has(self.auth)'
+            - message: leafnodes requires auth or staticAuth, because the listener
+                would admit any leaf node
+              rule: '!has(self.leafnodes) || has(self.auth) || has(self.staticAuth)'
             - message: a leaf node with jetstream requires jetstream.domain
               rule: '!has(self.leafRemotes) || size(self.leafRemotes) == 0 || !has(self.jetstream)
                 || has(self.jetstream.domain)'
@@ -2467,6 +2983,8 @@ spec:
                 (!has(self.websocket) || !has(self.websocket.from) || size(self.websocket.from)
                 == 0) && (!has(self.mqtt) || !has(self.mqtt.from) || size(self.mqtt.from)
                 == 0))'
+            - message: set at most one of auth and staticAuth
+              rule: '!has(self.staticAuth) || !has(self.auth)'
           status:
             default:
               observedGeneration: 0
@@ -3017,6 +3535,16 @@ spec:
             || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || (has(self.spec.routes)
             && has(self.spec.routes.tls) && has(self.spec.routes.tls.certManager))
             == (has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))
+        - fieldPath: .spec.staticAuth
+          message: systemAccount cannot be set, changed or removed after creation,
+            because the servers would delete their streams; list $SYS in accounts
+            to add system users
+          reason: FieldValueForbidden
+          rule: '(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
+            || (has(self.spec.staticAuth) && has(self.spec.staticAuth.systemAccount)
+            ? has(oldSelf.spec.staticAuth) && has(oldSelf.spec.staticAuth.systemAccount)
+            && self.spec.staticAuth.systemAccount == oldSelf.spec.staticAuth.systemAccount
+            : !has(oldSelf.spec.staticAuth) || !has(oldSelf.spec.staticAuth.systemAccount))'
     served: true
     storage: true
     subresources:

@@ -19,14 +19,14 @@ spec:
     inline:
       max_connections: 10000
       websocket: {compression: true}
-    secretKeyRef: {name: devices-users, key: config.yaml}
+  staticAuth:
+    users:
+      - name: app
+        passwordSecretRef: {name: devices-users, key: app}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
   name: devices-users
 stringData:
-  config.yaml: |
-    authorization:
-      users:
-        - {user: app, password: REPLACE-ME}
+  app: REPLACE-ME

@@ -140,11 +140,12 @@ type StreamState struct {
 type StreamConfig struct {
 	Name string `json:"name,omitempty"`
 	// Storage is file or memory.
-	Storage   string `json:"storage,omitempty"`
-	Replicas  int    `json:"num_replicas"`
-	Retention string `json:"retention"`
-	MaxBytes  int64  `json:"max_bytes,omitempty"`
-	Placement struct {
+	Storage      string `json:"storage,omitempty"`
+	Replicas     int    `json:"num_replicas"`
+	Retention    string `json:"retention"`
+	MaxBytes     int64  `json:"max_bytes,omitempty"`
+	MaxConsumers int    `json:"max_consumers,omitempty"`
+	Placement    struct {
 		Cluster string   `json:"cluster,omitempty"`
 		Tags    []string `json:"tags,omitempty"`
 	} `json:"placement,omitzero"`

@@ -60,6 +60,10 @@ type ServerFacts struct {
 	Version string
 	// ConfigRevision is config_revision of the server_metadata that the process has loaded, empty when it has none.
 	ConfigRevision string
+	// AccountsRevision is like ConfigRevision, for AccountsRevisionKey.
+	AccountsRevision string
+	// Streams lists the streams with a replica on this server.
+	Streams []StoredStream
 	// Remotes is the number of other servers of the cluster that the process has routes to.
 	Remotes int
 	// ConfigDigest identifies the configuration that the process has loaded.

@@ -128,7 +128,7 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 		Remotes: varz.Remotes, ConfigDigest: varz.ConfigDigest,
 		ClientCertNotAfter: varz.CertificateNotAfter, RouteCertNotAfter: varz.Cluster.CertificateNotAfter,
 		ListenerCertNotAfter: varz.ListenerExpiry(), Gateway: varz.Gateway.Port != 0,
-		Cordoned: slices.Contains(varz.Tags, monitorapi.TagCordoned),
+		Cordoned: slices.Contains(varz.Tags, monitorapi.TagCordoned), AccountsRevision: varz.Metadata[AccountsRevisionKey],
 	}}
 	if r.jetstream {
 		if err := r.readJetStream(ctx, target.At, &answer); err != nil {
@@ -210,6 +210,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 	}
 	for _, stream := range account.Streams {
 		group := Group{Account: account.ID, Stream: stream.Name}
+		a.Streams = append(a.Streams, storedStream(account.ID, stream))
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)
 		report := &a.Reports[len(a.Reports)-1]
 		report.LastSeq, report.Empty = stream.State.LastSeq, stream.State.Messages == 0

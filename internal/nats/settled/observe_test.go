@@ -151,6 +151,7 @@ func TestObserveMapsReplies(t *testing.T) {
 		ServerFacts: ServerFacts{
 			ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour,
 			Unreplicated: loss.Loss{loss.Exactly("stream", "shop/ALONE", 7, "message")},
+			Streams:      []StoredStream{{Account: "AKEY", Name: "ORDERS"}, {Account: "AKEY", Name: "ALONE"}},
 		}, JetStreamUp: true,
 		Reports: []Report{
 			{Raft: true, Leader: "a", Members: peers},

@@ -67,8 +67,8 @@ func TestFiftyClustersInSteadyState(t *testing.T) {
 		}
 	}
 	t.Logf("requests to nats-servers a minute: %v", float64(servers.Requests()-asked)/restTime.Minutes())
-	// Each cluster is reconciled once a minute, which reads its two Secrets.
-	if most := 2 * resting * (int(restTime.Minutes()) + 1); reads < 2*resting || reads > most {
+	// Each cluster is reconciled once a minute, which reads its four Secrets.
+	if most := 4 * resting * (int(restTime.Minutes()) + 1); reads < 4*resting || reads > most {
 		t.Errorf("%d reads, expected at most %d: %v", reads, most, requests)
 	}
 	if n := servers.Requests() - asked; n < 2*3*resting {

@@ -77,6 +77,8 @@ var rows = map[string]row{
 		"demo": "version: 2.15.3, replicas: 3, exporter: {enabled: false}, " +
 			"jetstream: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}}, " +
 			"auth: {trustRef: {name: demo}, systemCredentials: {secretKeyRef: {name: cluster-creds}}}",
+		"static": "version: 2.15.3, replicas: 1, exporter: {enabled: false}, " +
+			"staticAuth: {users: [{name: guest, anonymous: true}]}",
 	}},
 	"NatsConnection": {specs: map[string]string{
 		"app": connection("app"), "auth": connection("auth"), "system": connection("system"),

@@ -89,6 +89,12 @@ const (
 	ReasonLeafRemoteInvalid = "LeafRemoteInvalid"
 	// ReasonExtraConfigNotReady (False) means that the Secret key named by spec.extraConfig cannot be read.
 	ReasonExtraConfigNotReady = "ExtraConfigNotReady"
+	// ReasonUserSecretNotReady (False) means that a Secret key named by spec.staticAuth is missing or invalid.
+	ReasonUserSecretNotReady = "UserSecretNotReady"
+	// ReasonAccountInUse (False) means that a change would or may take JetStream from an account that has streams.
+	ReasonAccountInUse = "AccountInUse"
+	// ReasonAccountsNotLoaded (False) means that a server refused to reload spec.staticAuth.
+	ReasonAccountsNotLoaded = "AccountsNotLoaded"
 	// ReasonEncryptionKeyNotReady (False) means that a Secret key named by spec.jetstream.encryption cannot be read.
 	ReasonEncryptionKeyNotReady = "EncryptionKeyNotReady"
 	// ReasonEncryptionKeyChanged (False) means that a new or removed encryption key would lose stored data.

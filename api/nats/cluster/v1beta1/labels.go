@@ -76,6 +76,8 @@ const (
 	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
+	// AnnotationStaticAuth is the hash of the parts of spec.staticAuth that a Pod's server reads only at startup.
+	AnnotationStaticAuth = "cluster.nats.mikluko.io/static-auth"
 	// AnnotationSystemUser is the public key of the generated system user that a Pod's server accepts.
 	AnnotationSystemUser = "cluster.nats.mikluko.io/system-user"
 	// AnnotationStandalone marks the PVC of a standalone server. A clustered server would delete the streams on that
@@ -84,8 +86,8 @@ const (
 	// AnnotationDowngradedFrom records on a PVC the newer minor version that wrote to it. An older server does not report
 	// streams that need that version, so it never counts as empty. Removing the annotation gives those streams up.
 	AnnotationDowngradedFrom = "cluster.nats.mikluko.io/downgraded-from"
-	// AnnotationSystemAccount records the system account's public key on a server's PVC. A server with a different
-	// system account would delete the streams on that PVC, so the controller refuses to start it.
+	// AnnotationSystemAccount records the system account's public key or static name on a server's PVC. A server with a
+	// different system account would delete the streams on that PVC, so the controller refuses to start it.
 	AnnotationSystemAccount = "cluster.nats.mikluko.io/system-account"
 )
 

@@ -164,6 +164,9 @@ type LeafRemote struct {
 	// localAccountTrustRef names the NatsAccountTrust of the local account. Its JWT, if any, is preloaded.
 	// +optional
 	LocalAccountTrustRef natsv1beta1.ObjectReference `json:"localAccountTrustRef,omitzero"`
+	// localAccount names an account of spec.staticAuth. Defaults to the account $G.
+	// +optional
+	LocalAccount AccountName `json:"localAccount,omitempty"`
 	// localSystemAccount binds the system account, which lets the servers fetch accounts from the hub.
 	// +optional
 	LocalSystemAccount *bool `json:"localSystemAccount,omitempty"`

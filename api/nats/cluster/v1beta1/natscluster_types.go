@@ -29,6 +29,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || has(self.spec.auth) == has(oldSelf.spec.auth)",fieldPath=".spec.auth",reason=FieldValueForbidden,message="auth cannot be enabled or disabled after creation, because streams belong to accounts and restarted servers would share no account with the others; create a new NatsCluster and migrate the clients"
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || !self.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || !oldSelf.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || (int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0]) && (int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1])) in [-1, 0, 1])",fieldPath=".spec.version",reason=FieldValueForbidden,message="version can change by at most one minor version at a time and must keep its major version; apply each intermediate minor version in turn"
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || (has(self.spec.routes) && has(self.spec.routes.tls) && has(self.spec.routes.tls.certManager)) == (has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))",fieldPath=".spec.routes",reason=FieldValueForbidden,message="routes.tls.certManager cannot be added or removed with more than one server, because restarted servers could not connect to the others"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || (has(self.spec.staticAuth) && has(self.spec.staticAuth.systemAccount) ? has(oldSelf.spec.staticAuth) && has(oldSelf.spec.staticAuth.systemAccount) && self.spec.staticAuth.systemAccount == oldSelf.spec.staticAuth.systemAccount : !has(oldSelf.spec.staticAuth) || !has(oldSelf.spec.staticAuth.systemAccount))",fieldPath=".spec.staticAuth",reason=FieldValueForbidden,message="systemAccount cannot be set, changed or removed after creation, because the servers would delete their streams; list $SYS in accounts to add system users"
 type NatsCluster struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata; its name is also the NATS cluster's name.
@@ -55,11 +56,12 @@ type NatsClusterList struct {
 
 // NatsClusterSpec is the desired state of a NatsCluster. Restrictions on updates do not apply while status.neverReady
 // is true.
-// +kubebuilder:validation:XValidation:rule="!has(self.leafnodes) || has(self.auth)",message="leafnodes requires auth, because the listener would admit any leaf node"
+// +kubebuilder:validation:XValidation:rule="!has(self.leafnodes) || has(self.auth) || has(self.staticAuth)",message="leafnodes requires auth or staticAuth, because the listener would admit any leaf node"
 // +kubebuilder:validation:XValidation:rule="!has(self.leafRemotes) || size(self.leafRemotes) == 0 || !has(self.jetstream) || has(self.jetstream.domain)",message="a leaf node with jetstream requires jetstream.domain"
 // +kubebuilder:validation:XValidation:rule="!has(self.mqtt) || has(self.jetstream) || has(self.gateway) || has(self.leafRemotes)",message="mqtt requires jetstream, which stores its sessions"
 // +kubebuilder:validation:XValidation:rule="!has(self.systemUser) || !has(self.auth)",message="systemUser cannot be combined with auth; use auth.systemCredentials"
 // +kubebuilder:validation:XValidation:rule="!has(self.monitor) || !has(self.monitor.networkPolicy) || self.monitor.networkPolicy || ((!has(self.clientsFrom) || size(self.clientsFrom) == 0) && (!has(self.gateway) || !has(self.gateway.from) || size(self.gateway.from) == 0) && (!has(self.leafnodes) || !has(self.leafnodes.from) || size(self.leafnodes.from) == 0) && (!has(self.websocket) || !has(self.websocket.from) || size(self.websocket.from) == 0) && (!has(self.mqtt) || !has(self.mqtt.from) || size(self.mqtt.from) == 0))",message="clientsFrom and a listener's from need the NetworkPolicy, so the ports would stay open; remove them or monitor.networkPolicy"
+// +kubebuilder:validation:XValidation:rule="!has(self.staticAuth) || !has(self.auth)",message="set at most one of auth and staticAuth"
 type NatsClusterSpec struct {
 	// version is the nats-server version and image tag, a semantic version of at least 2.15.0. An update can move up or
 	// down by one minor version and cannot change the major version. Changing it restarts the servers one at a time.
@@ -132,6 +134,11 @@ type NatsClusterSpec struct {
 	// +optional
 	Auth *Auth `json:"auth,omitempty"`
 
+	// staticAuth defines users and accounts with passwords, NKeys or a token from Secrets. Adding or removing it restarts
+	// the servers one at a time. Other changes, including those of its Secrets, are reloaded if there is a system user.
+	// +optional
+	StaticAuth *StaticAuth `json:"staticAuth,omitempty"`
+
 	// systemUser configures the system account users that the controller generates if auth is not set.
 	// +optional
 	SystemUser SystemUser `json:"systemUser,omitzero"`
@@ -157,8 +164,8 @@ type NatsClusterSpec struct {
 	// +optional
 	Gateway *Gateway `json:"gateway,omitempty"`
 
-	// leafnodes accepts leaf nodes on port 7422 of the Service NAME-leafnodes. It requires auth. Changing it restarts
-	// the servers one at a time.
+	// leafnodes accepts leaf nodes on port 7422 of the Service NAME-leafnodes. It requires auth or staticAuth.
+	// Changing it restarts the servers one at a time.
 	// +optional
 	Leafnodes *AdvertisedListener `json:"leafnodes,omitempty"`
 

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
@@ -92,17 +93,19 @@ func (rc *reconciliation) converge(
 	if out.Stops() {
 		return certs, out
 	}
-	spec, out := rc.resolve(ctx, snap)
+	static, out := accounts.Run(ctx, rc.env, snap) // before the steps that can block, since it revokes access
+	if rc.report.Accounts = static; out.Stops() {
+		return certs, out
+	}
+	spec, out := rc.resolve(ctx, snap, static)
 	if out.Stops() {
 		return certs, out
 	}
 	if certs, out = certificates.Run(ctx, rc.env, snap); out.Stops() {
 		return certs, out
 	}
-	if spec.generatesUsers {
-		if spec.SystemUsers, out = rc.ensureSystemUsers(ctx, &certs); out.Stops() {
-			return certs, out
-		}
+	if spec.SystemUsers, out = rc.ensureSystemUsers(ctx, spec, &certs); out.Stops() {
+		return certs, out
 	}
 	rc.report.Waiting, rc.report.Rotations, spec.certs = certs.Waiting, certs.Rotations, certs
 	rendered, out := workload.Render(snap, spec.Input, certs)
@@ -124,9 +127,12 @@ func (rc *reconciliation) converge(
 
 // ensureSystemUsers adds a name conflict to certs, so that package workload reports all foreign objects together.
 func (rc *reconciliation) ensureSystemUsers(
-	ctx context.Context, certs *certificates.Result,
-) (render.SystemUsers, outcome.Outcome) {
-	users, err := systemuser.Ensure(ctx, rc.env, rc.cluster)
+	ctx context.Context, spec resolved, certs *certificates.Result,
+) (users render.SystemUsers, _ outcome.Outcome) {
+	err := spec.conflict
+	if err == nil && spec.generatesUsers {
+		users, err = systemuser.Ensure(ctx, rc.env, rc.cluster)
+	}
 	switch {
 	case len(apply.Foreign(err)) == 0:
 		return users, step.Fail(rc.cluster, err)
@@ -158,15 +164,20 @@ type resolved struct {
 	supercluster   workload.Supercluster
 	certs          certificates.Result
 	generatesUsers bool
+	// conflict is accounts.Result.Conflict.
+	conflict error
 }
 
 // resolve reads the references. It rejects an unsupported change before any object, even a certificate, is written.
-func (rc *reconciliation) resolve(ctx context.Context, snap observe.Snapshot) (spec resolved, out outcome.Outcome) {
+func (rc *reconciliation) resolve(
+	ctx context.Context, snap observe.Snapshot, static accounts.Result,
+) (spec resolved, out outcome.Outcome) {
+	spec.conflict = static.Conflict
 	connections := links.Observe(ctx, rc.env, snap)
 	rc.report.Links = connections
 	spec.Input = render.Input{
 		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter, StoreCheckImage: rc.StoreCheckImage,
-		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()),
+		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()), AccountsRevision: static.Revision,
 	}
 	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
 		return spec, out
@@ -202,6 +213,7 @@ func (rc *reconciliation) plan(snap observe.Snapshot, spec resolved, rendered re
 	in.CertificateMissing, in.Supercluster = len(spec.certs.Waiting) > 0, spec.supercluster
 	if blocker := cmp.Or(
 		storage.CheckLimits(rc.cluster.Spec, rendered.Limits, snap.Known(), snap.Settled),
+		accounts.CheckStranded(snap, rendered.JetStreamAccounts),
 		encryption.Check(rendered, snap.Known(), snap.Settled, in.NeverReady),
 	); blocker != nil {
 		return workload.Plan{Blocker: blocker}

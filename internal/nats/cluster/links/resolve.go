@@ -182,12 +182,15 @@ func (r Resolver) localAccount(
 	case (system || named) != (r.Trust != nil):
 		return "", block(v1beta1.ReasonUnsupportedSpec, "spec.leafRemotes: %s must set localAccountTrustRef or "+
 			"localSystemAccount if spec.auth is set, and neither otherwise.", spec.ConnectionRef.Name)
+	case spec.LocalAccount != "" && r.Cluster.Spec.StaticAuth == nil:
+		return "", block(v1beta1.ReasonUnsupportedSpec, "spec.leafRemotes: %s sets localAccount, which needs "+
+			"spec.staticAuth.", spec.ConnectionRef.Name)
 	case system:
 		return r.Trust.SystemAccount, nil
 	case named:
 		return r.account(ctx, spec.LocalAccountTrustRef, ofRemote, preloads)
 	}
-	return "", nil
+	return string(spec.LocalAccount), nil
 }
 
 // account returns the public key of a NatsAccountTrust and adds its JWT, if any, to preloads.

@@ -9,10 +9,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
+// MountsAccounts reports whether the server's Pod or template reads the file of spec.staticAuth.
+func (s Server) MountsAccounts() bool {
+	return s.Pod != nil && render.MountsAccounts(s.Pod.Spec) ||
+		s.StatefulSet != nil && render.MountsAccounts(s.StatefulSet.Spec.Template.Spec)
+}
+
 // hideConfigErrors replaces the output of a failed server that reads settings from a Secret, because nats-server quotes
 // the values that it rejects. It keeps a fatal log line, which the server writes only after accepting its settings.
 func hideConfigErrors(pod *corev1.Pod) *corev1.Pod {
-	if render.ExtraConfigKey(pod.Spec) == "" {
+	if !render.ReadsSecretConfig(pod.Spec) {
 		return pod
 	}
 	for _, status := range pod.Status.ContainerStatuses {

@@ -133,7 +133,7 @@ func findUncached(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluste
 	name := cluster.Name + "-"
 	for kind, names := range map[schema.GroupVersionKind][]string{
 		corev1.SchemeGroupVersion.WithKind("Secret"): append(generatedSecrets(cluster.Name),
-			render.ExtraSecretName(cluster.Name), render.LeafSecretName(cluster)),
+			render.ExtraSecretName(cluster.Name), render.LeafSecretName(cluster), render.AccountsSecretName(cluster.Name)),
 		render.CertificateKind: {
 			name + render.Client, name + render.Routes, name + render.Gateway, name + render.Leafnodes,
 			name + render.WebSocket, name + render.MQTT,

@@ -132,7 +132,7 @@ func (a Actor) requestReload(ctx context.Context, in Input, server string) error
 	if a.Reloader == nil || !answers {
 		return nil
 	}
-	err := withoutValues(a.Reloader(ctx, process.ID), in.Servers.Get(server))
+	err := WithoutValues(a.Reloader(ctx, process.ID), in.Servers.Get(server))
 	log.FromContext(ctx).V(1).Info("Sent reload request", "server", server, "error", err)
 	return err
 }
@@ -140,9 +140,9 @@ func (a Actor) requestReload(ctx context.Context, in Input, server string) error
 // restartOnly matches the part of a server's refusal that precedes the old and new values.
 var restartOnly = regexp.MustCompile(`config reload not supported for [\w ]+`)
 
-// withoutValues removes the settings that a refusal may quote, if the server reads any from a Secret.
-func withoutValues(err error, server observe.Server) error {
-	if !errors.Is(err, sysapi.ErrRefused) || server.Pod != nil && render.ExtraConfigKey(server.Pod.Spec) == "" {
+// WithoutValues removes the settings that a refusal may quote, if the server reads any from a Secret.
+func WithoutValues(err error, server observe.Server) error {
+	if !errors.Is(err, sysapi.ErrRefused) || server.Pod != nil && !render.ReadsSecretConfig(server.Pod.Spec) {
 		return err
 	}
 	return fmt.Errorf("%w: %s", sysapi.ErrRefused, cmp.Or(restartOnly.FindString(err.Error()), "see its log"))

@@ -19,7 +19,7 @@ func TestRefusalQuotesNoSecret(t *testing.T) {
 		"config reload not supported for JetStreamKey: old=canary, new=canary": "not supported for JetStreamKey",
 		`extra.conf:2:1: unknown field "canary"`:                               "see its log",
 	} {
-		err := withoutValues(fmt.Errorf("%w: %s", sysapi.ErrRefused, refusal), observe.Server{Pod: pod})
+		err := WithoutValues(fmt.Errorf("%w: %s", sysapi.ErrRefused, refusal), observe.Server{Pod: pod})
 		if !errors.Is(err, sysapi.ErrRefused) || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", refusal, err, want)
 		}

@@ -41,7 +41,7 @@ func Decide(in Input, now time.Time) Plan {
 func (in Input) canRenewEarly(server observe.Server, routeAuthorities string) bool {
 	process, answers := in.Processes[server.Name]
 	if !in.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil ||
-		!safeToReload(server, process) ||
+		!SafeToReload(server, process) ||
 		routeAuthorities != server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] {
 		return false
 	}
@@ -51,8 +51,8 @@ func (in Input) canRenewEarly(server observe.Server, routeAuthorities string) bo
 	})
 }
 
-// safeToReload reports whether the process runs its ConfigMap, or was already meant to reload it.
-func safeToReload(server observe.Server, process settled.ServerFacts) bool {
+// SafeToReload reports whether the process runs its ConfigMap, or was already meant to reload it.
+func SafeToReload(server observe.Server, process settled.ServerFacts) bool {
 	state := applyStateOf(server)
 	return hasLoaded(server, process, server.ConfigMap) ||
 		state.apply == v1beta1.ApplyReload && state.revision != process.ConfigRevision
@@ -61,7 +61,7 @@ func safeToReload(server observe.Server, process settled.ServerFacts) bool {
 // hasLoaded reports whether the process runs config. Settings from a Secret are part of the reported digest, so only
 // the revision can be compared then.
 func hasLoaded(server observe.Server, process settled.ServerFacts, config *corev1.ConfigMap) bool {
-	if server.Pod != nil && render.ExtraConfigKey(server.Pod.Spec) != "" {
+	if server.Pod != nil && render.ReadsSecretConfig(server.Pod.Spec) {
 		return process.ConfigRevision == config.Annotations[v1beta1.AnnotationConfigRevision]
 	}
 	return process.ConfigDigest == Digest(config.Data[render.ConfigKey])
@@ -137,8 +137,11 @@ func (in Input) podReason(wanted render.Server, server observe.Server) string {
 	if from != to {
 		return fmt.Sprintf("version %s -> %s is restart-only", from, to)
 	}
-	if wanted.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser] !=
-		server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser] {
+	next, has := wanted.StatefulSet.Spec.Template.Annotations, server.StatefulSet.Spec.Template.Annotations
+	if next[v1beta1.AnnotationStaticAuth] != has[v1beta1.AnnotationStaticAuth] {
+		return "this change of staticAuth is restart-only"
+	}
+	if next[v1beta1.AnnotationSystemUser] != has[v1beta1.AnnotationSystemUser] {
 		return "the generated system user is restart-only"
 	}
 	return "the StatefulSet spec is restart-only"

@@ -33,7 +33,7 @@ type config struct {
 	TLS                 *tlsConfig        `json:"tls,omitempty"`
 	Cluster             *clusterConfig    `json:"cluster,omitempty"`
 	JetStream           *jetStreamConfig  `json:"jetstream,omitempty"`
-	// Operator is the NATS operator JWT. SystemAccount is a public key.
+	// Operator is the NATS operator JWT. SystemAccount is a public key, or the name of a static account.
 	Operator        string            `json:"operator,omitempty"`
 	SystemAccount   string            `json:"system_account,omitempty"`
 	Resolver        *resolverConfig   `json:"resolver,omitempty"`
@@ -81,6 +81,7 @@ func configFor(p plan, ordinal int) config {
 		PIDFile:             filePID,
 		LameDuckDuration:    "2m",
 		LameDuckGracePeriod: "10s",
+		SystemAccount:       p.systemAccount(),
 		ServerTags:          tags(p.cluster.Spec.ServerTags),
 	}
 	if size := p.cluster.Spec.MaxPayload; size != nil {
@@ -110,7 +111,7 @@ func configFor(p plan, ordinal int) config {
 		}
 	}
 	if p.trust != nil {
-		out.Operator, out.SystemAccount = p.trust.OperatorJWT, p.trust.SystemAccount
+		out.Operator = p.trust.OperatorJWT
 		out.Resolver = resolverFor(p.resolverKind())
 		if p.resolverKind() == v1beta1.ResolverFull && AccountSyncTime(p.cluster) > 0 {
 			out.Resolver.Interval = accountInterval.String()

@@ -77,6 +77,9 @@ func (p *plan) planSections(in Input) error {
 		}
 	}
 	p.planSystemUsers(in.SystemUsers, secret)
+	if err := p.planAccounts(in.AccountsRevision, secret); err != nil {
+		return err
+	}
 	if spec.ExtraConfig.SecretKeyRef.Name != "" || len(secret) > 0 || p.keys != (Keys{}) {
 		p.planSecretFile(secret)
 	}
@@ -104,7 +107,7 @@ func (p *plan) addSecretConfig(secret object, text []byte) error {
 // planSecretFile copies the secret settings to a Secret key that is named after its content. An edit therefore changes
 // the Pod template, and a server that restarts before its turn keeps the previous settings.
 func (p *plan) planSecretFile(secret object) {
-	file := fmt.Appendf(nil, "include %q\n", "../.."+dirConfig+"/"+ConfigKey)
+	file := fmt.Appendf(nil, "include %q\n", "../.."+p.baseFile())
 	for _, key := range slices.Sorted(maps.Keys(secret)) {
 		file = fmt.Appendf(file, "%q: %s", key, encodeJSON(secret[key]))
 	}
@@ -123,6 +126,14 @@ func (p *plan) planSecretFile(secret object) {
 func (p plan) configFile() string {
 	if p.extraKey != "" {
 		return dirExtra + "/" + fileExtra
+	}
+	return p.baseFile()
+}
+
+// baseFile returns the file that has or includes everything except the secret part of the extra configuration.
+func (p plan) baseFile() string {
+	if p.cluster.Spec.StaticAuth != nil {
+		return dirAccounts + "/" + AccountsKey
 	}
 	return dirConfig + "/" + ConfigKey
 }

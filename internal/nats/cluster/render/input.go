@@ -48,6 +48,8 @@ type Input struct {
 	Keys Keys
 	// SystemUsers must be set if Output.GeneratesUsers is true, or the revision is incomplete.
 	SystemUsers SystemUsers
+	// AccountsRevision identifies the content of the Secret AccountsSecretName.
+	AccountsRevision string
 }
 
 // Trust is a NATS operator and its system account.
@@ -104,6 +106,8 @@ type Output struct {
 	GeneratesUsers bool
 	// NoSystemUser explains how to provide the controller with a system user. It is "" if there is one.
 	NoSystemUser string
+	// JetStreamAccounts has the static accounts with JetStream. It is nil if they are unknown or come from JWTs.
+	JetStreamAccounts map[string]v1beta1.AccountJetStream
 }
 
 // Server returns the named server and whether it is planned.

@@ -29,7 +29,7 @@ type LeafRemote struct {
 	Certificate, PrivateKey []byte
 	// TLS requires TLS, and HandshakeFirst starts it before the hub's INFO message.
 	TLS, HandshakeFirst bool
-	// LocalAccount is a public key, or "" for the global account.
+	// LocalAccount is a public key or a static name, or "" for the global account.
 	LocalAccount string
 }
 

@@ -145,6 +145,10 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 			add(l.Name+"-tls", l.dir(), true, secretVolume(p.listenerTLS[l.Name], l.secretKeys()...))
 		}
 	}
+	if p.cluster.Spec.StaticAuth != nil {
+		add(volumeAccounts, dirAccounts, true,
+			secretVolume(&Certificate{SecretName: AccountsSecretName(p.cluster.Name)}, AccountsKey))
+	}
 	if p.extraKey != "" {
 		source := secretVolume(&Certificate{SecretName: ExtraSecretName(p.cluster.Name)}, p.extraKey)
 		source.Secret.Items[0].Path = fileExtra

@@ -47,6 +47,9 @@ type plan struct {
 	// generatesUsers and noSystemUser are those of Output. systemUser is the value of AnnotationSystemUser.
 	generatesUsers           bool
 	noSystemUser, systemUser string
+	// accounts is the value of AnnotationStaticAuth, and jetStreamAccounts is that of Output.
+	accounts          string
+	jetStreamAccounts map[string]v1beta1.AccountJetStream
 }
 
 // clustered reports whether there is more than one server. A single server must run standalone, because clustered
@@ -111,10 +114,11 @@ func Render(in Input) (Output, error) {
 		ListenerTLS: p.listenerTLS,
 		Optional:    append(listenerServices(p), p.secrets...),
 
-		KeyFingerprints: p.keys.Fingerprints(),
-		Authenticated:   p.trust != nil,
-		GeneratesUsers:  p.generatesUsers,
-		NoSystemUser:    p.noSystemUser,
+		KeyFingerprints:   p.keys.Fingerprints(),
+		Authenticated:     p.trust != nil,
+		GeneratesUsers:    p.generatesUsers,
+		NoSystemUser:      p.noSystemUser,
+		JetStreamAccounts: p.jetStreamAccounts,
 	}, nil
 }
 

@@ -81,6 +81,9 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	if key := p.keys.Fingerprints().Current; key != "" {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationEncryptionKey, key)
 	}
+	if p.accounts != "" {
+		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationStaticAuth, p.accounts)
+	}
 	if p.systemUser != "" { // a server that lacks the user cannot be asked to reload it
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationSystemUser, p.systemUser)
 	}
@@ -119,8 +122,8 @@ func pvcTemplate(p plan, server string) corev1.PersistentVolumeClaim {
 	if !p.clustered() {
 		own[v1beta1.AnnotationStandalone] = "true"
 	}
-	if p.trust != nil {
-		own[v1beta1.AnnotationSystemAccount] = p.trust.SystemAccount
+	if account := p.systemAccount(); account != "" {
+		own[v1beta1.AnnotationSystemAccount] = account
 	}
 	return corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{

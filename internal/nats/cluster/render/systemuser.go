@@ -43,14 +43,16 @@ func NoSystemUser(spec v1beta1.NatsClusterSpec) string {
 	case spec.Auth != nil && spec.Auth.SystemCredentials == nil:
 		return "create a user in the system account, store its credentials file in a Secret, and name that in " +
 			"spec.auth.systemCredentials"
+	case spec.StaticAuth != nil && spec.StaticAuth.TokenSecretRef.Name != "":
+		return "nats-server accepts none beside a token, so replace spec.staticAuth.tokenSecretRef with spec.staticAuth.users"
 	case spec.Auth == nil && !defaultTrue(spec.SystemUser.Enabled):
 		return "set spec.systemUser.enabled to true"
 	}
 	return ""
 }
 
-// entries returns the users for the configuration of the system account.
-func (u SystemUsers) entries() []any {
+// Entries returns the users for the configuration of the system account.
+func (u SystemUsers) Entries() []any {
 	entry := func(key string, preset authv1beta1.UserPreset) any {
 		publish, subscribe := claims.Subjects(preset)
 		return object{
@@ -70,21 +72,23 @@ func (p *plan) planSystemUsers(users SystemUsers, secret object) {
 		return
 	}
 	if setting := conflictingSetting(p.sections, secret); setting != "" {
-		p.noSystemUser = "the controller cannot add one beside " + setting + " in spec.extraConfig, so configure " +
-			"users with passwords or NKeys instead"
+		p.noSystemUser = "the controller cannot add one beside " + setting + " in spec.extraConfig, so use " +
+			"spec.staticAuth instead"
 		return
 	}
 	if p.generatesUsers = true; users.Controller == "" {
 		return
 	}
-	p.systemUser = users.Controller
+	if p.systemUser = users.Controller; p.cluster.Spec.StaticAuth != nil {
+		return // they are in the file of package accounts
+	}
 	file := p.sections
 	if secret["accounts"] != nil {
 		file = secret
 	}
 	account := child(child(file, "accounts"), DefaultSystemAccount)
 	existing, _ := account["users"].([]any)
-	account["users"] = append(existing, users.entries()...)
+	account["users"] = append(existing, users.Entries()...)
 }
 
 // child returns the object under key, which it creates if necessary.

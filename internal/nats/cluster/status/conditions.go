@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -112,6 +113,14 @@ func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Co
 			"Waiting for %s to reload the configuration. No action is needed. "+
 				"The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
 			msgfmt.Names(pending)))
+	}
+	if pending := r.Accounts.Pending; len(pending) > 0 {
+		return is(metav1.ConditionTrue, v1beta1.ReasonReloadPending, fmt.Sprintf(
+			"Waiting for %s to reload spec.staticAuth. The kubelet can take two minutes to update the file. If this lasts, "+
+				"let the controller reach the client port, or run: %s", msgfmt.Names(pending), accounts.RestartCommand(r.Cluster)))
+	}
+	if problem := r.Accounts.Problem; problem != nil {
+		return is(metav1.ConditionFalse, problem.Reason, problem.Message)
 	}
 	if refused := r.Expansion.Refused; len(refused) > 0 {
 		return is(metav1.ConditionFalse, v1beta1.ReasonExpansionBlocked, fmt.Sprintf(

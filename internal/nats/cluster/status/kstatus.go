@@ -17,7 +17,8 @@ func kstatusConditions(progress metav1.Condition) []metav1.Condition {
 	case v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonGatewayWithoutTLS, v1beta1.ReasonOwnMetaGroup,
 		v1beta1.ReasonTrustInvalid, v1beta1.ReasonAccountTrustInvalid, v1beta1.ReasonLeafRemoteInvalid,
 		v1beta1.ReasonScaleDownBlocked, v1beta1.ReasonReplacementBlocked, v1beta1.ReasonExpansionBlocked,
-		v1beta1.ReasonLimitBelowUsage, v1beta1.ReasonEncryptionKeyChanged:
+		v1beta1.ReasonLimitBelowUsage, v1beta1.ReasonEncryptionKeyChanged, v1beta1.ReasonAccountInUse,
+		v1beta1.ReasonAccountsNotLoaded:
 		kind = v1beta1.ConditionStalled
 	}
 	return []metav1.Condition{condition(kind, metav1.ConditionTrue, progress.Reason, progress.Message)}

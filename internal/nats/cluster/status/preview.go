@@ -67,6 +67,10 @@ func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
 
 func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed", r.Reload.Pending()...)
+	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
+	if problem := r.Accounts.Problem; problem != nil {
+		steps.Note(preview.Unknown, problem.Message)
+	}
 	if len(r.Restarts) == 0 {
 		return steps
 	}

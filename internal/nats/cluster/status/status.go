@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
@@ -55,6 +56,8 @@ type Report struct {
 	Settled settled.Verdict
 	// Reload lists the update that each server needs.
 	Reload reload.Plan
+	// Accounts is the state of spec.staticAuth.
+	Accounts accounts.Result
 	// Rollout is the rollout plan. It is nil if the reconcile stopped earlier, which preserves status.rollout.
 	Rollout *rollout.Plan
 	// Removal is the plan for a scale-down or replacement. nil preserves status.removals.
@@ -313,6 +316,7 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 	case r.busy(rolling, now):
 		return step.WhenBusy
 	case r.Removal != nil, rolling, !r.Settled.Settled, len(r.Settled.MissingRoutes("")) > 0, r.Blocker != nil,
+		r.Accounts.Problem != nil,
 		r.Deletion.Reason != "", len(r.Expansion.Refused)+len(r.Cluster.Status.LeftoverPVCs) > 0, linksDown(r.Cluster):
 		return step.WhenUnsettled
 	}
@@ -323,7 +327,7 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 func (r Report) busy(rolling bool, now time.Time) bool {
 	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
 	switch {
-	case r.Withdrawal.Open != "":
+	case r.Withdrawal.Open != "", len(r.Accounts.Pending) > 0:
 		return true
 	case r.Removal != nil:
 		active := removal.Active(r.Removal.Journal)

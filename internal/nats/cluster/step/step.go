@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -62,6 +63,19 @@ func (e Env) Apply(ctx context.Context, cluster *v1beta1.NatsCluster, object cli
 		e.Events.Action(cluster, object, "ObjectApplied", "Apply", "Applied "+kind+" "+object.GetName())
 	}
 	return err
+}
+
+// Claim takes back a live Secret of the cluster, and returns an *apply.ForeignError if it belongs to something else. A
+// dry run only checks that.
+func (e Env) Claim(ctx context.Context, cluster *v1beta1.NatsCluster, live *corev1.Secret) (err error) {
+	owned := observe.Owns(e.Applier.OwnerID, cluster, live)
+	if !e.DryRun {
+		owned, err = e.Applier.Reclaim(ctx, cluster, live)
+	}
+	if owned || err != nil {
+		return err
+	}
+	return apply.ForeignErrors("Secret", cluster.Namespace, []string{live.Name})
 }
 
 // Delete deletes an object of the cluster unless it has changed since it was read, and emits an event.

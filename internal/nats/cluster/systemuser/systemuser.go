@@ -24,7 +24,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -46,15 +45,8 @@ func ensure(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, nam
 	case err != nil:
 		return "", fmt.Errorf("reading Secret %s: %w", name, err)
 	}
-	owned := observe.Owns(env.Applier.OwnerID, cluster, live)
-	if !env.DryRun {
-		var err error
-		if owned, err = env.Applier.Reclaim(ctx, cluster, live); err != nil {
-			return "", err
-		}
-	}
-	if !owned {
-		return "", apply.ForeignErrors("Secret", cluster.Namespace, []string{name})
+	if err := env.Claim(ctx, cluster, live); err != nil {
+		return "", err
 	}
 	if key := sysapi.PublicKey(live.Data[render.KeySeed]); key != "" {
 		return key, nil

@@ -281,20 +281,21 @@ func TestDecide(t *testing.T) {
 			blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
 					"delete every stream. "+
-					"Reference a NatsOperatorTrust with that account in spec.auth. "+wayOut),
+					"Name that account in spec.staticAuth, or reference a NatsOperatorTrust with it in spec.auth. "+wayOut),
 		},
 		"PVC has a system account but the spec has none": {
 			withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),
 			blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
 					"delete every stream. "+
-					"Reference a NatsOperatorTrust with that account in spec.auth. "+wayOut),
+					"Name that account in spec.staticAuth, or reference a NatsOperatorTrust with it in spec.auth. "+wayOut),
 		},
 		"PVC without an account annotation": {
 			withAccount("A", newInput(2, true, server(0, bare, withPVC(nil, false)))), blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account "+
 					"would delete every stream. "+
-					"Remove spec.auth if the data was written without it. If the account is correct, run: "+
+					"Remove spec.auth or the static systemAccount if the data was written without it. "+
+					"If the account is correct, run: "+
 					"kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A"),
 		},
 		"terminating PVC of another account": {

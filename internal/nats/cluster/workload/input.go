@@ -173,7 +173,7 @@ type modeConfig struct {
 	JetStream *json.RawMessage `json:"jetstream"`
 	Cluster   *json.RawMessage `json:"cluster"`
 	Gateway   *gatewayConfig   `json:"gateway"`
-	// SystemAccount is empty without spec.auth.
+	// SystemAccount is empty for the default system account.
 	SystemAccount string `json:"system_account"`
 }
 

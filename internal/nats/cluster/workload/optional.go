@@ -39,6 +39,9 @@ func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Resu
 	for _, object := range rendered.Optional {
 		errs = append(errs, i.add(ctx, object))
 	}
+	if i.Cluster.Spec.StaticAuth != nil || slices.ContainsFunc(i.Servers, observe.Server.MountsAccounts) {
+		i.Entries = append(i.Entries, "Secret/"+render.AccountsSecretName(i.Cluster.Name)) // package accounts writes it
+	}
 	err := errors.Join(errs...)
 	if err == nil {
 		err = i.prune(ctx)

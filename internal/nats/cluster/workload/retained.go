@@ -71,16 +71,17 @@ func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
 			unmarked, namespace = append(unmarked, pvc.Name), pvc.Namespace
 		default:
 			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s was written under system "+
-				"account %s, and a different account would delete every stream. Reference a NatsOperatorTrust with that "+
-				"account in spec.auth. %s", pvc.Name, pvc.Annotations[key], startEmpty)}
+				"account %s, and a different account would delete every stream. Name that account in spec.staticAuth, or "+
+				"reference a NatsOperatorTrust with it in spec.auth. %s", pvc.Name, pvc.Annotations[key], startEmpty)}
 		}
 	}
 	if len(unmarked) == 0 {
 		return nil
 	}
 	return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s is not marked as written under system "+
-		"account %s, and a different account would delete every stream. Remove spec.auth if the data was written "+
-		"without it. If the account is correct, run: kubectl annotate pvc %s -n %s %s=%s",
+		"account %s, and a different account would delete every stream. Remove spec.auth or the static "+
+		"systemAccount if the data was written without it. If the account is correct, run: "+
+		"kubectl annotate pvc %s -n %s %s=%s",
 		unmarked[0], wants, strings.Join(unmarked, " "), namespace, key, wants)}
 }
 

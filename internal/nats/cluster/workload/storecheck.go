@@ -3,6 +3,8 @@ package workload
 import (
 	"fmt"
 
+	"github.com/nats-io/nkeys"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -45,7 +47,9 @@ func checkRefusedStores(in Input, servers observe.Servers) *Blocker {
 		}
 		advice := "Restore that account's seeds, or reference a NatsOperatorTrust with it in spec.auth."
 		if found.SystemAccount == storecheck.DefaultAccount {
-			advice = "Remove spec.auth."
+			advice = "Remove spec.auth. Do not set spec.staticAuth.systemAccount."
+		} else if !nkeys.IsValidPublicAccountKey(found.SystemAccount) {
+			advice = "Set spec.staticAuth.systemAccount to that name."
 		}
 		return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("The volume of %s was written under system account "+
 			"%s, and a different account would delete every stream. %s %s",

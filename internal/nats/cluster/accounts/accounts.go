@@ -1,0 +1,172 @@
+// Package accounts applies spec.staticAuth. It writes the users and accounts to one file in the Secret NAME-accounts,
+// which every server mounts, and reloads the servers until each reports the file's revision.
+//
+// The file is not part of the configuration revision. A changed password therefore takes effect while a rollout is
+// paused or the rest of the spec is blocked. Its own revision is random, because servers publish it on their monitoring
+// port and a hash would allow guessing the passwords.
+//
+// An edit that would leave streams without their account is blocked. A stream that is created between that check and
+// the reload keeps its files, and is served again once the account is restored.
+//
+// # Safety
+//
+// Crash: the Secret is the only write, and reload requests are idempotent.
+//
+// Stale cache or two leaders: Secrets are read from the API server, and the write has a resourceVersion precondition.
+package accounts
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/systemuser"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+)
+
+// Keys of the Secret besides render.AccountsKey. No server mounts them.
+const (
+	keyRevision = "revision"
+	// keyJetStream holds the file's JetStream accounts, which shows whether an edit takes anything from them.
+	keyJetStream = "jetstream.json"
+)
+
+// Result is the state of spec.staticAuth on the servers.
+type Result struct {
+	// Revision identifies the content of the file.
+	Revision string
+	// Pending lists the servers that have yet to reload it.
+	Pending []string
+	// Problem explains why a part of spec.staticAuth has no effect, or is nil. It does not block other changes.
+	Problem *workload.Blocker
+	// Conflict is the error for Secrets that belong to something else. Nothing was written then.
+	Conflict error
+}
+
+// Run writes the file unless that is unsafe, and reloads the servers that do not have it.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+	cluster := snap.Cluster
+	if blocker := checkSystemAccount(env.Applier, snap); blocker != nil || cluster.Spec.StaticAuth == nil {
+		return Result{}, blocker.Outcome()
+	}
+	if _, known := snap.Servers.Get(); !known {
+		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
+	}
+	if err := validate(cluster.Spec); err != nil {
+		return Result{}, step.Block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: "+err.Error()+".")
+	}
+	file, live, err := read(ctx, env, cluster)
+	if len(apply.Foreign(err)) > 0 && !env.DryRun {
+		return Result{Conflict: err}, outcome.Continue()
+	} else if err != nil {
+		return Result{}, step.Fail(cluster, err)
+	}
+	return update(ctx, env, snap, file, live)
+}
+
+// read returns the content for the file, and the present Secret, which has no name if it does not exist.
+func read(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, *corev1.Secret, error) {
+	f, live, name := file{spec: cluster.Spec}, &corev1.Secret{}, render.AccountsSecretName(cluster.Name)
+	err := env.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live)
+	if err == nil {
+		err = env.Claim(ctx, cluster, live)
+	}
+	var errUsers, errLogins error
+	if render.NoSystemUser(cluster.Spec) == "" {
+		f.system, errUsers = systemuser.Ensure(ctx, env, cluster)
+	}
+	f.logins, errLogins = readLogins(ctx, env.Live, cluster)
+	return f, live, errors.Join(client.IgnoreNotFound(err), errUsers, errLogins)
+}
+
+func update(
+	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
+) (Result, outcome.Outcome) {
+	inUse := slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
+	result := Result{Revision: string(live.Data[keyRevision])}
+	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
+		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
+		// leaving the token out would admit everyone.
+		if !inUse || f.hasToken() {
+			return result, step.Block(v1beta1.ReasonUserSecretNotReady, missing+". Correct the Secret or spec.staticAuth.")
+		}
+		result.Problem = &workload.Blocker{
+			Reason:  v1beta1.ReasonUserSecretNotReady,
+			Message: missing + ". The servers refuse such a user until you correct the Secret or spec.staticAuth.",
+		}
+	}
+	if blocker := checkEdit(snap, live.Data[keyJetStream], inUse); blocker != nil {
+		return result, blocker.Outcome()
+	}
+	if result.Revision == "" || !bytes.Equal(live.Data[render.AccountsKey], f.encode(result.Revision)) {
+		result.Revision = rand.Text()
+		if err := write(ctx, env, snap.Cluster, f, result.Revision, live); err != nil {
+			return result, step.Fail(snap.Cluster, err)
+		}
+	}
+	result.reload(ctx, env, snap)
+	return result, outcome.Continue()
+}
+
+func write(
+	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, f file, revision string, live *corev1.Secret,
+) error {
+	if env.DryRun {
+		return nil
+	}
+	record, _ := json.Marshal(render.JetStreamAccounts(cluster.Spec)) // numbers and quantities
+	secret := render.Secret(cluster, render.AccountsSecretName(cluster.Name), map[string][]byte{
+		render.AccountsKey: f.encode(revision), keyRevision: []byte(revision), keyJetStream: record,
+	})
+	if err := env.Applier.ApplyAt(ctx, cluster, secret, apply.At(live)); err != nil {
+		return err
+	}
+	env.Events.Action(cluster, secret, "AccountsUpdated", "Apply", "Wrote the users and accounts to Secret "+secret.Name)
+	return nil
+}
+
+// reload sends a request to each server with an older file. A server without a system user is left to the rollout, and
+// one that does not respond reads the file when it starts.
+func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot) {
+	reloader := env.NATS.Reloader(len(snap.Known()))
+	for _, server := range snap.Known() {
+		process, answers := snap.Settled.Servers[server.Name]
+		if !answers || process.AccountsRevision == r.Revision || render.SystemUserOf(server.Pod) == "" ||
+			!render.MountsAccounts(server.Pod.Spec) {
+			continue
+		}
+		var err error
+		if !env.DryRun && server.ConfigMap != nil && reload.SafeToReload(server, process) {
+			err = reloader(ctx, process.ID)
+		}
+		if !errors.Is(err, sysapi.ErrRefused) {
+			r.Pending = append(r.Pending, server.Name)
+			continue
+		}
+		r.Problem = &workload.Blocker{Reason: v1beta1.ReasonAccountsNotLoaded, Message: fmt.Sprintf(
+			"%s keeps its previous users and accounts: %v. If its log names an error in them, revert the edit before a "+
+				"server restarts. Otherwise run: %s", server.Name, reload.WithoutValues(err, server), RestartCommand(snap.Cluster))}
+	}
+}
+
+// RestartCommand returns the command that applies the file without a reload.
+func RestartCommand(cluster *v1beta1.NatsCluster) string {
+	return fmt.Sprintf("kubectl rollout restart statefulset -l %s=%s -n %s",
+		v1beta1.LabelCluster, cluster.Name, cluster.Namespace)
+}

@@ -1,0 +1,136 @@
+package accounts
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nkeys"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+func specOf(t *testing.T, auth string) v1beta1.NatsClusterSpec {
+	t.Helper()
+	var spec v1beta1.NatsClusterSpec
+	text := "{replicas: 1, jetstream: {limits: {maxFileStore: 1Ki}}, staticAuth: {" + auth + "}}"
+	if err := yaml.UnmarshalStrict([]byte(text), &spec); err != nil {
+		t.Fatal(err)
+	}
+	return spec
+}
+
+func expect(t *testing.T, name, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("%s: got %q, want %q", name, got, want)
+	}
+}
+
+func TestValidate(t *testing.T) {
+	const (
+		a       = `{name: A, exports: [{type: Stream, subject: "x.*", importers: [B]}]`
+		fromA   = `{account: A, type: Stream, subject: x.1}`
+		service = `{name: %s, exports: [{type: Service, subject: s}], imports: [{account: %s, type: Service, subject: s}]}`
+	)
+	importing := func(imports string) string { return a + `}, {name: B, imports: [` + imports + `]}` }
+	for accounts, want := range map[string]string{
+		importing(fromA): "",
+		importing(`{account: A, type: Stream, subject: "x.*", localSubject: "a.*.b"}`): "",
+		importing(`{account: A, type: Stream, subject: "x.*", localSubject: a}`):       "wildcards",
+		importing(`{account: A, type: Stream, subject: "x.*", localSubject: "*.$2"}`):  "wildcards",
+		importing(`{account: A, type: Stream, subject: "x.>"}`):                        "no such Stream export",
+		importing(`{account: A, type: Service, subject: x.1}`):                         "no such Service export",
+		importing(fromA + "," + fromA):                                                 "twice",
+		a + `}, {name: B}, {name: C, imports: [` + fromA + `]}`:                        "no such",
+		a + `}`: "undefined account B",
+		fmt.Sprintf(service+","+service, "A", "B", "B", "A"):                                 "cycle",
+		`{name: A, exports: [{type: Stream, subject: "*.a"}, {type: Stream, subject: a.>}]}`: "overlapping",
+		`{name: A, users: [{name: u}]}, {name: B, users: [{name: u}]}`:                       "two accounts",
+		`{name: A, users: [{name: u, anonymous: true}, {name: v, anonymous: true}]}`:         "both anonymous",
+		`{name: $SYS, jetstream: {}}`:                                                        "system account",
+		`{name: A, jetstream: {maxFileStore: -1}}`:                                           "storage limit",
+	} {
+		got := ""
+		if err := validate(specOf(t, "accounts: ["+accounts+"]")); err != nil {
+			got = err.Error()
+		}
+		expect(t, accounts, got, want)
+	}
+}
+
+func TestLogins(t *testing.T) {
+	pair, _ := nkeys.CreateUser()
+	seed, _ := pair.Seed()
+	key, _ := pair.PublicKey()
+	got := loginsOf(specOf(t, `users: [
+		{name: a, nkeySecretRef: {name: s, key: seed}}, {name: b, nkeySecretRef: {name: s, key: key}},
+		{name: c, nkeySecretRef: {name: s, key: word}}, {name: d, passwordSecretRef: {name: s, key: word}},
+		{name: e, passwordSecretRef: {name: s, key: blank}}]`).StaticAuth, map[string]map[string][]byte{
+		"s": {"seed": seed, "key": []byte(key), "word": []byte("hunter2\n"), "blank": []byte("\n")},
+	})
+	expect(t, "logins", fmt.Sprint(got.byUser), "map[a:"+key+" b: c: d:hunter2 e:]")
+	expect(t, "problems", strings.Join(got.problems, "; "), "Key key of Secret s, for user b, is the NKey of another "+
+		"user; Key word of Secret s, for user c, is not a user's public NKey or seed; Key blank of Secret s, for user e")
+}
+
+func TestCheckEdit(t *testing.T) {
+	const (
+		same  = `{name: A, jetstream: {}}, {name: B, jetstream: {}}`
+		onlyA = `{name: A, jetstream: {}}`
+	)
+	silent := func(s *observe.Snapshot) { s.Settled.Servers = nil }
+	stuck := func(s *observe.Snapshot) {
+		silent(s)
+		s.Known()[0].Pod, s.Known()[0].Cause = nil, "refused"
+	}
+	for name, c := range map[string]struct {
+		accounts string
+		change   func(*observe.Snapshot)
+		want     string
+	}{
+		"unchanged":             {same, nil, ""},
+		"empty account removed": {onlyA, nil, ""},
+		"renamed":               {`{name: C, jetstream: {}}`, nil, "unreachable: A/S"},
+		"JetStream removed":     {`{name: A}`, nil, "unreachable: A/S"},
+		"limit that fits":       {`{name: A, jetstream: {maxFileStore: 512, maxMemoryStore: 0}}`, nil, ""},
+		"limit too low":         {`{name: A, jetstream: {maxFileStore: 511}}`, nil, "512 is reserved for A/S"},
+		"too few consumers":     {`{name: A, jetstream: {maxConsumers: 1}}`, nil, "A/S has or allows 2"},
+		"more than the server":  {onlyA + `, {name: B, jetstream: {maxFileStore: 513}}`, nil, "would not start"},
+		"silent, no loss":       {same + `, {name: C}`, silent, ""},
+		"silent, removed":       {onlyA, silent, "does not respond"},
+		"silent, lower limit":   {onlyA + `, {name: B, jetstream: {maxConsumers: 9}}`, silent, "does not respond"},
+		"stuck, empty account":  {onlyA, stuck, ""},
+		"stuck, last seen":      {`{name: B, jetstream: {}}`, stuck, "unreachable: A/S"},
+	} {
+		cluster := &v1beta1.NatsCluster{Spec: specOf(t, "accounts: ["+c.accounts+"]")}
+		cluster.Name, cluster.Status.NeverReady = "q", new(false)
+		cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "q-0", UnreplicatedStreams: []string{"A/S"}}}
+		pod := &corev1.Pod{Status: corev1.PodStatus{
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+			ContainerStatuses: []corev1.ContainerStatus{
+				{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+			},
+		}}
+		snap := observe.Snapshot{
+			Cluster: cluster, Servers: fact.Known(observe.Servers{{Name: "q-0", StatefulSet: &appsv1.StatefulSet{}, Pod: pod}}),
+			Settled: settled.Verdict{Servers: map[string]settled.ServerFacts{
+				"q-0": {Streams: []settled.StoredStream{{Account: "A", Name: "S", Reserved: 512, Consumers: 2}}},
+			}},
+		}
+		if c.change != nil {
+			c.change(&snap)
+		}
+		got := ""
+		if blocker := checkEdit(snap, []byte(`{"A": {}, "B": {}}`), true); blocker != nil {
+			got = blocker.Message
+		}
+		expect(t, name, got, c.want)
+	}
+}

@@ -1,0 +1,223 @@
+package accounts
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// limits maps each account that has JetStream to its limits.
+type limits = map[string]v1beta1.AccountJetStream
+
+func block(reason, format string, args ...any) *workload.Blocker {
+	return &workload.Blocker{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// checkSystemAccount blocks renaming the system account of existing servers, which would delete their streams. Only a
+// recreated NatsCluster gets that past the CRD.
+func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) *workload.Blocker {
+	if snap.Cluster.Spec.Auth != nil || snap.NeverReady() {
+		return nil
+	}
+	for _, server := range snap.Known().Existing() {
+		var config struct {
+			Operator      string `json:"operator"`
+			SystemAccount string `json:"system_account"`
+		}
+		if server.ConfigMap == nil || server.Edited(applier) ||
+			json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) != nil {
+			continue
+		}
+		has, wants := cmp.Or(config.SystemAccount, render.DefaultSystemAccount), render.StaticSystemAccount(snap.Cluster.Spec)
+		toggled := config.Operator != "" && wants == render.DefaultSystemAccount // package workload reports that
+		if has != wants && !toggled {
+			return block(v1beta1.ReasonUnsupportedSpec, "The system account would be %s, but %s runs with %s, and a change "+
+				"would delete every stream. Delete the NatsCluster with --cascade=orphan, which keeps the servers running, and "+
+				"apply it with the previous spec.auth or spec.staticAuth.systemAccount.", wants, server.Name, has)
+		}
+	}
+	return nil
+}
+
+// checkEdit blocks a file that the servers' streams do not fit. record is the value of keyJetStream, and inUse is true
+// if a server mounts the file.
+func checkEdit(snap observe.Snapshot, record []byte, inUse bool) *workload.Blocker {
+	spec := snap.Cluster.Spec
+	if spec.JetStream == nil {
+		return nil
+	}
+	wanted, streams := render.JetStreamAccounts(spec), streamsOf(snap)
+	if blocker := cmp.Or(
+		CheckStranded(snap, wanted), checkLimits(wanted, streams), checkStandalone(snap, wanted, streams),
+	); blocker != nil {
+		return blocker
+	}
+	var previous limits
+	_ = json.Unmarshal(record, &previous) // a lost file is restored without waiting, since no server can start without it
+	if inUse && !shrinks(previous, wanted) || snap.NeverReady() {
+		return nil
+	}
+	for _, server := range snap.Known().Existing() {
+		_, answers := snap.Settled.Servers[server.Name]
+		if (!answers || server.WithoutSidecars().NotServing() != "") && !server.Stuck() {
+			return block(v1beta1.ReasonAccountInUse, "spec.staticAuth may take JetStream from streams of %s, which is not "+
+				"ready or does not respond. The change applies once that server has reported its streams. To cancel, revert it.",
+				server.Name)
+		}
+	}
+	return nil
+}
+
+// shrinks reports whether an account loses JetStream or has a lower limit.
+func shrinks(previous, wanted limits) bool {
+	lower := func(from, to int64) bool { return to != unlimited && (from == unlimited || to < from) }
+	for name, from := range previous {
+		to, kept := wanted[name]
+		if !kept || lower(bytesOf(from.MaxMemoryStore), bytesOf(to.MaxMemoryStore)) ||
+			lower(bytesOf(from.MaxFileStore), bytesOf(to.MaxFileStore)) ||
+			lower(int64(cmp.Or(from.MaxConsumers, unlimited)), int64(cmp.Or(to.MaxConsumers, unlimited))) {
+			return true
+		}
+	}
+	return false
+}
+
+// streamsOf returns the streams by account/stream. For a server that cannot start, it has the names from the status.
+func streamsOf(snap observe.Snapshot) map[string]settled.StoredStream {
+	found := map[string]settled.StoredStream{}
+	for _, server := range snap.Known().Existing() {
+		process, answers := snap.Settled.Servers[server.Name]
+		for _, stream := range process.Streams {
+			name := stream.Account + "/" + stream.Name
+			stream.Consumers = max(stream.Consumers, found[name].Consumers)
+			found[name] = stream
+		}
+		if answers || !server.Stuck() {
+			continue
+		}
+		for _, name := range observe.LastSeen(snap.Cluster, server.Name).UnreplicatedStreams {
+			if account, stream, whole := strings.Cut(name, "/"); whole {
+				found[name] = cmp.Or(found[name], settled.StoredStream{Account: account, Name: stream})
+			}
+		}
+	}
+	return found
+}
+
+// CheckStranded blocks a configuration without JetStream for an account that has streams. It checks nothing if wanted
+// is nil.
+func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetStream) *workload.Blocker {
+	if wanted == nil {
+		return nil
+	}
+	var stranded []string
+	advice := "Keep their account with jetstream enabled"
+	for name, stream := range streamsOf(snap) {
+		if _, kept := wanted[stream.Account]; kept {
+			continue
+		}
+		if stranded = append(stranded, name); stream.Account == render.GlobalAccount {
+			advice = "Account $G has JetStream only if there is no other account. Use spec.staticAuth.users instead"
+		}
+	}
+	if len(stranded) == 0 {
+		return nil
+	}
+	slices.Sort(stranded)
+	return block(v1beta1.ReasonAccountInUse, "The change would make these streams unreachable: %s. %s, or back them "+
+		"up and delete them first.", msgfmt.Within(stranded, maxStreamListBytes), advice)
+}
+
+// maxStreamListBytes keeps a message within the limit of a condition.
+const maxStreamListBytes = 600
+
+// reserved returns the bytes that an account's memory or file streams reserve, and those streams.
+func reserved(streams map[string]settled.StoredStream, account string, memory bool) (total int64, names []string) {
+	for name, stream := range streams {
+		if stream.Account == account && stream.Memory == memory && stream.Reserved > 0 {
+			total, names = min(total+stream.Reserved, settled.MaxReserved), append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return total, names
+}
+
+// stores describes the memory and the file store.
+var stores = []struct {
+	field     string
+	memory    bool
+	ofAccount func(v1beta1.AccountJetStream) *resource.Quantity
+}{
+	{"maxMemoryStore", true, func(js v1beta1.AccountJetStream) *resource.Quantity { return js.MaxMemoryStore }},
+	{"maxFileStore", false, func(js v1beta1.AccountJetStream) *resource.Quantity { return js.MaxFileStore }},
+}
+
+func size(bytes int64) *resource.Quantity { return resource.NewQuantity(bytes, resource.BinarySI) }
+
+// checkLimits blocks limits with which a restarted server would not load a stream or consumer.
+func checkLimits(wanted limits, streams map[string]settled.StoredStream) *workload.Blocker {
+	for _, account := range slices.Sorted(maps.Keys(wanted)) {
+		for _, store := range stores {
+			limit := store.ofAccount(wanted[account])
+			if limit == nil {
+				continue
+			}
+			if total, names := reserved(streams, account, store.memory); total > limit.Value() {
+				return block(v1beta1.ReasonLimitBelowUsage, "%s of account %s would be %s, but %s is reserved for %s. "+
+					"Raise the limit, or lower the max_bytes of those streams.",
+					store.field, account, limit, size(total), msgfmt.Within(names, maxStreamListBytes))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(streams)) {
+		stream := streams[name]
+		if limit := int(wanted[stream.Account].MaxConsumers); limit > 0 && stream.Consumers > limit {
+			return block(v1beta1.ReasonLimitBelowUsage, "maxConsumers of account %s would be %d, but stream %s has or "+
+				"allows %d. Raise the limit, or change that stream.", stream.Account, limit, name, stream.Consumers)
+		}
+	}
+	return nil
+}
+
+// checkStandalone blocks account limits that a single server cannot reserve, because it would not start.
+func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]settled.StoredStream) *workload.Blocker {
+	if snap.Cluster.Spec.Replicas > 1 {
+		return nil
+	}
+	planned := render.EffectiveLimits(snap.Cluster.Spec)
+	process := snap.Settled.Servers[render.ServerName(snap.Cluster.Name, 0)]
+	for _, store := range stores {
+		available := cmp.Or(planned.MaxFileStore, size(process.File.Limit))
+		if store.memory {
+			available = cmp.Or(planned.MaxMemoryStore, size(process.Memory.Limit))
+		}
+		var limited, others int64
+		for account, js := range wanted {
+			if limit := store.ofAccount(js); limit != nil {
+				limited += limit.Value()
+			} else {
+				total, _ := reserved(streams, account, store.memory)
+				others += total
+			}
+		}
+		if limited > 0 && !available.IsZero() && limited+others > available.Value() {
+			return block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: the accounts need a %s of %s together, but the "+
+				"standalone server has %s and would not start. Lower their limits, or raise spec.jetstream.limits.%[1]s.",
+				store.field, size(limited+others), available)
+		}
+	}
+	return nil
+}

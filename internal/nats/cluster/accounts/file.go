@@ -1,0 +1,197 @@
+package accounts
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+type object = map[string]any
+
+// file is the content of the servers' accounts file.
+type file struct {
+	spec   v1beta1.NatsClusterSpec
+	logins logins
+	// system is empty if no system users are generated.
+	system render.SystemUsers
+}
+
+func (f file) hasToken() bool { return f.spec.StaticAuth.TokenSecretRef.Name != "" }
+
+// encode returns the file. The metadata key is in upper case, so that it extends the one in nats.conf.
+func (f file) encode(revision string) []byte {
+	settings := object{"SERVER_METADATA": object{settled.AccountsRevisionKey: revision}, "accounts": f.accounts()}
+	// nats-server admits everyone if it has no user, or only those of the system account and no authorization block.
+	// The placeholder cannot connect over a network.
+	settings["authorization"] = object{"users": append(f.users(f.spec.StaticAuth.Users),
+		object{"user": "$placeholder", "allowed_connection_types": []string{"IN_PROCESS"}})}
+	if f.hasToken() {
+		settings["authorization"] = object{"token": f.logins.token}
+	}
+	for _, user := range render.StaticUsers(f.spec.StaticAuth) {
+		if ptr.Deref(user.Anonymous, false) {
+			settings["no_auth_user"] = user.Name
+		}
+	}
+	return appendSettings([]byte(render.IncludeConfig), settings)
+}
+
+func (f file) accounts() object {
+	name := render.StaticSystemAccount(f.spec)
+	system := f.account(v1beta1.StaticAccount{})
+	all := object{}
+	for _, account := range f.spec.StaticAuth.Accounts {
+		if string(account.Name) == name {
+			system = f.account(account)
+		} else {
+			all[string(account.Name)] = f.account(account)
+		}
+	}
+	if f.system.Controller != "" {
+		add(system, "users", f.system.Entries()...)
+		for _, account := range f.spec.StaticAuth.Accounts {
+			if account.JetStream != nil {
+				shareStepdown(all[string(account.Name)].(object), string(account.Name), system, name)
+			}
+		}
+	}
+	all[name] = system
+	return all
+}
+
+func add(to object, key string, values ...any) {
+	list, _ := to[key].([]any)
+	to[key] = append(list, values...)
+}
+
+// shareStepdown lets balancers in the system account move the leaders of an account.
+func shareStepdown(account object, name string, system object, systemName string) {
+	for _, entry := range claims.StepdownImports(name) {
+		add(account, "exports", object{"service": entry.Subject, "accounts": []string{systemName}})
+		add(system, "imports", object{"service": object{"account": name, "subject": entry.Subject}, "to": entry.LocalSubject})
+	}
+}
+
+func (f file) account(spec v1beta1.StaticAccount) object {
+	out := object{"users": f.users(spec.Users)}
+	if js := spec.JetStream; js != nil {
+		out["jetstream"] = object{
+			"max_memory": bytesOf(js.MaxMemoryStore), "max_file": bytesOf(js.MaxFileStore),
+			"max_streams": cmp.Or(js.MaxStreams, unlimited), "max_consumers": cmp.Or(js.MaxConsumers, unlimited),
+		}
+	}
+	for _, export := range spec.Exports {
+		entry := object{strings.ToLower(string(export.Type)): export.Subject}
+		if len(export.Importers) > 0 {
+			entry["accounts"] = export.Importers
+		}
+		if export.ResponseType != "" {
+			entry["response_type"] = export.ResponseType
+		}
+		add(out, "exports", entry)
+	}
+	for _, from := range spec.Imports {
+		add(out, "imports", object{
+			strings.ToLower(string(from.Type)): object{"account": from.Account, "subject": from.Subject},
+			"to":                               cmp.Or(from.LocalSubject, from.Subject),
+		})
+	}
+	return out
+}
+
+const unlimited = -1
+
+func bytesOf(limit *resource.Quantity) int64 {
+	if limit == nil {
+		return unlimited
+	}
+	return limit.Value()
+}
+
+// users omits those whose Secret is missing or invalid.
+func (f file) users(specs []v1beta1.StaticUser) (users []any) {
+	for _, spec := range specs {
+		var user object
+		switch login := f.logins.byUser[spec.Name]; {
+		case ptr.Deref(spec.Anonymous, false):
+			user = object{"user": spec.Name, "allowed_connection_types": []string{"STANDARD", "WEBSOCKET", "MQTT", "MQTT_WS"}}
+		case login == "":
+			continue
+		case spec.NKeySecretRef.Name != "":
+			user = object{"nkey": login}
+		default:
+			user = object{"user": spec.Name, "password": login}
+		}
+		if len(spec.ConnectionTypes) > 0 {
+			user["allowed_connection_types"] = spec.ConnectionTypes
+		}
+		if spec.Permissions != nil {
+			user["permissions"] = permissions(*spec.Permissions)
+		}
+		users = append(users, user)
+	}
+	return users
+}
+
+func permissions(spec v1beta1.Permissions) object {
+	out := object{"allow_responses": ptr.Deref(spec.AllowResponses, false)}
+	both := map[string]*v1beta1.SubjectPermission{"publish": spec.Publish, "subscribe": spec.Subscribe}
+	for key, subjects := range both {
+		if subjects == nil {
+			continue
+		}
+		lists := map[string][]v1beta1.Subject{"allow": subjects.Allow, "deny": subjects.Deny}
+		entry := object{}
+		for name, list := range lists {
+			if len(list) > 0 {
+				entry[name] = list
+			}
+		}
+		out[key] = entry
+	}
+	return out
+}
+
+// appendSettings writes nats-server's own syntax, because its parser does not understand all escapes of JSON.
+func appendSettings(text []byte, settings object) []byte {
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		text = append(appendValue(fmt.Appendf(text, "%q: ", key), settings[key]), '\n')
+	}
+	return text
+}
+
+func appendValue(text []byte, value any) []byte {
+	switch v := reflect.ValueOf(value); v.Kind() {
+	case reflect.Map:
+		return append(appendSettings(append(text, "{\n"...), value.(object)), '}')
+	case reflect.Slice:
+		text = append(text, "[\n"...)
+		for i := range v.Len() {
+			text = append(appendValue(text, v.Index(i).Interface()), '\n')
+		}
+		return append(text, ']')
+	case reflect.String:
+		text = append(text, '"')
+		for _, b := range []byte(v.String()) {
+			if b < ' ' || b > '~' || b == '"' || b == '\\' {
+				text = fmt.Appendf(text, `\x%02x`, b)
+			} else {
+				text = append(text, b)
+			}
+		}
+		return append(text, '"')
+	default:
+		return fmt.Append(text, value)
+	}
+}

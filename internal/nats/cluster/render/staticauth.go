@@ -1,0 +1,133 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+)
+
+const (
+	// GlobalAccount is the account of users that belong to no other.
+	GlobalAccount = "$G"
+	// AccountsKey is the key of the file that package accounts writes to the Secret AccountsSecretName. The file starts
+	// with IncludeConfig.
+	AccountsKey = "accounts.conf"
+	// IncludeConfig includes nats.conf from a file in another volume.
+	IncludeConfig = `include "../..` + dirConfig + "/" + ConfigKey + "\"\n"
+
+	volumeAccounts = "accounts"
+	dirAccounts    = "/etc/nats-accounts"
+)
+
+// AccountsSecretName returns the name of the Secret with the configuration of spec.staticAuth.
+func AccountsSecretName(cluster string) string { return cluster + "-" + volumeAccounts }
+
+// MountsAccounts reports whether the Pod's server reads the Secret AccountsSecretName.
+func MountsAccounts(pod corev1.PodSpec) bool { return secretOf(pod, volumeAccounts) != "" }
+
+// ReadsSecretConfig reports whether the Pod's server takes settings from a Secret.
+func ReadsSecretConfig(pod corev1.PodSpec) bool {
+	return ExtraConfigKey(pod) != "" || MountsAccounts(pod)
+}
+
+// StaticSystemAccount returns the name of the system account of a cluster without spec.auth.
+func StaticSystemAccount(spec v1beta1.NatsClusterSpec) string {
+	return cmp.Or(ptr.Deref(spec.StaticAuth, v1beta1.StaticAuth{}).SystemAccount, DefaultSystemAccount)
+}
+
+// systemAccount returns the value of system_account, which is "" for the default.
+func (p plan) systemAccount() string {
+	if p.trust != nil {
+		return p.trust.SystemAccount
+	}
+	return ptr.Deref(p.cluster.Spec.StaticAuth, v1beta1.StaticAuth{}).SystemAccount
+}
+
+// JetStreamAccounts returns the accounts in which spec.staticAuth enables JetStream, with their limits.
+func JetStreamAccounts(spec v1beta1.NatsClusterSpec) map[string]v1beta1.AccountJetStream {
+	found := map[string]v1beta1.AccountJetStream{GlobalAccount: {}}
+	for _, account := range spec.StaticAuth.Accounts {
+		if name := string(account.Name); name != StaticSystemAccount(spec) {
+			delete(found, GlobalAccount)
+			if account.JetStream != nil {
+				found[name] = *account.JetStream
+			}
+		}
+	}
+	return found
+}
+
+// rawJetStreamAccounts is like JetStreamAccounts for the value of accounts in spec.extraConfig, but omits the limits.
+// It returns nil for a form that it cannot read.
+func rawJetStreamAccounts(value any) map[string]v1beta1.AccountJetStream {
+	accounts, isMap := value.(object)
+	if value != nil && !isMap {
+		return nil
+	}
+	found := map[string]v1beta1.AccountJetStream{GlobalAccount: {}}
+	for name, account := range accounts {
+		if name != DefaultSystemAccount {
+			delete(found, GlobalAccount)
+		}
+		if slices.ContainsFunc(lookUp([]any{account}, "jetstream"), func(v any) bool {
+			return v != false && !strings.HasPrefix(strings.ToLower(fmt.Sprint(v)), "disable")
+		}) {
+			found[name] = v1beta1.AccountJetStream{}
+		}
+	}
+	return found
+}
+
+// StaticUsers returns the users of all accounts.
+func StaticUsers(auth *v1beta1.StaticAuth) []v1beta1.StaticUser {
+	users := slices.Clone(auth.Users)
+	for _, account := range auth.Accounts {
+		users = append(users, account.Users...)
+	}
+	return users
+}
+
+// planAccounts rejects extra configuration that competes with spec.staticAuth, and records what a reload cannot apply.
+func (p *plan) planAccounts(revision string, secret object) error {
+	spec, extra := p.cluster.Spec, []any{p.sections, secret}
+	if spec.StaticAuth == nil {
+		if spec.Auth == nil {
+			p.jetStreamAccounts = rawJetStreamAccounts(append(lookUp(extra, "accounts"), nil)[0])
+		}
+		return nil
+	}
+	for _, path := range strings.Fields(`accounts authorization no_auth_user websocket.authorization mqtt.authorization
+		websocket.authentication mqtt.authentication websocket.no_auth_user mqtt.no_auth_user`) {
+		if len(lookUp(extra, strings.Split(path, ".")...)) > 0 {
+			return &UnsupportedError{Path: "spec.extraConfig", Message: path + " is replaced by spec.staticAuth; remove it"}
+		}
+	}
+	p.jetStreamAccounts = JetStreamAccounts(spec)
+	// A reload neither takes JetStream from the global account nor adds an anonymous user.
+	_, global := p.jetStreamAccounts[GlobalAccount]
+	atStartup := []any{global}
+	for _, user := range StaticUsers(spec.StaticAuth) {
+		if ptr.Deref(user.Anonymous, false) {
+			atStartup = append(atStartup, user.Name)
+		}
+	}
+	if p.noSystemUser != "" {
+		atStartup = append(atStartup, revision)
+	}
+	p.accounts = digest.Of(atStartup)[:digestLength]
+	return nil
+}
+
+// EffectiveLimits returns the servers' JetStream limits once their volumes have the requested size. They are nil for a
+// spec that Render rejects.
+func EffectiveLimits(spec v1beta1.NatsClusterSpec) v1beta1.JetStreamEffectiveLimits {
+	limits, _ := limitsOf(spec)
+	return limits.effective()
+}
