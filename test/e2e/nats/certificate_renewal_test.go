@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -171,6 +172,8 @@ func startCertManager(f *framework.Test) {
 		return err == nil, fmt.Sprint(err)
 	}))
 
+	// The process is killed when the thread that started it exits, and dialing into the cluster ends unlocked threads.
+	runtime.LockOSThread()
 	var manager process.Process
 	log := filepath.Join(f.TempDir(), "log")
 	f.Must(manager.Start("cert-manager", log, program, f.Cluster.Kubeconfig(), f.Namespace))

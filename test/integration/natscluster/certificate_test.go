@@ -317,37 +317,55 @@ func TestNewCAKeepsTheClusterConnected(t *testing.T) {
 	l.Expect(get(l.lab, "demo-client-cas", &corev1.Secret{}).Data["ca.crt"]).To(gomega.Equal(renewed["ca.crt"]))
 }
 
-// A server that loads an unrelated certificate is isolated although its Pod is ready. Without JetStream, only the route
-// count shows that.
-func TestPartitionedRoutesAreNotReady(t *testing.T) {
+// unrelatedRoutes returns a route certificate from a new CA.
+func (l *lab) unrelatedRoutes(t *testing.T) map[string][]byte {
+	t.Helper()
+	return pair(t, newAuthority(t), "*.demo-headless."+l.namespace+".svc", time.Hour)
+}
+
+// forceRoutes replaces the Secret "routes" and deletes its copy, so that the controller cannot stage the change.
+func (l *lab) forceRoutes(data map[string][]byte) {
+	l.Helper()
+	l.replaceSecret("routes", data)
+	l.delete(get(l, "demo-routes-mounted", &corev1.Secret{}))
+	l.poke("demo")
+	l.Eventually(func() (map[string][]byte, error) {
+		var mounted corev1.Secret
+		err := l.client.Get(l.Context(), key(l, "demo-routes-mounted"), &mounted)
+		return mounted.Data, err
+	}).Should(gomega.Equal(data))
+}
+
+// Without JetStream, only the route count shows that the first restarted server is isolated. The rollout stops there.
+func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.startKubelet()
-	clock := clocktesting.NewFakePassiveClock(time.Now())
-	l.startController(controllerOptions{clock: clock})
-	cluster := plain("demo", 2)
+	l, cluster := start(t), plain("demo", 3)
 	cluster.Spec.Routes.TLS.SecretRef.Name = "routes"
-	unrelated := func() map[string][]byte {
-		return pair(t, newAuthority(t), "*.demo-headless."+l.namespace+".svc", time.Hour)
-	}
-	l.create(tlsSecret("routes", unrelated()), cluster)
+	good := l.unrelatedRoutes(t)
+	l.create(tlsSecret("routes", good), cluster)
 	l.untilSteady("demo")
-	from, good := l.mark(), get(l, "routes", &corev1.Secret{}).Data
-	replace := func(data map[string][]byte) { // without its copy, the controller cannot stage the change
-		l.replaceSecret("routes", data)
-		l.delete(get(l, "demo-routes-mounted", &corev1.Secret{}))
-		l.poke("demo")
-	}
-	replace(unrelated())
+	from := l.mark()
+	l.forceRoutes(l.unrelatedRoutes(t))
 	l.untilProgress("has routes to")
-	lost := l.untilPolled("demo", "without quorum", func(c *v1beta1.NatsCluster) bool {
-		if since := c.Status.NoQuorumSince; since != nil {
-			clock.SetTime(since.Add(time.Minute))
-		}
+	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).
+		Should(gomega.HaveEach("demo-2"))
+	l.forceRoutes(good)
+	l.untilSteady("demo")
+}
+
+func TestPartitionedRoutesAreNotReady(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, cluster := start(t), plain("demo", 2)
+	cluster.Spec.Routes.TLS.SecretRef.Name, cluster.Spec.Rollout.Paused = "routes", new(true)
+	l.create(tlsSecret("routes", l.unrelatedRoutes(t)), cluster)
+	l.untilSteady("demo")
+	l.forceRoutes(l.unrelatedRoutes(t))
+	l.delete(get(l, "demo-1-0", &corev1.Pod{}))
+	lost := l.until("demo", "without quorum", func(c *v1beta1.NatsCluster) bool {
 		return *c.Status.ReadyReplicas == 2 && reason(v1beta1.ConditionReady, v1beta1.ReasonQuorumUnavailable)(c)
 	})
 	l.Expect(condition(lost, v1beta1.ConditionReady).Message).To(gomega.ContainSubstring("routes to a majority"))
-	l.Expect(l.stops(from)).To(gomega.HaveEach("demo-1"))
-	replace(good)
-	l.untilSteady("demo")
+	l.delete(get(l, "demo-0-0", &corev1.Pod{}))
+	l.until("demo", "ready", reason(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady))
 }

@@ -16,25 +16,29 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
+// All servers are down past the expiry. A single one would fetch the JWT from a peer and need no restart.
 func TestServerThatMissedAJWTRenewalIsRestartedOnce(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	p := startPopulated(t, 3)
 	expiry := time.Now().Add(10 * time.Second)
 	p.push(p.operator.Amend(p.account, func(claims *jwt.AccountClaims) { claims.Expires = expiry.Unix() }))
-	p.kubelet.MarkUnschedulable("demo-2-0")
-	p.delete(get(p.lab, "demo-2-0", &corev1.Pod{}))
-	renewed, system := p.operator.Resign(p.account, testjwt.WithJetStream()), p.connect(p.admin).Conn()
-	defer system.Close()
-	p.Expect(testjwt.Push(t.Context(), system, 2, renewed)).To(gomega.Succeed())
+	for _, server := range trio {
+		p.kubelet.MarkUnschedulable(server + "-0")
+		p.delete(get(p.lab, server+"-0", &corev1.Pod{}))
+	}
 	p.Eventually(time.Now).Should(gomega.BeTemporally(">", expiry.Add(time.Second)))
+	for _, server := range trio {
+		p.kubelet.MarkSchedulable(server + "-0")
+	}
+	p.untilMeshed(trio...)
+	p.Eventually(func() []v1beta1.ServerStatus { return p.cluster("demo").Status.Servers }).Should(gomega.HaveEach(
+		gomega.HaveField("Message", gomega.MatchRegexp("can not lookup account|could not be resolved"))))
 
 	from := p.mark()
-	p.kubelet.MarkSchedulable("demo-2-0")
-	p.untilMeshed(trio...)
-	p.push(renewed)
+	p.push(p.operator.Resign(p.account, testjwt.WithJetStream()))
 	p.untilThreeServers(wait)
-	p.Expect(p.stops(from)).To(gomega.Equal([]string{"demo-2"}))
+	p.Expect(p.stops(from)).To(gomega.ConsistOf(trio))
 }
 
 // A standalone server cannot be replaced. Its PVC is updated in place, and its limit cannot go below its accounts'.
