@@ -68,7 +68,7 @@ func (c *Cluster) judgeBudget(budget string, allowed int, evicted []string) {
 		c.add(Unsafe, fmt.Sprintf("PodDisruptionBudget %s allows no eviction now (see kubectl events -n %s)",
 			budget, c.Namespace), evicted...)
 	case c.Kind != rookapi.ClusterKind.Kind: // after the first eviction, Rook opens the budget for the failure domain
-		c.add(Safe, fmt.Sprintf("PodDisruptionBudget %s allows %d at a time, so kubectl drain ends only if the evicted "+
+		c.add(Safe, fmt.Sprintf("PodDisruptionBudget %s allows %d at a time, so the drain ends only if the evicted "+
 			"Pods can start on other Nodes", budget, allowed), evicted...)
 	}
 }
