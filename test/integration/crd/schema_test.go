@@ -135,6 +135,8 @@ var defaults = map[string]any{
 	garageFile + " .spec.layoutManagement.drain.unverifiedPeersPolicy": "Block",
 	garageFile + " .spec.gateway.replicas":                             float64(2),
 	garageFile + " .spec.gateway.podDisruptionBudget.enabled":          true,
+	garageFile + " .spec.gateway.pvcRetentionPolicy.whenDeleted":       "Retain",
+	garageFile + " .spec.gateway.pvcRetentionPolicy.whenScaled":        "Retain",
 	garageFile + " .spec.storage.replicas":                             float64(3),
 	garageFile + " .spec.storage.podDisruptionBudget.enabled":          true,
 	garageFile + " .spec.storage.pvcRetentionPolicy.whenDeleted":       "Retain",
