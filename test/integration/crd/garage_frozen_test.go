@@ -90,6 +90,12 @@ func TestGarageFrozen(t *testing.T) {
 		"drain: change consistency mode": {
 			drainingStatus("x-storage-3"), nil, fields{"replication.consistencyMode": "degraded"}, drainFreezes,
 		},
+		"drain: shorten the RPC timeout": {
+			drainingStatus("x-storage-3"), fields{"network.rpcTimeout": "1h"}, fields{"network.rpcTimeout": "1m"}, drainFreezes,
+		},
+		"drain: remove the RPC timeout": {
+			drainingStatus("x-storage-3"), fields{"network.rpcTimeout": "1h"}, nil, drainFreezes,
+		},
 		"drain: switch to Manual": {drainingStatus("x-storage-3"), nil, fields{"layoutPolicy": "Manual"}, drainFreezes},
 		"drain: switch storage to Manual": {
 			drainingStatus("x-storage-3"), nil, fields{"storage.layoutPolicy": "Manual"}, drainFreezes,

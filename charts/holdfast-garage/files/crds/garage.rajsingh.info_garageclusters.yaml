@@ -1943,7 +1943,7 @@ spec:
                   rpcTimeout:
                     description: |-
                       rpcTimeout is the timeout for RPC calls, a duration from 1ms to 24h. A longer timeout makes drains take longer.
-                      Defaults to 5m. Changing it restarts the nodes one at a time.
+                      Defaults to 5m. Changing it restarts the nodes one at a time. It cannot change during a drain.
                     maxLength: 32
                     minLength: 2
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ns|us|ms|s|m|h))+$
@@ -6534,12 +6534,15 @@ spec:
             used as a Service name
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$')
         - message: during a drain, a cluster cannot be suspended, join or leave a
-            federation, or change its consistencyMode or layoutPolicy; wait until
-            status.storageDrain is cleared, or cancel the drain by restoring storage.replicas,
-            by selecting the Node for its pool again, or by removing the garage.rajsingh.info/drain
-            annotation
+            federation, or change its consistencyMode, layoutPolicy or rpcTimeout;
+            wait until status.storageDrain is cleared, or cancel the drain by restoring
+            storage.replicas, by selecting the Node for its pool again, or by removing
+            the garage.rajsingh.info/drain annotation
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec.replication.consistencyMode
-            == oldSelf.spec.replication.consistencyMode && (has(self.spec.storage)
+            == oldSelf.spec.replication.consistencyMode && (has(self.spec.network)
+            && has(self.spec.network.rpcTimeout) ? self.spec.network.rpcTimeout :
+            ''5m'') == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout)
+            ? oldSelf.spec.network.rpcTimeout : ''5m'') && (has(self.spec.storage)
             && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
             : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.layoutPolicy)
             ? oldSelf.spec.storage.layoutPolicy : oldSelf.spec.layoutPolicy) && (has(self.spec.remoteClusters)

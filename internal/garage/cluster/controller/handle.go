@@ -95,9 +95,17 @@ func (r *reconciliation) convergeExternalNodes(ctx context.Context) {
 	})
 }
 
+// checkHandleNodes returns an error unless the handle may write the layout. With clusterRef it never may, because only
+// the owner knows which roles have a GarageNode, and can stop a lost one.
 func checkHandleNodes(snap observe.Snapshot) error {
+	owner := snap.Cluster.Spec.ConnectTo.ClusterRef.Name
+	if owner != "" && len(snap.Nodes) == 0 {
+		return fmt.Errorf("only GarageCluster %s can remove a role, because it writes the layout; remove the annotation "+
+			"%s here, or restore connectTo.adminApiEndpoint to finish a drain or recovery",
+			owner, v1beta2.AnnotationRemoveLostRole)
+	}
 	for _, node := range snap.Nodes {
-		if owner := snap.Cluster.Spec.ConnectTo.ClusterRef.Name; owner != "" {
+		if owner != "" {
 			return fmt.Errorf("GarageNode %s must refer to GarageCluster %s, which writes the layout", node.Name(), owner)
 		}
 		if !node.External() {

@@ -95,6 +95,7 @@ func (p *proof) closeJournal() Plan {
 }
 
 func (p *proof) copyBeforeRestore(plan *Plan) {
+	plan.Gates = append(plan.Gates, gates.Closed(p, []gates.Check[*proof]{layoutWritable})...)
 	if p.j.Refused != "" {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
 	}

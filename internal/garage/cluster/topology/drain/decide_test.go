@@ -744,6 +744,9 @@ func TestCancel(t *testing.T) {
 		}, "", []string{GateAnswers}, true},
 		"removal applied": {PhaseFlushingSource, func(*driver) {}, RestoreRole, nil, true},
 		"drain completed": {end, func(*driver) {}, RestoreRole, nil, true},
+		"site became read-only": {
+			PhaseFlushingSource, func(d *driver) { d.w.ReadOnly = true }, "", []string{layout.GateWritable}, true,
+		},
 		"layout still syncing": {PhaseMovingMetadata, func(d *driver) {
 			editAll(&d.w, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
 		}, "", []string{GateSettled}, true},

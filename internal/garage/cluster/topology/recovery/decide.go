@@ -239,7 +239,8 @@ func withRoom(records []v1beta2.LostNode, nodes observe.Nodes) []v1beta2.LostNod
 func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
 	id := adminapi.NodeID(lost.NodeID)
 	node, exists := d.Nodes.WithID(id)
-	if exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) || id == declaredRole(d.Cluster) {
+	declared := id == declaredRole(d.Cluster) && !isRoleRefused(d.Cluster, id)
+	if declared || exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) {
 		lost.RemoveRole = new(true)
 	}
 	if node.Workload != nil {

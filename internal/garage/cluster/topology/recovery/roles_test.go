@@ -58,6 +58,10 @@ func TestRoleWithoutGarageNode(t *testing.T) {
 		"node deleted before the request": {
 			all(gone, recorded(2, v1beta2.RecoveryFencing)), `\[\] \[WaitingForRoleRemoval\] ` + command,
 		},
+		"request that was refused earlier": {
+			all(gone, recorded(2, v1beta2.RecoveryFencing), declared, onCluster(v1beta2.AnnotationLostSourceRefused, 2)),
+			`\[\] \[WaitingForRoleRemoval\] ` + command + ` \S+/lost-source-refused-`,
+		},
 		"later request": {all(gone, recorded(2, v1beta2.RecoveryFencing), declared), `\[\] \[RemovingRole\] .*`},
 	})
 }
