@@ -116,6 +116,7 @@ nav:
       - reference/nats-permissions.md
       - reference/kubectl-holdfast.md
       - reference/destructive-actions.md
+      - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md
   - Development:
       - architecture.md
