@@ -18,6 +18,7 @@ type Metadata struct{ Labels, Annotations map[string]string }
 var serverOnly = []string{
 	corev1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix, "kubectl.kubernetes.io/default-",
 	"backup.velero.io/", "pre.hook.backup.velero.io/", "post.hook.backup.velero.io/",
+	"sidecar.istio.io/userVolume", "vault.hashicorp.com/", "instrumentation.opentelemetry.io/",
 	"k8s.v1.cni.cncf.io/", "v1.multus-cni.io/", "cni.projectcalico.org/", "ovn.kubernetes.io/",
 }
 

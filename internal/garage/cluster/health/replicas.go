@@ -16,7 +16,7 @@ import (
 // Replicas returns the storage nodes of the newest layout with their Kubernetes Nodes. The Admin API does not report
 // which partitions a node stores, so the group stands for every placement that the layout's zones allow.
 func Replicas(snap observe.Snapshot) redundancy.Group {
-	view, factor := snap.Newest(), int(render.Factor(snap.Cluster))
+	view, factor := bestView(snap), int(render.Factor(snap.Cluster))
 	group := redundancy.Group{Name: "object data", Replicas: factor, Quorum: factor/2 + 1}
 	if render.Consistency(snap.Cluster) == "dangerous" {
 		group.Quorum = 1
@@ -38,7 +38,39 @@ func Replicas(snap observe.Snapshot) redundancy.Group {
 
 // Roles returns all nodes of the newest layout, including gateways. Each has a replica of every bucket and access key,
 // and a change to those needs a majority, whatever the replication factor.
-func Roles(snap observe.Snapshot) redundancy.Group { return RolesSeenBy(snap, snap.Newest()) }
+// A managed node counts only while it is ready and responds, because its peers see it as up for minutes after its end.
+func Roles(snap observe.Snapshot) redundancy.Group {
+	group := RolesSeenBy(snap, bestView(snap))
+	for i, member := range group.Members {
+		if node, exists := snap.Nodes.WithID(adminapi.NodeID(member.ID)); exists && !node.External() {
+			_, responds := snap.Processes.Verified(node).Get()
+			group.Members[i].Unavailable = member.Unavailable || !responds || !node.Ready()
+		}
+	}
+	return group
+}
+
+// bestView returns the member with the newest layout that sees the most roles. One that is isolated or has just
+// started sees all others as down.
+func bestView(snap observe.Snapshot) observe.Process {
+	best, most := snap.Newest(), 0
+	for _, node := range snap.Nodes {
+		view, _ := snap.Processes.Verified(node).Get()
+		up := 0
+		for _, role := range view.Layout.Roles {
+			if view.SeesUp(role.ID) {
+				up++
+			}
+		}
+		if view.Layout.Version == best.Layout.Version && up > most {
+			best, most = view, up
+		}
+		if most == len(best.Layout.Roles) {
+			break
+		}
+	}
+	return best
+}
 
 // RolesSeenBy is like Roles, with the layout and the connections of one member.
 func RolesSeenBy(snap observe.Snapshot, view observe.Process) redundancy.Group {

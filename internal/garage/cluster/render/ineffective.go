@@ -90,7 +90,8 @@ func (s *settingsAudit) auditOverridden(spec v1beta2.GarageClusterSpec) {
 	if spec.Image != "" {
 		s.flag("spec.image takes precedence", "imageRepository")
 	}
-	if spec.Storage.RPCPublicAddr != "" {
+	// An address with an ordinal does not apply to user-created nodes.
+	if address := spec.Storage.RPCPublicAddr; address != "" && !strings.Contains(address, ordinalMark) {
 		s.flag("spec.storage.rpcPublicAddr takes precedence", "network.rpcPublicAddr")
 	}
 	if setsLogFilter(spec.Storage.Env) && spec.Gateway == nil && len(spec.Storage.NodeLocalPools) == 0 {

@@ -45,6 +45,8 @@ func TestWarnsAboutClusterSettingsWithoutEffect(t *testing.T) {
 		{"remoteClusters: [{defaultCapacity: 1Gi}]", true, "spec.remoteClusters[].defaultCapacity has"},
 		{"connectTo: {}, imagePullPolicy: IfNotPresent, s3Api: {region: a}", false, ""},
 		{"connectTo: {}, image: a, workers: {resyncWorkerCount: 2}", false, "spec.image, spec.workers have"},
+		{"storage: {rpcPublicAddr: 'a:1'}, network: {rpcPublicAddr: 'b:1'}", true, "spec.network.rpcPublicAddr has"},
+		{"storage: {rpcPublicAddr: 'a{ordinal}:1'}, network: {rpcPublicAddr: 'b:1'}", true, ""},
 		{"image: a, imageRepository: b", true, "spec.imageRepository has"},
 		{"logging: {level: warn}, storage: {env: [{name: RUST_LOG}]}", true, "spec.logging.level has"},
 		{"s3Api: {bindAddress: '[::]:80', bindPort: 3900}, admin: {bindAddress: '[::]:81', bindPort: 81}", true, ""},

@@ -39,6 +39,8 @@ type Input struct {
 	Unhealthy fact.Fact[string]
 	// Unsynced covers the blocks that are moving or failing to resync before the migration.
 	Unsynced fact.Fact[string]
+	// Rejected is why the API server would refuse a task Pod, or empty.
+	Rejected string
 	// Snapshots covers the metadata snapshots.
 	Snapshots fact.Fact[string]
 	// Rebuild covers the verification of the new replicas. TablesSynced and BlocksFetched are its milestones.

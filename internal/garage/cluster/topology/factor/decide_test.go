@@ -399,3 +399,17 @@ func TestOnlyALowerFactorDiscards(t *testing.T) {
 		t.Errorf("1 to 3 discards %q", lost)
 	}
 }
+
+func TestNodesKeepRunningIfATaskPodWouldBeRejected(t *testing.T) {
+	for answer, want := range map[error]v1beta2.FactorMigrationPhase{
+		nil:                                v1beta2.FactorScalingDown,
+		errors.New("exceeded quota: pods"): v1beta2.FactorScalingDown,
+		errors.New("image is not allowed"): v1beta2.FactorValidating,
+	} {
+		in := inputIn(v1beta2.FactorValidating)
+		in.Rejected = rejectedTask(in, func(observe.Node, *corev1.Pod) error { return answer })
+		if got := Decide(in).Record; got.Phase != want {
+			t.Errorf("%v: got %+v, want %s", answer, got, want)
+		}
+	}
+}

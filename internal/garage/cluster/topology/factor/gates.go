@@ -33,6 +33,7 @@ var liveChecks = []gates.Check[Input]{
 	gate("NoOtherOperation", Input.busy),
 	gate("NoForeignNodes", Input.foreignNodes),
 	gate("EnoughSpace", Input.tooLittleSpace),
+	gate("TaskPodsAdmitted", func(in Input) string { return in.Rejected }),
 	gate("BlocksInPlace", func(in Input) string { return problem(in.Unsynced) }),
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -157,8 +159,31 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		in.Unsynced = fact.Known(cmp.Or(
 			resync.Moving(ctx, env, snap, m.Resync, in.Layout), query(ctx, env, snap, failedBlocks)))
 		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
+		if len(gates.Closed(in, specChecks)) == 0 {
+			in.Rejected = rejectedTask(in, func(node observe.Node, pod *corev1.Pod) error {
+				return env.Applier.Try(ctx, node.GarageNode, pod)
+			})
+		}
 	}
 	return in
+}
+
+// rejectedTask finds a policy that rejects a task Pod, before the nodes stop. It ignores quotas, because the task Pods
+// run instead of the Garage Pods. The specChecks must have passed.
+func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string {
+	cluster := in.Cluster.DeepCopy()
+	cluster.Status.FactorMigration.PurgeID = "try"
+	return cmp.Or(observe.Concurrently(members(in.Nodes), func(node observe.Node) string {
+		rendered := in.Rendered[node.Name()]
+		if render.EphemeralMetadata(rendered.StatefulSet.Spec.Template.Spec) {
+			return ""
+		}
+		err := dryRun(node, render.MetadataTaskPod(cluster, rendered, in.Image, render.TaskProbeMetadata))
+		if err == nil || strings.Contains(err.Error(), "exceeded quota") {
+			return ""
+		}
+		return "the API server would reject the task Pod of " + node.Name() + ": " + err.Error()
+	})...)
 }
 
 // verify advances the repairs on the snapshot's nodes, and returns what they are waiting for.
