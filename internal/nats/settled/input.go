@@ -66,6 +66,8 @@ type ServerFacts struct {
 	Streams []StoredStream
 	// Remotes is the number of other servers of the cluster that the process has routes to.
 	Remotes int
+	// KnowsMetaLeader is true if the server names a leader of the meta group.
+	KnowsMetaLeader bool
 	// ConfigDigest identifies the configuration that the process has loaded.
 	ConfigDigest string
 	// Unreplicated and InMemory list the file and memory streams whose only replica is on this server, sorted by

@@ -200,6 +200,7 @@ func (a *Answer) addMeta(meta *monitorapi.Meta) {
 	if meta == nil {
 		return
 	}
+	a.KnowsMetaLeader = meta.Leader != ""
 	a.Reports = append(a.Reports, Report{Raft: true, Leader: meta.Leader, Members: meta.Replicas})
 }
 

@@ -149,7 +149,7 @@ func TestObserveMapsReplies(t *testing.T) {
 	want := Observation{JetStream: true, Servers: []Server{{Name: "a"}}}
 	wantAnswer := Answer{
 		ServerFacts: ServerFacts{
-			ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour,
+			ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour, KnowsMetaLeader: true,
 			Unreplicated: loss.Loss{loss.Exactly("stream", "shop/ALONE", 7, "message")},
 			Streams:      []StoredStream{{Account: "AKEY", Name: "ORDERS"}, {Account: "AKEY", Name: "ALONE"}},
 		}, JetStreamUp: true,

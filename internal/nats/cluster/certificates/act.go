@@ -72,16 +72,19 @@ func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
 }
 
 // RenewIfStopped renews and reloads the mounted certificates if the reconcile ended, with out, before it could. A
-// cluster can stay blocked for longer than they are valid.
-func RenewIfStopped(ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome) {
+// cluster can stay blocked for longer than they are valid. It returns the CA changes in progress.
+func RenewIfStopped(
+	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome,
+) []Wait {
 	servers := snap.Known()
 	reason, message := out.Problem()
 	if env.DryRun || len(servers.Existing()) == 0 || message == "" && len(certs.Waiting) == 0 {
-		return
+		return certs.Rotations
 	}
 	if reason != "" && reason != v1beta1.ReasonReconcileFailed {
 		cluster := snap.Cluster.DeepCopy()
-		if render.RoutesSecretOf(servers.Existing()[0].StatefulSet) != render.MountedRoutesSecret(cluster) {
+		mounted := render.RoutesSecretOf(servers.Existing()[0].StatefulSet)
+		if mounted != render.MountedRoutesSecret(cluster) && mounted != render.RoutesSecret(cluster) {
 			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
 		}
 		in, renewed, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
@@ -94,6 +97,7 @@ func RenewIfStopped(ctx context.Context, env step.Env, snap observe.Snapshot, ce
 		Rendered: render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
 		Servers:  servers, Processes: snap.Settled.Servers, Credentials: true,
 	})
+	return certs.Rotations
 }
 
 // ensure creates or renews the self-signed route certificate, and returns the Secrets and the usable certificates. It

@@ -30,13 +30,17 @@ func (c copier) sync(ctx context.Context, in Input, result *Result) error {
 	update := func(name string, from Reference, decide func(rotation) (map[string][]byte, *Wait)) *render.Certificate {
 		source, _ := from.Secret.Get()
 		secret, wait, err := c.update(ctx, name, source, decide)
-		if errs = append(errs, err); secret == nil {
+		switch errs = append(errs, err); {
+		case err != nil:
 			return nil
-		}
-		if wait != nil {
+		case secret == nil: // the spec is blocked, and the servers may still mount the source
+			return routesCertificate(source)
+		case wait != nil:
 			result.Rotations = append(result.Rotations, *wait)
 		}
-		return routesCertificate(secret)
+		mounted := routesCertificate(secret)
+		mounted.Source = source.Name
+		return mounted
 	}
 	cluster := c.snap.Cluster.Name
 	if result.Listeners[render.Gateway] != nil {

@@ -42,7 +42,7 @@ func (r rotation) routes() (map[string][]byte, *Wait) {
 	case len(anchors) > 0 && len(anchorsOf(r.source, anchors, r.now)) == 0:
 		return files(r.current, r.bundle(previous)), &Wait{v1beta1.ReasonTrustingNewCA, fmt.Sprintf(
 			"Secret %s has a new route CA. The servers restart to trust it, and keep their certificate, which expires on "+
-				"%s, until all of them have. See Progressing.", r.source.Name, expiryDate(r.current))}
+				"%s, until all of them have. See Progressing.", r.source.Name, r.expiryDate())}
 	case len(previous) == 0, bytes.Equal(r.current.Data[corev1.TLSCertKey], r.source.Data[corev1.TLSCertKey]) &&
 		r.allPresent(v1beta1.AnnotationRouteCertificate, routesCertificate(r.current),
 			func(process settled.ServerFacts) time.Time { return process.RouteCertNotAfter }):
@@ -70,10 +70,10 @@ func (r rotation) gateway() (map[string][]byte, *Wait) {
 		v1beta1.AnnotationGatewayCA)
 	from, message := r.source, "The servers present the new gateway certificate and still trust the old CA. Once every "+
 		"member reports this and is up to date, run: "+confirm+"only:"+hash
-	if len(replaced) > 0 && confirmed != "present:"+hash && !nearlyExpired(r.current, r.now) {
+	if len(replaced) > 0 && confirmed != "present:"+hash && !r.nearlyExpired() {
 		from, message = r.current, fmt.Sprintf("Secret %s has a new gateway CA. The servers trust both CAs and keep their "+
 			"certificate, which expires on %s. Once every member trusts the new CA and is up to date, run: %spresent:%s",
-			r.source.Name, expiryDate(r.current), confirm, hash)
+			r.source.Name, r.expiryDate(), confirm, hash)
 	}
 	data := files(from, r.bundle(previous))
 	data[keyPreviousCA] = encodeAll(previous...)
@@ -99,12 +99,12 @@ func (r rotation) all(is func(observe.Server) bool) bool {
 	})
 }
 
-// mounted reports whether a server may use the copy.
+// mounted reports whether a server may use the copy, or the source until its next restart.
 func (r rotation) mounted() bool {
 	servers, known := r.snap.Servers.Get()
 	mounts := func(pod corev1.PodSpec) bool {
 		return slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool {
-			return v.Secret != nil && v.Secret.SecretName == r.current.Name
+			return v.Secret != nil && (v.Secret.SecretName == r.current.Name || v.Secret.SecretName == r.source.Name)
 		})
 	}
 	return r.current != nil && (!known || slices.ContainsFunc(servers, func(s observe.Server) bool {
@@ -164,6 +164,13 @@ func distinct(roots []*x509.Certificate) []*x509.Certificate {
 
 // anchorsOf returns the roots against which the Secret's certificate verifies.
 func anchorsOf(secret *corev1.Secret, roots []*x509.Certificate, now time.Time) (anchors []*x509.Certificate) {
+	for _, chain := range chainsOf(secret, roots, now) {
+		anchors = append(anchors, chain[len(chain)-1])
+	}
+	return anchors
+}
+
+func chainsOf(secret *corev1.Secret, roots []*x509.Certificate, now time.Time) [][]*x509.Certificate {
 	pair, problem := pairOf(secret)
 	if problem != "" {
 		return nil
@@ -172,10 +179,7 @@ func anchorsOf(secret *corev1.Secret, roots []*x509.Certificate, now time.Time) 
 		Roots: pool(roots), Intermediates: pair.intermediates, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
-	for _, chain := range chains {
-		anchors = append(anchors, chain[len(chain)-1])
-	}
-	return anchors
+	return chains
 }
 
 // files returns the key pair of from together with a CA bundle.
@@ -186,10 +190,22 @@ func files(from *corev1.Secret, bundle []byte) map[string][]byte {
 	}
 }
 
-// nearlyExpired reports whether at most a tenth of the certificate's lifetime remains. No member accepts it afterwards.
-func nearlyExpired(secret *corev1.Secret, now time.Time) bool {
-	pair, problem := pairOf(secret)
-	return problem != "" || pair.leaf.NotAfter.Sub(now) <= pair.leaf.NotAfter.Sub(pair.leaf.NotBefore)/10
+// expiry returns when the copy's certificate stops verifying. A certificate can outlive the CA that issued it.
+func (r rotation) expiry() (last time.Time) {
+	for _, chain := range chainsOf(r.current, rootsOf(r.current.Data[render.KeyCA]), r.now) {
+		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(last) {
+			last = first.NotAfter
+		}
+	}
+	return last
 }
 
-func expiryDate(secret *corev1.Secret) string { return notAfter(secret).UTC().Format(time.DateOnly) }
+// nearlyExpired reports whether at most a tenth of the copy's lifetime remains. No member accepts it afterwards.
+func (r rotation) nearlyExpired() bool {
+	pair, problem := pairOf(r.current)
+	end := r.expiry()
+	return problem != "" || end.Sub(r.now) <= end.Sub(pair.leaf.NotBefore)/10
+}
+
+func (r rotation) expiryDate() string { return r.expiry().UTC().Format(time.DateOnly) }

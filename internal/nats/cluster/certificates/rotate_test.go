@@ -145,3 +145,36 @@ func TestPreviousClientCAIsKeptWhileInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestCAChangeIsStagedForServersThatMountTheSource(t *testing.T) {
+	current, source := secret("copy", issued(t).Data), issued(t)
+	r := rotation{snap: startedWith(current), source: source, current: current, now: startTime}
+	pod := r.snap.Known()[0].Pod
+	pod.Annotations, pod.Spec.Volumes[0].Secret.SecretName = nil, source.Name
+	if data, _ := r.routes(); !cmp.Equal(data[corev1.TLSCertKey], current.Data[corev1.TLSCertKey]) {
+		t.Error("the next server would start with a certificate that the others reject")
+	}
+}
+
+func TestCAChangeEndsBeforeTheOldCAExpires(t *testing.T) {
+	end := startTime.Add(100 * time.Hour)
+	ca, err := testca.New("ca", startTime.Add(-time.Hour), end)
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, err := ca.Issue(startTime.Add(-time.Hour), startTime.Add(year), "*."+testDomain)
+	if err != nil {
+		t.Fatal(err)
+	}
+	current := secret("copy", old)
+	r := rotation{snap: startedWith(current), source: issued(t), current: current, now: startTime}
+	for _, decide := range []func() (map[string][]byte, *Wait){r.routes, r.gateway} {
+		if _, wait := decide(); !strings.Contains(wait.Message, end.UTC().Format(time.DateOnly)) {
+			t.Errorf("wrong date: %s", wait.Message)
+		}
+	}
+	r.now = end.Add(-time.Hour)
+	if data, _ := r.gateway(); !cmp.Equal(data[corev1.TLSCertKey], r.source.Data[corev1.TLSCertKey]) {
+		t.Error("the gateway keeps a certificate whose CA is about to expire")
+	}
+}

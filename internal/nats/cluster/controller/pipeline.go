@@ -77,7 +77,7 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 		return out
 	}
 	certs, out := rc.converge(ctx, snap)
-	certificates.RenewIfStopped(ctx, rc.env, snap, certs, out)
+	rc.report.Rotations = certificates.RenewIfStopped(ctx, rc.env, snap, certs, out)
 	return out
 }
 
@@ -107,7 +107,7 @@ func (rc *reconciliation) converge(
 	if spec.SystemUsers, out = rc.ensureSystemUsers(ctx, spec, &certs); out.Stops() {
 		return certs, out
 	}
-	rc.report.Waiting, rc.report.Rotations, spec.certs = certs.Waiting, certs.Rotations, certs
+	rc.report.Waiting, spec.certs = certs.Waiting, certs
 	rendered, out := workload.Render(snap, spec.Input, certs)
 	if out.Stops() {
 		return certs, out

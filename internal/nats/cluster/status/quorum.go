@@ -20,7 +20,7 @@ func noQuorum(r Report, next v1beta1.NatsClusterStatus) string {
 		return ""
 	}
 	if r.Cluster.Spec.JetStream != nil {
-		if r.Settled.MetaLeader != "" {
+		if r.Settled.MetaLeader != "" || mostFollowALeader(r) {
 			return ""
 		}
 		return "the meta group has no leader"
@@ -31,6 +31,17 @@ func noQuorum(r Report, next v1beta1.NatsClusterStatus) string {
 		}
 	}
 	return "no server has routes to a majority"
+}
+
+// mostFollowALeader reports whether most responding servers name a meta leader, which may not respond itself.
+func mostFollowALeader(r Report) bool {
+	followers := 0
+	for _, process := range r.Settled.Servers {
+		if process.KnowsMetaLeader {
+			followers++
+		}
+	}
+	return 2*followers > len(r.Settled.Servers)
 }
 
 // noQuorumSince returns status.noQuorumSince.

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -27,6 +28,27 @@ func TestReadyPodsWithoutAMetaLeaderLoseReadiness(t *testing.T) {
 			now.Add(poll.second*time.Second))
 		if got := meta.FindStatusCondition(previous.Conditions, v1beta1.ConditionReady); got.Reason != poll.want {
 			t.Errorf("second %d: %+v", poll.second, got)
+		}
+	}
+}
+
+func TestFollowersOfASilentLeaderKeepReadiness(t *testing.T) {
+	for want, followers := range map[string][]string{
+		v1beta1.ReasonAllServersReady: {"demo-0", "demo-2"}, v1beta1.ReasonQuorumUnavailable: {"demo-0"},
+	} {
+		var previous v1beta1.NatsClusterStatus
+		for _, after := range []time.Duration{0, time.Minute} {
+			previous = Build(healthy(func(r *Report) {
+				r.Cluster.Status, r.Settled.MetaLeader = previous, ""
+				delete(r.Settled.Servers, "demo-1")
+				for name, process := range r.Settled.Servers {
+					process.KnowsMetaLeader = slices.Contains(followers, name)
+					r.Settled.Servers[name] = process
+				}
+			}), now.Add(after))
+		}
+		if got := meta.FindStatusCondition(previous.Conditions, v1beta1.ConditionReady); got.Reason != want {
+			t.Errorf("followers %v: %+v", followers, got)
 		}
 	}
 }

@@ -232,7 +232,8 @@ func checkAuthToggle(in Input, servers observe.Servers) *Blocker {
 func checkRouteTLS(in Input, servers observe.Servers) *Blocker {
 	for _, server := range servers.Existing() {
 		config, _ := in.running(server)
-		if len(in.Rendered.Servers) == 1 || config.Cluster == nil || render.RoutesSecretOf(server.StatefulSet) == in.Routes {
+		mounted := render.RoutesSecretOf(server.StatefulSet)
+		if len(in.Rendered.Servers) == 1 || config.Cluster == nil || mounted == in.Routes || mounted == in.RoutesSource {
 			continue
 		}
 		advice := "First set spec.replicas to 1 and wait until one server is left."

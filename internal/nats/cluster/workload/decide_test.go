@@ -56,6 +56,12 @@ func setVersion(version string, sets ...*appsv1.StatefulSet) {
 	}
 }
 
+func routesVolume(secret string) []corev1.Volume {
+	return []corev1.Volume{
+		{Name: "routes-tls", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}},
+	}
+}
+
 func config(text string) func(*observe.Server) {
 	return func(s *observe.Server) { s.ConfigMap.Data[render.ConfigKey] = text }
 }
@@ -238,11 +244,19 @@ func TestDecide(t *testing.T) {
 		},
 		"route Secret changed on a clustered server": {func() Input {
 			in := newInput(3, false, server(0, config(`{"cluster":{}}`)))
-			in.Routes = "other"
+			in.Routes, in.RoutesSource = "other", "source"
 			return in
 		}(), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
 				"First set spec.replicas to 1 and wait until one server is left.")},
+		"server mounts the source of the route Secret": {func() Input {
+			in := newInput(2, false, server(0, config(`{"cluster":{}}`)))
+			in.Routes, in.RoutesSource = "copy", "source"
+			in.Rendered.Servers[0].StatefulSet.Spec.Template.Spec.Volumes = routesVolume("copy")
+			servers, _ := in.Servers.Get()
+			servers[0].StatefulSet.Spec.Template.Spec.Volumes = routesVolume("source")
+			return in
+		}(), Plan{Create: []string{"demo-1"}}},
 		"route Secret changed on a standalone server": {func() Input {
 			in := newInput(3, false, server(0, config(`{}`)))
 			in.Routes = "other"

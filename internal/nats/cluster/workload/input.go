@@ -45,6 +45,8 @@ type Input struct {
 	VersionConfirmed map[string]bool
 	// Routes is the desired route certificate Secret, or "" if route TLS is disabled.
 	Routes string
+	// RoutesSource is the Secret that Routes is a copy of, which older servers mount, and otherwise equals Routes.
+	RoutesSource string
 	// CannotRemove and CannotReplace explain why the cluster cannot be scaled down or get new volumes, or are "".
 	CannotRemove, CannotReplace string
 	// Deleting names a server that must not be created until its old objects are deleted, or is "".
@@ -71,7 +73,8 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		Deleting:      snap.InPhase(v1beta1.RemovalDeleting),
 		CannotRemove:  cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
 		CannotReplace: removal.CannotReplace(cluster, rendered), Routes: render.MountedRoutesSecret(cluster),
-		Created: cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
+		RoutesSource: render.RoutesSecret(cluster),
+		Created:      cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
 		RolloutMinors: ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
 		Unfinished:    map[string]bool{}, Edited: map[string]bool{},
 		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{},

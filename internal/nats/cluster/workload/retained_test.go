@@ -34,7 +34,9 @@ func TestRecreationWithOtherSettingsIsBlocked(t *testing.T) {
 			server(0, config(`{"cluster":{},"jetstream":{},"system_account":"A"}`)),
 			func(in *Input) { in.Inherited = true }, "started with it. Restore the setting. If the edit is rejected",
 		},
-		"route TLS": {server(0), func(in *Input) { in.Routes = "other" }, "spec.routes.tls differs"},
+		"route TLS": {
+			server(0), func(in *Input) { in.Routes, in.RoutesSource = "other", "other" }, "spec.routes.tls differs",
+		},
 		"domain renamed": {
 			server(0, config(`{"cluster":{},"jetstream":{"domain":"a"}}`)),
 			wants(`{"cluster":{},"jetstream":{"domain":"b"}}`), "has the domain a",

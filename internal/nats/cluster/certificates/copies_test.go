@@ -1,0 +1,51 @@
+package certificates
+
+import (
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+)
+
+func TestGatewayCertificateWhileTheSpecIsBlocked(t *testing.T) {
+	b, source := newFixture(t), issued(t)
+	b.cluster.Spec.Replicas, b.cluster.Spec.Gateway = 1, &v1beta1.Gateway{}
+	b.cluster.Spec.Gateway.TLS.SecretRef.Name, b.cluster.Status.ObservedGeneration = source.Name, 1
+	source.Namespace, source.ResourceVersion = b.cluster.Namespace, ""
+	if err := b.store.Create(t.Context(), source); err != nil {
+		t.Fatal(err)
+	}
+	env := step.Env{
+		Live: b.store, Applier: b.applier, Events: discardEvents, Clock: clocktesting.NewFakePassiveClock(startTime),
+		NATS: &observe.Observer{Cluster: b.cluster},
+	}
+	snap := startedWith(source)
+	server := &snap.Known()[0]
+	snap.Cluster, server.StatefulSet = b.cluster, &appsv1.StatefulSet{}
+	server.Pod.Spec.Volumes[0].Secret.SecretName = source.Name
+
+	in := readInput(t.Context(), b.applier, b.cluster)
+	certs := Decide(in, startTime).Result
+	err := copier{Env: env, snap: snap}.sync(t.Context(), in, &certs)
+	if got := certs.Listeners[render.Gateway]; err != nil || got == nil || !got.IsIn(source.Name) {
+		t.Errorf("without a copy, the servers cannot reload the source: %+v, %v", got, err)
+	}
+
+	certs, out := Run(t.Context(), env, snap)
+	if got := certs.Listeners[render.Gateway]; out.Stops() || got.SecretName == source.Name || !got.IsIn(source.Name) {
+		t.Fatalf("want a copy of the source: %+v, %+v", got, out)
+	}
+	source.Data = issued(t).Data
+	if err := b.store.Update(t.Context(), source); err != nil {
+		t.Fatal(err)
+	}
+	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(v1beta1.ReasonUnsupportedSpec, "blocked"))
+	if len(rotations) != 1 || rotations[0].Reason != v1beta1.ReasonAwaitingConfirmation {
+		t.Errorf("the CA change is not reported: %+v", rotations)
+	}
+}
