@@ -102,6 +102,21 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 		}
 		return nil
 	}
+	// A cancellation comes first, because the bucket may have become empty since the request.
+	if bucket.Annotations[v1beta1.AnnotationDeletionPending] == string(bucket.UID) {
+		if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+			return err
+		}
+		return s.deleteIfHeld(ctx)
+	}
+	if err := s.deleteIfHeld(ctx); err != nil { // whatever it waits for, an apply must be noticed from now on
+		return cmp.Or(s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending), err)
+	}
+	return nil
+}
+
+func (s *syncer) deleteIfHeld(ctx context.Context) error {
+	bucket := s.bucket
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
 		gone := s.ClusterGone(ctx, bucket.Spec.ClusterRef)
 		if gone == nil {
@@ -172,9 +187,6 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 		return err
 	}
 	if err := s.record(s.Garage.GetBucket(ctx, id)); err != nil {
-		return err
-	}
-	if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
 		return err
 	}
 	s.fillStatus()

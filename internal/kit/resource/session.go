@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -59,7 +60,9 @@ func (s *Session) CancelDeletion(ctx context.Context, annotation string, depende
 	}
 	live := reflect.New(reflect.TypeOf(s.object).Elem()).Interface().(client.Object) // the cache has no managed fields
 	err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live)
-	if err != nil || live.GetUID() != s.object.GetUID() {
+	if apierrors.IsForbidden(err) { // a watched namespace is being deleted, so there can be no successor
+		return nil
+	} else if err != nil || live.GetUID() != s.object.GetUID() {
 		return cmp.Or(client.IgnoreNotFound(err), ErrStale)
 	}
 	if err := canceller.Check(ctx, live); err != nil {

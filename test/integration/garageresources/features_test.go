@@ -188,6 +188,27 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 	f.Expect(f.unrevoked()).To(gomega.ConsistOf(keyID))
 }
 
+func TestCancelledDeletionKeepsABucketThatBecameEmpty(t *testing.T) {
+	t.Parallel()
+	f, ctx := newFixture(t, 0), t.Context()
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	existing, err := realgarage.NewBucket(ctx, f.server, "photos")
+	f.must(err)
+	id, manual := f.observed("photos").ID, s3Client{existing, f}
+	f.must(manual.write())
+	f.ready(bucketKind, "photos", "bucketId: %q, deletionPolicy: Delete", id)
+	f.delete(bucketKind, "photos")
+	f.await(bucketKind, "photos", v1beta1.ReasonBucketNotEmpty)
+
+	stop()
+	f.annotate(bucketKind, "photos", corev1.LastAppliedConfigAnnotation, "{}")
+	f.must(manual.Delete(ctx, f.server, "object"))
+	f.startOperator(nil, nil)
+	f.await(bucketKind, "photos", v1beta1.ReasonBucketReady)
+	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.ConsistOf(id))
+}
+
 func TestAliasesPermissionsAndDrift(t *testing.T) {
 	t.Parallel()
 	f, ctx := startHandle(t, 0), t.Context()
