@@ -128,3 +128,18 @@ func TestGeneratedSystemUsers(t *testing.T) {
 		To(gomega.Equal("the generated system user is restart-only"))
 	checkMessages(t, l.clientURL("demo-0"))
 }
+
+func TestSystemUserWaitsForClientsThatItWouldLockOut(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	l.create(withoutSystemUser(withJetStream("demo", 1)))
+	l.untilSteady("demo")
+	from, named := l.mark(), l.mustLogin("demo-0", nats.UserInfo("sensor", "ignored"))
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.SystemUser = v1beta1.SystemUser{} })
+	l.untilProgress("a client of demo-0 sends credentials")
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+	named.Close()
+	l.untilSteady("demo")
+	l.Expect(l.login("demo-0", nats.UserInfo("sensor", "ignored"))).Error().To(gomega.MatchError(nats.ErrAuthorization))
+}

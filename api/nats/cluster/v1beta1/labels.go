@@ -78,7 +78,8 @@ const (
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
 	// AnnotationStaticAuth is the hash of the parts of spec.staticAuth that a Pod's server reads only at startup.
 	AnnotationStaticAuth = "cluster.nats.mikluko.io/static-auth"
-	// AnnotationSystemUser is the public key of the generated system user that a Pod's server accepts.
+	// AnnotationSystemUser is the public key of the generated system user that a Pod's server accepts. The key for
+	// balancers follows after a space if it cannot be reloaded.
 	AnnotationSystemUser = "cluster.nats.mikluko.io/system-user"
 	// AnnotationStandalone marks the PVC of a standalone server. A clustered server would delete the streams on that
 	// PVC, so the controller refuses to start one on it.

@@ -247,6 +247,7 @@ func (rc *reconciliation) update(
 	}
 	restarter := rollout.Actor{
 		Env: rc.env, Rendered: *rendered, Outdated: volumes.Outdated, Reread: reread, Journal: rc.journalRollout,
+		Lockout: rc.env.NATS.Lockout(ctx, snap, *rendered),
 	}
 	restarter.Removal, out = removal.Actor{
 		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(snap, changes), Changes: changes,

@@ -111,6 +111,8 @@ type Output struct {
 	Authenticated bool
 	// GeneratesUsers is true if the configuration takes Input.SystemUsers.
 	GeneratesUsers bool
+	// OnlyGeneratedUsers is true if those users are the only ones, so that clients must send no credentials.
+	OnlyGeneratedUsers bool
 	// NoSystemUser explains how to provide the controller with a system user. It is "" if there is one.
 	NoSystemUser string
 	// JetStreamAccounts has the static accounts with JetStream. It is nil if they are unknown or come from JWTs.

@@ -44,9 +44,9 @@ type plan struct {
 	remotes string
 	// keys are the encryption keys, from Input.Keys or the inline configuration.
 	keys Keys
-	// generatesUsers and noSystemUser are those of Output. systemUser is the value of AnnotationSystemUser.
-	generatesUsers           bool
-	noSystemUser, systemUser string
+	// generatesUsers, onlyGenerated and noSystemUser are those of Output. systemUser is the value of AnnotationSystemUser.
+	generatesUsers, onlyGenerated bool
+	noSystemUser, systemUser      string
 	// accounts is the value of AnnotationStaticAuth, and jetStreamAccounts is that of Output.
 	accounts          string
 	jetStreamAccounts map[string]v1beta1.AccountJetStream
@@ -114,11 +114,12 @@ func Render(in Input) (Output, error) {
 		ListenerTLS: p.listenerTLS,
 		Optional:    append(listenerServices(p), p.secrets...),
 
-		KeyFingerprints:   p.keys.Fingerprints(),
-		Authenticated:     p.trust != nil,
-		GeneratesUsers:    p.generatesUsers,
-		NoSystemUser:      p.noSystemUser,
-		JetStreamAccounts: p.jetStreamAccounts,
+		KeyFingerprints:    p.keys.Fingerprints(),
+		Authenticated:      p.trust != nil,
+		GeneratesUsers:     p.generatesUsers,
+		NoSystemUser:       p.noSystemUser,
+		JetStreamAccounts:  p.jetStreamAccounts,
+		OnlyGeneratedUsers: p.onlyGenerated,
 	}, nil
 }
 

@@ -33,7 +33,8 @@ func SystemUserOf(pod *corev1.Pod) string {
 	if pod == nil {
 		return ""
 	}
-	return pod.Annotations[v1beta1.AnnotationSystemUser]
+	key, _, _ := strings.Cut(pod.Annotations[v1beta1.AnnotationSystemUser], " ")
+	return key
 }
 
 // NoSystemUser returns why the controller has no system user and how to provide one, or "". It does not consider
@@ -85,7 +86,9 @@ func (p *plan) planSystemUsers(users SystemUsers, secret object) {
 	file := p.sections
 	if secret["accounts"] != nil {
 		file = secret
+		p.systemUser += " " + users.Balancer // any change of that file restarts the servers
 	}
+	p.onlyGenerated = file["accounts"] == nil && len(lookUp([]any{p.sections, secret}, "authorization")) == 0
 	account := child(child(file, "accounts"), DefaultSystemAccount)
 	existing, _ := account["users"].([]any)
 	account["users"] = append(existing, users.Entries()...)

@@ -50,9 +50,26 @@ func TestSystemUsersBesideExtraConfig(t *testing.T) {
 			strings.Contains(files(out), "UCONTROLLER") != added || (out.Revision != before.Revision) != added {
 			t.Errorf("%s: got %q, want %q, in %s", extra, out.NoSystemUser, conflict, files(out))
 		}
+		if out.OnlyGeneratedUsers != strings.Contains(extra, "max_connections") {
+			t.Errorf("%s: OnlyGeneratedUsers is %t", extra, out.OnlyGeneratedUsers)
+		}
 		if strings.Count(files(out), `"users"`) < strings.Count(extra, `"users"`) ||
 			strings.Count(files(out), `"accounts"`) > 1 {
 			t.Errorf("%s: the accounts are not merged: %s", extra, files(out))
+		}
+	}
+}
+
+// The rollout protects memory streams only if the annotation changes.
+func TestBalancerKeyIsAnnotatedIfItNeedsARestart(t *testing.T) {
+	for user, want := range map[string]string{`{"nkey": "UA"}`: "UC", `{"user": "a", "password": "b"}`: "UC UB"} {
+		out := mustRender(t, with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+			spec.ExtraConfig.Inline = patch(`{"accounts": {"A": {"users": [` + user + `]}}}`)
+			in.SystemUsers = render.SystemUsers{Controller: "UC", Balancer: "UB"}
+		}))
+		pod := &corev1.Pod{ObjectMeta: out.Servers[0].StatefulSet.Spec.Template.ObjectMeta}
+		if got := pod.Annotations[v1beta1.AnnotationSystemUser]; got != want || render.SystemUserOf(pod) != "UC" {
+			t.Errorf("%s: got %q, want %q", user, got, want)
 		}
 	}
 }

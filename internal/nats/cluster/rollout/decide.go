@@ -269,21 +269,40 @@ func since(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
 // checks lists the gates in reporting order.
 var checks = []gates.Check[view]{
 	{Name: string(v1beta1.GateSettled), Blocks: notSettled},
-	{Name: string(v1beta1.GateReady), Blocks: notReady},
+	{Name: string(v1beta1.GateReady), Blocks: notReadyOrLocksOut},
 	{Name: string(v1beta1.GateTargetRevision), Blocks: notReported},
 	{Name: string(v1beta1.GateEvacuated), Blocks: losesStreams},
+}
+
+// changesSystemUser reports whether the next step restarts a Pod to add or replace a generated system user.
+func (v view) changesSystemUser() bool {
+	pod := v.servers.Get(v.next).Pod
+	return !v.removes && pod != nil && v.SystemUser != "" && v.SystemUser != pod.Annotations[v1beta1.AnnotationSystemUser]
 }
 
 // losesStreams extends notEvacuated to memory streams if the restart adds or replaces the generated system user,
 // because no edit of the spec has asked for that.
 func losesStreams(v view) (string, bool) {
 	why, blocks := notEvacuated(v)
-	sole := v.Settled.Servers[v.next].InMemory.Names()
-	if blocks || len(sole) == 0 || v.SystemUser == "" || v.SystemUser == render.SystemUserOf(v.servers.Get(v.next).Pod) {
+	if !v.changesSystemUser() {
 		return why, blocks
 	}
-	return fmt.Sprintf("%s needs a restart for spec.systemUser, but has the only replica of %s in memory",
-		v.next, msgfmt.Names(sole)), true
+	if sole := v.Settled.Servers[v.next].InMemory.Names(); !blocks && len(sole) > 0 {
+		why, blocks = fmt.Sprintf("%s needs a restart for spec.systemUser, but has the only replica of %s in memory",
+			v.next, msgfmt.Names(sole)), true
+	}
+	if blocks && render.SystemUserOf(v.servers.Get(v.next).Pod) == "" {
+		why += "; to do without the system user and its restart, set spec.systemUser.enabled to false"
+	}
+	return why, blocks
+}
+
+// notReadyOrLocksOut extends notReady to the clients that the restarted server would refuse.
+func notReadyOrLocksOut(v view) (string, bool) {
+	if why, blocks := notReady(v); blocks || !v.changesSystemUser() {
+		return why, blocks
+	}
+	return v.Lockout, v.Lockout != ""
 }
 
 // notEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for

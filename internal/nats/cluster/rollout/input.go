@@ -37,8 +37,10 @@ type Input struct {
 	Ephemeral bool
 	// AccountSyncTime is the uptime that a server needs to fetch account JWTs from its peers, or 0.
 	AccountSyncTime time.Duration
-	// SystemUser is the public key of the target's generated system user, or "".
+	// SystemUser is the target's AnnotationSystemUser, or "".
 	SystemUser string
+	// Lockout explains why adding the system user may lock out a client, or is "".
+	Lockout string
 	// Leaving lists the servers that package removal takes out. They get no step here.
 	Leaving []string
 	// Removing names the server whose removal or replacement is in progress, or is "".
@@ -58,7 +60,7 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
 		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
 		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: cluster.Annotations[v1beta1.AnnotationForceStep],
-		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)),
+		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)), Lockout: a.Lockout,
 	}
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
 		in.Removing = a.Removal.Server

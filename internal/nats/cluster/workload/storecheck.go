@@ -14,11 +14,13 @@ import (
 // addStoreChecks makes clustered servers check their PVCs before they start.
 func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 	for _, wanted := range out.Servers {
-		spec := &wanted.StatefulSet.Spec
-		if len(out.Servers) == 1 || len(spec.VolumeClaimTemplates) == 0 {
-			return
+		spec, server := &wanted.StatefulSet.Spec, servers.Get(wanted.Name)
+		// A server keeps its PVC until it is replaced, and must not restart before that.
+		hasPVC := server.StatefulSet != nil && len(server.StatefulSet.Spec.VolumeClaimTemplates) > 0
+		if len(out.Servers) == 1 || len(spec.VolumeClaimTemplates) == 0 && !hasPVC {
+			continue
 		}
-		if image := storeCheckImage(servers.Get(wanted.Name), observe.ImageTag(wanted.StatefulSet), image); image != "" {
+		if image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image); image != "" {
 			render.AddStoreCheck(&spec.Template.Spec, image)
 		}
 	}

@@ -48,3 +48,19 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 		}
 	}
 }
+
+func TestStoreCheckStaysUntilThePVCIsReplaced(t *testing.T) {
+	out, old := rendered(2), server(1)
+	setVersion("2.15.3", old.StatefulSet)
+	render.AddStoreCheck(&old.StatefulSet.Spec.Template.Spec, "old")
+	for _, wanted := range out.Servers {
+		setVersion("2.15.3", wanted.StatefulSet)
+		wanted.StatefulSet.Spec.VolumeClaimTemplates = nil
+	}
+	addStoreChecks(out, observe.Servers{old}, "new")
+	for i, want := range []string{"", "old"} {
+		if got := render.StoreCheckImage(out.Servers[i].StatefulSet.Spec.Template.Spec); got != want {
+			t.Errorf("server %d: got image %q, want %q", i, got, want)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+)
+
+func TestSystemUserGates(t *testing.T) {
+	const optOut = "set spec.systemUser.enabled to false"
+	for name, tc := range map[string]struct {
+		has, wants, lockout string
+		inMemory            bool
+		ending              string
+	}{
+		"added":                    {wants: "A"},
+		"added, locks out":         {wants: "A", lockout: "a client", ending: "a client"},
+		"added, memory stream":     {wants: "A", inMemory: true, ending: optOut},
+		"balancer's key, memory":   {has: "A B", wants: "A C", inMemory: true, ending: "in memory"},
+		"unchanged, memory stream": {has: "A B", wants: "A B", inMemory: true},
+	} {
+		plan := Decide(newInput(func(in *Input) {
+			in.SystemUser, in.Lockout = tc.wants, tc.lockout
+			servers, _ := in.Servers.Get()
+			servers.Get("demo-2").Pod.Annotations = map[string]string{v1beta1.AnnotationSystemUser: tc.has}
+			if facts := in.Settled.Servers["demo-2"]; tc.inMemory {
+				facts.InMemory = loss.Loss{{Name: "S"}}
+				in.Settled.Servers["demo-2"] = facts
+			}
+		}), now)
+		if (plan.Step == nil) != (tc.ending != "") || plan.Step == nil && !strings.HasSuffix(plan.Gates[0].Why, tc.ending) {
+			t.Errorf("%s: got step %v and gates %v", name, plan.Step, plan.Gates)
+		}
+	}
+}
