@@ -398,3 +398,26 @@ func TestTenantCannotFillTheDeletedAccounts(t *testing.T) {
 		t.Error("at the limit, only a deleted account may return")
 	}
 }
+
+func TestFailedReadNeitherEndsNorAddsAnImportByKey(t *testing.T) {
+	s := newState(t, "importer")
+	add := func() {
+		s.Spec.Imports = append(s.Spec.Imports,
+			v1beta1.Import{PublicKey: newKey(nkeys.PrefixByteAccount).Public, Type: "Stream", Subject: "geo"})
+	}
+	resolve := func(managed bool, err error) Imports {
+		return s.ResolveImports(Exporters{IsManaged: func(string) (bool, error) { return managed, err }})
+	}
+	add()
+	s.Current.Imports = resolve(false, nil).Allowed
+	add()
+	for _, managed := range []bool{false, true} {
+		got := resolve(managed, errors.New("timeout"))
+		if len(got.Allowed) != 1 || got.Allowed[0].Account != s.Spec.Imports[0].PublicKey || got.Omitted == nil {
+			t.Errorf("got %d imports and %v, want only the signed one and a problem", len(got.Allowed), got.Omitted)
+		}
+	}
+	if got := resolve(true, nil); len(got.Allowed) > 0 {
+		t.Errorf("got %d imports from managed accounts", len(got.Allowed))
+	}
+}

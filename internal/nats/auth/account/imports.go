@@ -76,9 +76,9 @@ func (s *State) resolveImport(to *Imports, spec v1beta1.Import, from Exporters) 
 // addForeignImport refuses a managed account, whose key would bypass its grants and the importers of its exports.
 func (s *State) addForeignImport(to *Imports, name string, spec v1beta1.Import, from Exporters) error {
 	switch managed, err := from.IsManaged(spec.PublicKey); {
-	case err != nil:
+	case err != nil && s.previousImport(name).Account != spec.PublicKey: // a failed read must not end a working import
 		return err
-	case managed || spec.PublicKey == s.Status.PublicKey:
+	case managed && err == nil || spec.PublicKey == s.Status.PublicKey:
 		return errors.New("the account is managed here, so use accountRef and export")
 	case !nkeys.IsValidPublicAccountKey(spec.PublicKey):
 		return errors.New("publicKey is not a valid account key")

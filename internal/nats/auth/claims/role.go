@@ -31,12 +31,23 @@ func buildRoles(specs []v1beta1.Role) (Roles, error) {
 					"subject(), account-name(), account-subject() or tag(namespace).", spec.Name, subject)
 			}
 		}
+		if slices.ContainsFunc([]jwt.StringList{user.Sub.Allow, user.Sub.Deny}, mixesTemplateAndQueue) {
+			return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has a template and a queue group in one "+
+				"list, which servers cannot apply. Remove the templates or the queue groups from that list.", spec.Name)
+		}
 		if err := Validate(&user); err != nil {
 			return nil, err
 		}
 		roles[spec.Name] = user.UserPermissionLimits
 	}
 	return roles, nil
+}
+
+// mixesTemplateAndQueue reports whether servers would take a queue group for an invalid subject. They drop it from an
+// allow list, and refuse the login if it is in a deny list.
+func mixesTemplateAndQueue(subjects jwt.StringList) bool {
+	return slices.ContainsFunc(subjects, placeholder.MatchString) &&
+		slices.ContainsFunc(subjects, func(subject string) bool { return strings.Contains(subject, " ") })
 }
 
 // RolesOf returns the roles in an account JWT that the controller signed. account may be nil.

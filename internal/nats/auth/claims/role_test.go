@@ -34,3 +34,20 @@ func TestScopedClaimsSurviveDecoding(t *testing.T) {
 		}
 	}
 }
+
+func TestRolesCannotMixTemplatesAndQueueGroups(t *testing.T) {
+	for name, tc := range map[string]struct {
+		allow, deny []string
+		valid       bool
+	}{
+		"in one entry":      {allow: []string{"jobs.{{name()}} workers"}},
+		"in the allow list": {allow: []string{"a.{{name()}}", "jobs workers"}},
+		"in the deny list":  {deny: []string{"a.{{name()}}", "jobs workers"}},
+		"in separate lists": {allow: []string{"a.{{name()}}"}, deny: []string{"jobs workers"}, valid: true},
+	} {
+		permissions := &v1beta1.Permissions{Subscribe: &v1beta1.SubjectPermission{Allow: tc.allow, Deny: tc.deny}}
+		if _, err := buildRoles([]v1beta1.Role{{Name: "app", Permissions: permissions}}); (err == nil) != tc.valid {
+			t.Errorf("%s: got %v, want valid=%t", name, err, tc.valid)
+		}
+	}
+}
