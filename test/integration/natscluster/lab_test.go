@@ -160,9 +160,10 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 		Namespace: controllerNamespace,
 		Exporter:  exporter, StoreCheckImage: o.storeCheckImage,
 	}
-	if o.system != nil {
-		reconciler.System = o.system(reconciler.System)
+	if o.system == nil {
+		o.system = wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l} })
 	}
+	reconciler.System = o.system(reconciler.System)
 	if o.api != nil {
 		reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)
 	}

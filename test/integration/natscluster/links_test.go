@@ -81,8 +81,7 @@ func startLinked(t *testing.T) *linked {
 	l := &linked{lab: newLab(t), operator: testjwt.NewOperator("main")}
 	l.app, l.other = l.operator.Account("APP", testjwt.WithJetStream()), l.env.Namespace(t)
 	l.startKubelet()
-	wrap := wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l.lab} })
-	l.startController(controllerOptions{also: l.other, system: wrap})
+	l.startController(controllerOptions{also: l.other})
 	l.create(trust(l.operator), credentials(l.operator), &natsv1beta1.NatsAccountTrust{
 		ObjectMeta: metav1.ObjectMeta{Name: "app"},
 		Spec:       natsv1beta1.NatsAccountTrustSpec{PublicKey: l.app.Key, JWT: l.app.JWT},
