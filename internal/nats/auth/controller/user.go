@@ -49,8 +49,8 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 		return cmp.Or(u.sync(ctx), u.pruneJournal(ctx))
 	})}
 	h.Report = func(*resource.Problem) {
-		issued := claims.DecodeUser(revocation.IssuedJWT(object.Status))
-		r.expiry.SetUser(refs.Of(object), issued.Expires, claims.Lifetime(issued))
+		expires, lifetime := user.Validity(object)
+		r.expiry.SetUser(refs.Of(object), expires, lifetime)
 	}
 	if key := object.Spec.PublicKey; key != "" && !isDeleting(object) {
 		h.Done = lock(r.claiming, key) // until the status records the key
@@ -136,7 +136,7 @@ func (u *userRun) selectKey(
 	if err := u.CheckRestored(creds); err != nil {
 		return creds, err
 	}
-	if u.RevokeChanged(creds.Token); u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
+	if u.RevokeChanged(creds); u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
 		if creds.Key, err = u.NextKey(signers); err != nil {
 			return creds, err
 		}

@@ -127,7 +127,7 @@ func previewNew(
 			steps.Discard("spec.publicKey changed", UserKey(key))
 		case creds.Token != "" && revocation.Narrowed(user.Spec, creds.Key.Public, creds.Token):
 			steps.Discard(revocation.CauseNarrowed, UserKey(key))
-		case creds.Token == "" && stored.Keys[key].Access != record.Access(user.Spec):
+		case stored.Keys[key].Access != record.Access(user.Spec) && !record.MayKeep(user.Spec, key, creds):
 			steps.Discard(CauseRecreated, UserKey(key))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
@@ -33,6 +34,12 @@ func Access(spec v1beta1.NatsUserSpec) string {
 		access = append(access, spec.Role, spec.IsBearer(), spec.JWTTTL)
 	}
 	return digest.Of(access)[:12]
+}
+
+// MayKeep reports whether the JWT in a Secret can show that a key stays, although it is recorded with another Access.
+// A role or a lifetime limits a key only if all of its JWTs have it, and a tenant chooses which one is in the Secret.
+func MayKeep(spec v1beta1.NatsUserSpec, key string, creds keys.Credentials) bool {
+	return spec.Role == "" && spec.JWTTTL == "" && creds.Token != "" && creds.Key.Public == key
 }
 
 func (u Users) isDenied(user *v1beta1.NatsUser) bool {

@@ -1,6 +1,7 @@
 package user
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 )
 
 // sign returns creds with the JWT that the state issues for them.
@@ -85,5 +87,59 @@ func TestKeyOfAnExpiringUserIsNotRepeated(t *testing.T) {
 	first, _ := s.NextKey(keys.Signers{signer})
 	if second, _ := s.NextKey(keys.Signers{signer}); first.Public == second.Public {
 		t.Error("a key whose revocation was removed would be issued again")
+	}
+}
+
+func TestExpiryIsReportedUntilThereIsANewJWT(t *testing.T) {
+	s, creds := expiring(t)
+	want := s.User.Status.ExpiresAt.Unix()
+	s.Now = s.Now.Add(time.Hour)
+	for range 2 { // the Secret cannot be written, and the revocation is removed in between
+		kept := s.KeepsKey(creds)
+		if expires, lifetime := Validity(s.User); kept || expires != want || lifetime != time.Hour {
+			t.Errorf("kept %t, expiry %d, lifetime %s; want the expiry %d", kept, expires, lifetime, want)
+		}
+		s.User.Status.ReplacedKeys = nil
+	}
+	creds = sign(t, s, keys.Credentials{Key: newKey(nkeys.PrefixByteUser)}, signer)
+	s.Record(creds.Key.Public, creds.Token, signer.Public)
+	if expires, _ := Validity(s.User); expires != want+3600 {
+		t.Errorf("got the expiry %d for the new JWT, want %d", expires, want+3600)
+	}
+}
+
+func TestRecreatedUserCannotKeepAKeyThatHadOtherAccess(t *testing.T) {
+	type spec = v1beta1.NatsUserSpec
+	key, other, forger := newKey(nkeys.PrefixByteUser), issue(signer), newKey(nkeys.PrefixByteAccount)
+	secret := func(of spec, by keys.Key) keys.Credentials {
+		wanted, _ := claims.User("u", key.Public, signer.Public, of)
+		token, _ := claims.Sign(wanted, by, "")
+		return keys.Credentials{Key: key, Token: token}
+	}
+	free, narrowed, role, limited := spec{}, spec{Preset: v1beta1.PresetReadonly}, spec{Role: "app"}, spec{JWTTTL: "1h"}
+	for name, tc := range map[string]struct {
+		before, after spec
+		secret        keys.Credentials
+		journal       []v1beta1.RevokedKey
+		revoked       bool
+	}{
+		"unchanged":               {role, role, secret(role, signer), nil, false},
+		"widened":                 {narrowed, free, secret(narrowed, signer), nil, false},
+		"text without a seed":     {free, role, keys.Credentials{Token: "x"}, nil, true},
+		"an older Secret":         {free, narrowed, other, nil, true},
+		"another key is pending":  {free, role, keys.Credentials{}, []v1beta1.RevokedKey{{PublicKey: "other"}}, true},
+		"forged without lifetime": {limited, free, secret(free, forger), nil, true},
+		"earlier lifetime":        {free, limited, secret(limited, signer), nil, true},
+		"earlier role":            {free, role, secret(role, signer), nil, true},
+	} {
+		s := newState(keys.Credentials{})
+		s.User.Spec, s.User.Status.ReplacedKeys = tc.after, tc.journal
+		s.Issued.Keys = map[string]record.Entry{
+			key.Public: {Owner: record.UserOwner(s.User), Access: record.Access(tc.before), At: 1},
+		}
+		s.RevokeChanged(tc.secret)
+		if kept := s.KeepsKey(tc.secret); kept == tc.revoked || slices.Contains(s.journalled(), key.Public) != tc.revoked {
+			t.Errorf("%s: kept %t, journal %v, want revoked=%t", name, kept, s.journalled(), tc.revoked)
+		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
@@ -55,6 +54,5 @@ func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signe
 // Secret, and could otherwise pass off a key that has an unrestricted JWT.
 func (s *State) isProven(creds keys.Credentials) bool {
 	spec := s.User.Spec
-	return spec.Role == "" && spec.JWTTTL == "" || s.User.Status.PublicKey == creds.Key.Public ||
-		s.isSigner(claims.Header(creds.Token).Issuer)
+	return spec.Role == "" && spec.JWTTTL == "" || s.User.Status.PublicKey == creds.Key.Public || s.isGenuine(creds)
 }

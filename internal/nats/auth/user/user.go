@@ -60,10 +60,23 @@ func (s *State) journal(key string, at time.Time) {
 	}
 }
 
-// discard moves a key from the status to the journal.
+// Validity returns the expiry of a user's JWT in Unix seconds, or zero, and its lifetime. A JWT that has expired counts
+// until there is a new one, even if its key is revoked.
+func Validity(user *v1beta1.NatsUser) (expires int64, lifetime time.Duration) {
+	issued := claims.DecodeUser(revocation.IssuedJWT(user.Status))
+	if ttl, _ := time.ParseDuration(user.Spec.JWTTTL); issued.Subject == "" && ttl > 0 && user.Status.ExpiresAt != nil {
+		return user.Status.ExpiresAt.Unix(), ttl
+	}
+	return issued.Expires, claims.Lifetime(issued)
+}
+
+// discard moves a key from the status to the journal. An expiry that has passed stays, for Validity.
 func (s *State) discard(key string, at time.Time, cause string) {
 	s.journal(key, at)
-	s.Record("", "", "")
+	expires := s.User.Status.ExpiresAt
+	if s.Record("", "", ""); expires != nil && !expires.After(s.Now) {
+		s.User.Status.ExpiresAt = expires
+	}
 	s.Discarded(key, cause)
 }
 
@@ -80,6 +93,12 @@ func (s *State) lastIssue(token string) time.Time {
 func (s *State) isSigner(key string) bool {
 	return s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key) ||
 		s.Claims != nil && s.Claims.SigningKeys.Contains(key)
+}
+
+// isGenuine reports whether the account signed the JWT in the Secret, for the key in the Secret.
+func (s *State) isGenuine(creds keys.Credentials) bool {
+	header := claims.Header(creds.Token)
+	return s.isSigner(header.Issuer) && header.Subject == creds.Key.Public
 }
 
 // RevokeOutdated journals the recorded key if the spec no longer matches it, even if no replacement can be issued.
@@ -99,9 +118,9 @@ func (s *State) RevokeUnless(key string) {
 // RevokeAll journals every key that the user may have a JWT for. That includes a key that is missing from the status
 // after a crash or the loss of the status, but only with evidence that the user was entitled to it.
 func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
-	owned, header, at := sets.New(s.User.Status.PublicKey), claims.Header(creds.Token), s.lastIssue(creds.Token)
+	owned, at := sets.New(s.User.Status.PublicKey), s.lastIssue(creds.Token)
 	owned.Insert(s.Issued.KeysOf(record.UserOwner(s.User))...)
-	if granted || s.isSigner(header.Issuer) && header.Subject == creds.Key.Public {
+	if granted || s.isGenuine(creds) {
 		owned.Insert(creds.Key.Public)
 	}
 	if granted && len(s.User.Status.Conditions) == 0 && nkeys.IsValidPublicUserKey(s.User.Spec.PublicKey) {
@@ -187,16 +206,18 @@ func (s *State) NextKey(signers keys.Signers) (keys.Key, error) {
 	return keys.Generate(nkeys.PrefixByteUser)
 }
 
-// RevokeChanged journals a key that an earlier incarnation had with other permissions. token is the JWT in the Secret.
-// If there is one, it shows more precisely whether the key can stay.
-func (s *State) RevokeChanged(token string) {
-	if s.User.Status.PublicKey != "" || token != "" || len(s.User.Status.ReplacedKeys) > 0 {
+// RevokeChanged journals the keys that an earlier incarnation had with other permissions. It leaves a key to KeepsKey
+// if the account's own JWT in the Secret shows more precisely whether that key can stay.
+func (s *State) RevokeChanged(creds keys.Credentials) {
+	if s.User.Status.PublicKey != "" {
 		return
 	}
 	for _, key := range s.Issued.KeysOf(record.UserOwner(s.User)) {
-		entry := s.Issued.Keys[key]
-		if entry.Access != record.Access(s.User.Spec) && s.Claims.Revocations[key] < entry.At {
-			s.discard(key, s.Now, discard.CauseRecreated)
+		switch entry := s.Issued.Keys[key]; {
+		case entry.Access == record.Access(s.User.Spec), s.Claims.Revocations[key] >= entry.At:
+		case record.MayKeep(s.User.Spec, key, creds) && s.isGenuine(creds):
+		case !slices.ContainsFunc(s.User.Status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }):
+			s.discard(key, s.lastIssue(creds.Token), discard.CauseRecreated)
 		}
 	}
 }
