@@ -2,6 +2,8 @@ package sysapi
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"k8s.io/utils/ptr"
 
@@ -20,6 +22,32 @@ func (c *Client) Leafz(ctx context.Context, server string) (monitorapi.Leafz, er
 	var reply monitorapi.Leafz
 	err := c.query(ctx, requestTimeout, server, "LEAFZ", nil, &reply)
 	return reply, err
+}
+
+// DisconnectLeaves closes the connections that leaf nodes have made to the accounts. id identifies the process of the
+// named server.
+func (c *Client) DisconnectLeaves(ctx context.Context, server, id string, accounts []string) error {
+	var reply struct {
+		Leafs []struct {
+			ID      uint64 `json:"id"`
+			IsSpoke bool   `json:"is_spoke"`
+			Account string `json:"account"`
+		} `json:"leafs"`
+	}
+	if err := c.query(ctx, requestTimeout, server, "LEAFZ", nil, &reply); err != nil {
+		return err
+	}
+	for _, leaf := range reply.Leafs {
+		if leaf.IsSpoke || !slices.Contains(accounts, leaf.Account) {
+			continue
+		}
+		// A refusal means that the connection has ended.
+		if err := c.request(ctx, Kick(id), map[string]any{"cid": leaf.ID}, server, nil); err != nil &&
+			!errors.Is(err, ErrRefused) {
+			return err
+		}
+	}
+	return nil
 }
 
 // RemoteMeta returns the meta group as seen by the named server, which can be in any cluster of the supercluster.

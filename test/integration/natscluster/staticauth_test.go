@@ -4,7 +4,9 @@ package natscluster
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"net/http"
 	"net/url"
 	"testing"
 	"time"
@@ -210,8 +212,47 @@ func TestStaticAccounts(t *testing.T) {
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
 	l.untilSteady("demo")
 	l.Expect(guest.FlushTimeout(wait)).To(gomega.Succeed())
+
+	// A user cannot prevent a revocation by reserving what another account's limit needs.
+	leaves := func() ([]monitorapi.Leaf, error) {
+		reply, err := monitorapi.Client{}.Leafz(t.Context(), "http://"+l.kubelet.Addr("demo-0-0")+":8222")
+		return reply.Leafs, err
+	}
+	l.Eventually(leaves).Should(gomega.HaveLen(1))
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth.Accounts[1].JetStream = &v1beta1.AccountJetStream{MaxMemoryStore: new(resource.MustParse("1Mi"))}
+	})
+	l.untilSteady("demo")
+	js, end = connect(t, l.urlAs("demo-0", "app", newPassword))
+	l.Expect(js.CreateStream(t.Context(), jetstream.StreamConfig{
+		Name: "GREEDY", Storage: jetstream.MemoryStorage, MaxBytes: l.memoryLimit() - 1,
+	})).NotTo(gomega.BeNil())
+	end()
+	l.poke("demo")
+	l.untilProgress("would not start")
+	l.setLogin("other", []byte(canary+"third"))
+	l.untilRefused("demo-0", nats.UserInfo("admin", newPassword))
+	l.Eventually(leaves).Should(gomega.BeEmpty(), "a leaf node must not outlast its password")
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 	l.checkNoCanary("demo")
+}
+
+// memoryLimit returns the size of the memory store of demo-0.
+func (l *lab) memoryLimit() int64 {
+	l.Helper()
+	request, err := http.NewRequestWithContext(l.Context(), http.MethodGet,
+		"http://"+l.kubelet.Addr("demo-0-0")+":8222/jsz", nil)
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	response, err := http.DefaultClient.Do(request)
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	defer func() { _ = response.Body.Close() }()
+	var jsz struct {
+		Config struct {
+			MaxMemory int64 `json:"max_memory"`
+		} `json:"config"`
+	}
+	l.Expect(json.NewDecoder(response.Body).Decode(&jsz)).To(gomega.Succeed())
+	return jsz.Config.MaxMemory
 }
 
 // startLeaf starts a server that connects to demo-0 as a leaf node, and returns its client URL.

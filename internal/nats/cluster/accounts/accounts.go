@@ -10,7 +10,7 @@
 //
 // # Safety
 //
-// Crash: the Secret is the only write, and reload requests are idempotent.
+// Crash: the Secret is the only write, and reload requests are idempotent. Leaf nodes may be disconnected twice.
 //
 // Stale cache or two leaders: Secrets are read from the API server, and the write has a resourceVersion precondition.
 package accounts
@@ -26,6 +26,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -45,6 +46,8 @@ const (
 	keyRevision = "revision"
 	// keyJetStream holds the file's JetStream accounts, which shows whether an edit takes anything from them.
 	keyJetStream = "jetstream.json"
+	// keyLeaves holds a value of type leaves.
+	keyLeaves = "leaves.json"
 )
 
 // Result is the state of spec.staticAuth on the servers.
@@ -111,34 +114,70 @@ func update(
 			Message: missing + ". The servers refuse such a user until you correct the Secret or spec.staticAuth.",
 		}
 	}
-	if blocker := checkEdit(snap, live.Data[keyJetStream], inUse); blocker != nil {
+	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
+	blocker := checkEdit(snap, live.Data[keyJetStream], inUse)
+	if blocker != nil && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
 		return result, blocker.Outcome()
 	}
-	if result.Revision == "" || !bytes.Equal(live.Data[render.AccountsKey], f.encode(result.Revision)) {
-		result.Revision = rand.Text()
-		if err := write(ctx, env, snap.Cluster, f, result.Revision, live); err != nil {
-			return result, step.Fail(snap.Cluster, err)
-		}
+	f.remoteAccounts = remoteAccounts(snap.Known())
+	if err := result.write(ctx, env, snap, f, live); err != nil {
+		return result, step.Fail(snap.Cluster, err)
 	}
-	result.reload(ctx, env, snap)
-	return result, outcome.Continue()
+	return result, blocker.Outcome()
 }
 
-func write(
-	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, f file, revision string, live *corev1.Secret,
-) error {
-	if env.DryRun {
-		return nil
+// write updates the Secret if it differs, and brings the servers up to date with it.
+func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
+	var recorded leaves
+	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
+	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
+	next := recorded.next(f, snap.Known())
+	changed := r.Revision == "" || !bytes.Equal(live.Data[render.AccountsKey], f.encode(r.Revision))
+	if changed {
+		r.Revision = rand.Text()
 	}
-	record, _ := json.Marshal(render.JetStreamAccounts(cluster.Spec)) // numbers and quantities
-	secret := render.Secret(cluster, render.AccountsSecretName(cluster.Name), map[string][]byte{
-		render.AccountsKey: f.encode(revision), keyRevision: []byte(revision), keyJetStream: record,
+	record, _ := json.Marshal(next) // only strings
+	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
+		render.AccountsKey: f.encode(r.Revision), keyRevision: []byte(r.Revision),
+		keyJetStream: f.jetStream(), keyLeaves: record,
 	})
-	if err := env.Applier.ApplyAt(ctx, cluster, secret, apply.At(live)); err != nil {
-		return err
+	if !env.DryRun && (changed || !bytes.Equal(live.Data[keyLeaves], record)) {
+		if err := env.Applier.ApplyAt(ctx, snap.Cluster, secret, apply.At(live)); err != nil {
+			return err
+		}
+		if changed {
+			env.Events.Action(snap.Cluster, secret, "AccountsUpdated", "Apply",
+				"Wrote the users and accounts to Secret "+secret.Name)
+		}
 	}
-	env.Events.Action(cluster, secret, "AccountsUpdated", "Apply", "Wrote the users and accounts to Secret "+secret.Name)
+	r.reload(ctx, env, snap)
+	r.awaitLeaves(snap, next)
 	return nil
+}
+
+// disconnectLeaves closes the stale leaf node connections of the servers that run revision, and deletes those servers
+// from the record.
+func disconnectLeaves(ctx context.Context, env step.Env, snap observe.Snapshot, revision string, record leaves) {
+	for server, accounts := range record.Stale {
+		process, answers := snap.Settled.Servers[server]
+		if env.DryRun || !answers || process.AccountsRevision != revision {
+			continue
+		}
+		if err := env.NATS.DisconnectLeaves(ctx, server, process.ID, accounts); err != nil {
+			log.FromContext(ctx).Error(err, "Cannot disconnect the leaf nodes of a changed user", "server", server)
+			continue
+		}
+		delete(record.Stale, server)
+	}
+}
+
+// awaitLeaves adds the servers that have reloaded to Pending while they may have a leaf node with an old login.
+func (r *Result) awaitLeaves(snap observe.Snapshot, record leaves) {
+	for _, server := range snap.Known() {
+		if len(record.Stale[server.Name]) > 0 && snap.Settled.Servers[server.Name].AccountsRevision == r.Revision {
+			r.Pending = append(r.Pending, server.Name)
+		}
+	}
 }
 
 // reload sends a request to each server with an older file. A server without a system user is left to the rollout, and

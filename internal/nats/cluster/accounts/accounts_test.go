@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -133,4 +134,39 @@ func TestCheckEdit(t *testing.T) {
 		}
 		expect(t, name, got, c.want)
 	}
+}
+
+func TestLeavesOfChangedUsers(t *testing.T) {
+	spec := specOf(t, `users: [{name: g}], accounts: [
+		{name: A, users: [{name: leaf, connectionTypes: [LEAFNODE_WS]}, {name: app, connectionTypes: [STANDARD]}]}]`)
+	spec.Leafnodes = &v1beta1.AdvertisedListener{}
+	with := func(user, password string) file {
+		passwords := map[string]string{"g": "1", "leaf": "1", "app": "1"}
+		passwords[user] = password
+		return file{spec: spec, logins: logins{byUser: passwords}, system: render.SystemUsers{Controller: "U"}}
+	}
+	servers := observe.Servers{{Name: "q-0", Pod: &corev1.Pod{}}, {Name: "q-1"}}
+	first := leaves{}.next(with("g", "1"), servers)
+	for _, c := range []struct{ user, password, want string }{
+		{"g", "1", "map[]"}, {"app", "2", "map[]"},
+		{"g", "2", "map[q-0:[$G]]"}, {"leaf", "2", "map[q-0:[A]]"}, {"leaf", "", "map[q-0:[A]]"},
+	} {
+		f := with(c.user, c.password)
+		expect(t, c.user+c.password, fmt.Sprint(first.next(f, servers).next(f, servers).Stale), c.want)
+	}
+}
+
+func TestAccountOutlastsItsLeafRemote(t *testing.T) {
+	pod := &corev1.Pod{Spec: corev1.PodSpec{Volumes: []corev1.Volume{{
+		Name: "accounts", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "q-accounts"}},
+	}}}}
+	config := &corev1.ConfigMap{Data: map[string]string{
+		render.ConfigKey: `{"leafnodes": {"remotes": [{"account": "gone"}, {"account": "A"}, {}]}}`,
+	}}
+	all := file{
+		spec:           specOf(t, `accounts: [{name: A, jetstream: {}}]`),
+		remoteAccounts: remoteAccounts(observe.Servers{{Pod: pod, ConfigMap: config}}),
+	}.accounts()
+	expect(t, "accounts", fmt.Sprint(len(all), all["gone"]), "3 map[users:[]]")
+	expect(t, "kept account", fmt.Sprint(all["A"]), "jetstream")
 }

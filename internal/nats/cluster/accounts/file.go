@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
 type object = map[string]any
@@ -25,6 +27,14 @@ type file struct {
 	logins logins
 	// system is empty if no system users are generated.
 	system render.SystemUsers
+	// remoteAccounts must exist, even if the spec no longer has them.
+	remoteAccounts []string
+}
+
+// jetStream returns the value of keyJetStream.
+func (f file) jetStream() []byte {
+	record, _ := json.Marshal(render.JetStreamAccounts(f.spec)) // numbers and quantities
+	return record
 }
 
 func (f file) hasToken() bool { return f.spec.StaticAuth.TokenSecretRef.Name != "" }
@@ -51,6 +61,9 @@ func (f file) accounts() object {
 	name := render.StaticSystemAccount(f.spec)
 	system := f.account(v1beta1.StaticAccount{})
 	all := object{}
+	for _, account := range f.remoteAccounts {
+		all[account] = f.account(v1beta1.StaticAccount{})
+	}
 	for _, account := range f.spec.StaticAuth.Accounts {
 		if string(account.Name) == name {
 			system = f.account(account)
@@ -59,7 +72,7 @@ func (f file) accounts() object {
 		}
 	}
 	if f.system.Controller != "" {
-		add(system, "users", f.system.Entries()...)
+		add(system, "users", f.system.Entries(sysapi.Kick("*"))...)
 		for _, account := range f.spec.StaticAuth.Accounts {
 			if account.JetStream != nil {
 				shareStepdown(all[string(account.Name)].(object), string(account.Name), system, name)

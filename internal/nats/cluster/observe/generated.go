@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -65,6 +66,27 @@ func (o *Observer) credentials(ctx context.Context) (options sysapi.Options, err
 		options.Seed, err = o.secretKey(ctx, render.SystemUserSecretName(o.Cluster.Name), render.KeySeed)
 	}
 	return options, err
+}
+
+// leavesAPI is an optional extension of System.
+type leavesAPI interface {
+	DisconnectLeaves(ctx context.Context, server, id string, accounts []string) error
+}
+
+var _ leavesAPI = (*sysapi.Client)(nil)
+
+// DisconnectLeaves makes the leaf nodes of static accounts log in to a server again. id identifies its process.
+func (o *Observer) DisconnectLeaves(ctx context.Context, server, id string, accounts []string) error {
+	if err := o.Connect(ctx); err != nil {
+		return err
+	}
+	api, supported := o.system.(leavesAPI)
+	if !supported {
+		return errors.ErrUnsupported
+	}
+	ctx, cancel := WithTimeout(ctx, o.ReloadTime/time.Duration(max(1, len(o.queried))))
+	defer cancel()
+	return api.DisconnectLeaves(ctx, server, id, accounts)
 }
 
 // reloadAsGeneratedUser connects and reloads. A failed login or certificate check counts as a refusal, because waiting

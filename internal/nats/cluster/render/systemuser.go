@@ -52,17 +52,19 @@ func NoSystemUser(spec v1beta1.NatsClusterSpec) string {
 	return ""
 }
 
-// Entries returns the users for the configuration of the system account.
-func (u SystemUsers) Entries() []any {
-	entry := func(key string, preset authv1beta1.UserPreset) any {
+// Entries returns the users for the configuration of the system account. The controller can also publish to extra.
+func (u SystemUsers) Entries(extra ...string) []any {
+	entry := func(key string, preset authv1beta1.UserPreset, more ...string) any {
 		publish, subscribe := claims.Subjects(preset)
+		publish = slices.Concat(publish, more)
 		return object{
 			"nkey": key, "permissions": object{"publish": publish, "subscribe": []string{subscribe}},
 			"allowed_connection_types": []string{"STANDARD"},
 		}
 	}
 	return []any{
-		entry(u.Controller, authv1beta1.PresetClusterController), entry(u.Balancer, authv1beta1.PresetJetStreamController),
+		entry(u.Controller, authv1beta1.PresetClusterController, extra...),
+		entry(u.Balancer, authv1beta1.PresetJetStreamController),
 	}
 }
 
