@@ -32,7 +32,7 @@ type Observer struct {
 
 	system  System  // nil until connected to the system account
 	queried Servers // the servers of the last query
-	// secrets maps the name of each Secret that the current query has read to a function that returns it.
+	// secrets maps the name of each Secret that the current query has read to its *secretRead.
 	secrets sync.Map
 }
 
