@@ -7,7 +7,7 @@ const (
 	// ConditionEndpointVerified reports whether Garage answers at the endpoint in a GarageKey's Secret. Only keys of a
 	// management handle have it.
 	ConditionEndpointVerified = "EndpointVerified"
-	// ConditionInUse reports whether any object uses a GarageReferenceGrant.
+	// ConditionInUse reports whether any object uses a GarageReferenceGrant or GarageAdminToken.
 	ConditionInUse = "InUse"
 )
 
@@ -51,7 +51,7 @@ const (
 	ReasonWebsiteNotServed = "WebsiteNotServed"
 	// ReasonTokenNotUsed (False) means that the GarageCluster does not refer to the token's Secret.
 	ReasonTokenNotUsed = "TokenNotUsed"
-	// ReasonTokenInUse (False) means that a GarageCluster blocks the token's deletion.
+	// ReasonTokenInUse (False for Ready, True for InUse) means that a GarageCluster blocks the token's deletion.
 	ReasonTokenInUse = "TokenInUse"
 	// ReasonUnreferenced (False) means that no object uses the grant.
 	ReasonUnreferenced = "Unreferenced"

@@ -57,7 +57,42 @@ func usesToken(cluster *v1beta2.GarageCluster, token *v1beta1.GarageAdminToken) 
 	return ref != nil && ref.Name == own.Name && cmp.Or(ref.Key, render.KeyAdminToken) == own.Key
 }
 
+// users returns the GarageClusters that refer to the token's Secret.
+func users(
+	ctx context.Context, reader client.Reader, token *v1beta1.GarageAdminToken,
+) ([]v1beta2.GarageCluster, error) {
+	var clusters v1beta2.GarageClusterList
+	if err := reader.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
+		return nil, fmt.Errorf("listing GarageClusters: %w", err)
+	}
+	return slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) }), nil
+}
+
+// neededBy returns the name of a cluster that is not being torn down, or "".
+func neededBy(clusters []v1beta2.GarageCluster) (user string) {
+	for _, cluster := range clusters {
+		if !cluster.MayTearDown() {
+			user = min(cmp.Or(user, cluster.Name), cluster.Name) // the cache lists in random order
+		}
+	}
+	return user
+}
+
+// reportUse sets the condition that the admission policy reads before it allows a foreground deletion.
+func reportUse(s *managed.Session, user string) {
+	if user == "" {
+		s.SetCondition(v1beta1.ConditionInUse, false, v1beta1.ReasonTokenNotUsed, "No GarageCluster needs the token.")
+	} else {
+		s.SetCondition(v1beta1.ConditionInUse, true, v1beta1.ReasonTokenInUse, "GarageCluster "+user+" uses the token.")
+	}
+}
+
 func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
+	clusters, err := users(ctx, s.Client, token)
+	if err != nil {
+		return err
+	}
+	reportUse(s, neededBy(clusters))
 	name := managed.Locate(token, token.Spec.ClusterRef)
 	if name.Namespace != token.Namespace {
 		return resource.Stalled(v1beta1.ReasonInvalidSpec,
@@ -136,20 +171,18 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 		}
 		token.Status.TokenID = fingerprint(string(live.Data[ref.Key]))
 	}
-	var clusters v1beta2.GarageClusterList
-	if err := reader.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
-		return fmt.Errorf("listing GarageClusters: %w", err)
+	clusters, err := users(ctx, reader, token)
+	if err != nil {
+		return err
 	}
-	clusters.Items = slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) })
-	for _, cluster := range clusters.Items {
-		if !cluster.MayTearDown() {
-			return cmp.Or[error](cancelDeletion(ctx, s, token), resource.Waiting(v1beta1.ReasonTokenInUse,
-				"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef. To cancel the deletion, "+
-					"apply the manifest again.", cluster.Name))
-		}
+	if user := neededBy(clusters); user != "" {
+		reportUse(s, user)
+		return cmp.Or[error](cancelDeletion(ctx, s, token), resource.Waiting(v1beta1.ReasonTokenInUse,
+			"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef. To cancel the deletion, "+
+				"apply the manifest again.", user))
 	}
 	// The token of a cluster with Pods stops working with them.
-	for _, cluster := range clusters.Items {
+	for _, cluster := range clusters {
 		if cluster.Spec.ConnectTo != nil {
 			return s.RecordUnrevoked(ctx, token.Status.TokenID, "", v1beta1.ObjectReference{Name: cluster.Name},
 				"the token is in the configuration of servers that the operator does not run")

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -71,6 +73,31 @@ func TestAdminToken(t *testing.T) {
 	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
 	f.delete(clusterKind, "garage")
 	f.awaitGone(kind, "admin")
+}
+
+// Foreground deletion would remove the Secret despite the finalizer, even if the servers are only unreachable.
+func TestAdminTokenInUseIsNotDeletedInTheForeground(t *testing.T) {
+	t.Parallel()
+	const kind = v1beta1.KindGarageAdminToken
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	env.Policy(t, f.env.Client, f.namespace, "garage.rajsingh.info_garageadmintoken-delete.yaml")
+	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: admin}}",
+		"http://127.0.0.1:1")
+	f.apply(kind, "admin", "clusterRef: {name: garage}")
+	f.await(kind, "admin", v1beta1.ReasonClusterNotReady)
+	f.awaitCondition(kind, "admin", v1beta1.ConditionInUse, v1beta1.ReasonTokenInUse)
+	f.Eventually(f.exists).WithArguments("Secret", "admin").Should(gomega.BeTrue())
+	try := func(policy metav1.DeletionPropagation) error {
+		return f.env.Client.Delete(t.Context(), f.object(kind, "admin"), client.PropagationPolicy(policy), client.DryRunAll)
+	}
+	f.Eventually(try).WithArguments(metav1.DeletePropagationForeground).
+		Should(gomega.MatchError(gomega.ContainSubstring("--cascade=background")))
+	f.must(try(metav1.DeletePropagationBackground))
+	f.must(try(metav1.DeletePropagationOrphan))
+
+	f.delete(clusterKind, "garage")
+	f.Eventually(try).WithArguments(metav1.DeletePropagationForeground).Should(gomega.Succeed())
 }
 
 const serviceMonitorCRD = `

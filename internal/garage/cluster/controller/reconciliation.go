@@ -77,6 +77,7 @@ func (r *reconciliation) guardEvictions(ctx context.Context) {
 	if r.snap.Processes == nil || len(r.snap.Nodes) == 0 || ctx.Err() != nil {
 		return
 	}
+	r.out.proceed(evictions.GuardGateways(ctx, r.env, r.snap, workload.GatewayBudget(r.snap)))
 	r.out.proceed(evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), &r.memory.Restarts, &r.memory.CatchUp))
 }
 
@@ -115,9 +116,12 @@ func (r *reconciliation) prepareLayout(
 	if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
 		return !factor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
 	}
+	if !r.syncNodes(ctx, objects, plan) {
+		return false
+	}
 	spare, cancel := r.spareTime(ctx)
 	defer cancel()
-	return r.syncNodes(ctx, objects, plan) && r.connectPeers(spare) && r.runOperations(ctx, inputs)
+	return r.connectPeers(spare) && r.runOperations(ctx, inputs)
 }
 
 // isMigrationCurrent ends the reconcile if the cache may lag behind a running replication factor migration. The other

@@ -89,6 +89,14 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 	}
 }
 
+func TestRoleThatIsHeldBackNamesTheWayOut(t *testing.T) {
+	stray := adminapi.NodeRole{ID: "stray", Role: adminapi.Role{Capacity: adminapi.Bytes(1024)}}
+	why, blocks := lost(view{at: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
+	if !blocks || !strings.Contains(why, "StorageRecoveryReady") {
+		t.Errorf("blocks %t: %s", blocks, why)
+	}
+}
+
 // A node whose role cannot or should not be restored neither blocks changes nor gets a role.
 func TestUnrestorableRoleDoesNotBlock(t *testing.T) {
 	for name, change := range map[string]func(*fixture){

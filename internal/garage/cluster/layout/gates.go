@@ -122,6 +122,10 @@ func SameRoles(a, b adminapi.Layout) bool {
 
 // lost blocks while a role that was removed outside a drain has not been restored.
 func lost(v view) (string, bool) {
+	if len(v.restorable()) < len(v.lost) {
+		return msgfmt.Names(v.lost) + " gets no role while another storage role is down and has no GarageNode; " +
+			"follow condition StorageRecoveryReady, which appears within ten minutes", true
+	}
 	return msgfmt.Names(v.lost) + " lost its role outside a drain; the role is restored once the other nodes have " +
 		"copied its data", len(v.lost) > 0
 }

@@ -9,6 +9,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -19,8 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// syncGateways creates, updates and deletes the GarageNodes, Service and PodDisruptionBudget of spec.gateway. The
-// finalizer of a deleted gateway waits for the removal of its role.
+// syncGateways creates, updates and deletes the GarageNodes and Service of spec.gateway, and deletes an unwanted
+// PodDisruptionBudget. The finalizer of a deleted gateway waits for the removal of its role.
 func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	var errs []error
 	names := render.GatewayNames(snap.Cluster)
@@ -30,19 +31,41 @@ func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 		}
 		errs = append(errs, applyNode(ctx, env, snap, desired, Plan{Add: names}))
 	}
-	count := int32(len(names))
-	for _, node := range snap.Nodes {
-		switch object := node.GarageNode; {
-		case !node.Gateway() || object.DeletionTimestamp != nil || slices.Contains(names, object.Name):
-		case !metav1.IsControlledBy(object, snap.Cluster):
-			count++
-		default:
+	for _, node := range surplusGateways(snap) {
+		if metav1.IsControlledBy(node.GarageNode, snap.Cluster) {
 			errs = append(errs, releaseGateway(ctx, env, snap.Cluster, node))
 		}
 	}
 	shared := metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.GatewayName(snap.Cluster.Name)}
-	return errors.Join(append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, snap.Plan.GatewayObjects(count),
-		&corev1.Service{ObjectMeta: shared}, &policyv1.PodDisruptionBudget{ObjectMeta: shared}))...)
+	optional := []client.Object{&corev1.Service{ObjectMeta: shared}}
+	if GatewayBudget(snap) == nil {
+		optional = append(optional, &policyv1.PodDisruptionBudget{ObjectMeta: shared})
+	}
+	services := slices.DeleteFunc(gatewayObjects(snap), isBudget) // package evictions applies the budget
+	return errors.Join(append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, services, optional...))...)
+}
+
+// surplusGateways returns the gateways that spec.gateway does not ask for, including the user's own.
+func surplusGateways(snap observe.Snapshot) observe.Nodes {
+	names := render.GatewayNames(snap.Cluster)
+	return slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
+		return !node.Gateway() || node.GarageNode.DeletionTimestamp != nil || slices.Contains(names, node.Name())
+	})
+}
+
+func gatewayObjects(snap observe.Snapshot) []client.Object {
+	count := int32(len(render.GatewayNames(snap.Cluster)))
+	for _, node := range surplusGateways(snap) {
+		if !metav1.IsControlledBy(node.GarageNode, snap.Cluster) {
+			count++
+		}
+	}
+	return snap.Plan.GatewayObjects(count)
+}
+
+// GatewayBudget is like Budget, for the gateways.
+func GatewayBudget(snap observe.Snapshot) *policyv1.PodDisruptionBudget {
+	return budgetIn(gatewayObjects(snap))
 }
 
 // startedStorage returns the storage of a gateway that has started. Only its PVC's labels and annotations change.

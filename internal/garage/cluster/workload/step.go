@@ -163,9 +163,12 @@ func renderShared(plan *render.Plan, snap observe.Snapshot) []client.Object {
 
 // Budget returns the PodDisruptionBudget for a healthy cluster, or nil if the spec disables it.
 func Budget(snap observe.Snapshot) *policyv1.PodDisruptionBudget {
-	shared := renderShared(snap.Plan, snap)
-	if at := slices.IndexFunc(shared, isBudget); at >= 0 {
-		return shared[at].(*policyv1.PodDisruptionBudget)
+	return budgetIn(renderShared(snap.Plan, snap))
+}
+
+func budgetIn(objects []client.Object) *policyv1.PodDisruptionBudget {
+	if at := slices.IndexFunc(objects, isBudget); at >= 0 {
+		return objects[at].(*policyv1.PodDisruptionBudget)
 	}
 	return nil
 }

@@ -6,6 +6,9 @@
 // healthy members. A member that restarts outside a rollout receives the writes that it missed (package catchup) before
 // the budget opens again. A budget with an explicit minAvailable or maxUnavailable is never restricted.
 //
+// Neither the storage nodes' nor the gateways' default budget allows an eviction that would cost buckets and keys their
+// majority while other nodes are down.
+//
 // # Crash safety
 //
 // The budget is derived from each observation, and keeps its last state while the operator is down. Restarts are
@@ -31,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
 // Memory tracks the restarts of one cluster's members. The zero value is ready to use.
@@ -87,7 +91,25 @@ func applyBudget(
 			ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
 		})
 	}
-	reasons := restrict(budget, snap, restarted)
+	return applyRestricted(ctx, env, snap, budget, restrict(budget, snap, restarted))
+}
+
+// GuardGateways applies the gateways' budget, unless it is nil. Like Run, it modifies budget.
+func GuardGateways(
+	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget,
+) step.Outcome {
+	if budget == nil {
+		return step.Outcome{}
+	}
+	if err := applyRestricted(ctx, env, snap, budget, restrictGateways(budget, snap)); err != nil {
+		return step.Fail(snap.Cluster, err)
+	}
+	return step.Outcome{}
+}
+
+func applyRestricted(
+	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, reasons []string,
+) error {
 	changed, err := env.Applier.Apply(ctx, snap.Cluster, budget)
 	if err == nil && changed && len(reasons) > 0 {
 		env.Events.Action(snap.Cluster, budget, "EvictionsBlocked", "Restrict",
@@ -115,14 +137,40 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 	}
 	if down := missingForMajority(snap); len(down) > 0 && len(unhealthy) == 0 {
 		unhealthy = append(unhealthy, disruption.Member{Name: render.GatewayName(snap.Cluster.Name), State: disruption.Down})
-		reasons = append(reasons, "buckets and keys would lose their majority while "+msgfmt.Names(down)+" is down")
+		reasons = append(reasons, majorityReason(down))
 	}
+	closeBudget(budget, snap, unhealthy)
+	return reasons
+}
+
+// restrictGateways closes the gateways' default budget for those that the majority needs, and returns the reasons.
+func restrictGateways(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot) (reasons []string) {
+	gateway := ptr.Deref(snap.Cluster.Spec.Gateway, v1beta2.GatewaySpec{})
+	spec, down := ptr.Deref(gateway.PodDisruptionBudget, v1beta2.PodDisruptionBudget{}), missingForMajority(snap)
+	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(down) == 0 {
+		return nil
+	}
+	needed := health.Roles(snap).Names(func(member redundancy.Member) bool { return !member.Unavailable })
+	exempt := []disruption.Member{{Name: render.GatewayName(snap.Cluster.Name), State: disruption.Down}} // no Pod has it
+	for _, node := range snap.Nodes {
+		if node.Gateway() && !slices.Contains(needed, node.Name()) {
+			exempt = append(exempt, disruption.Member{Name: node.Name(), State: disruption.Down})
+		}
+	}
+	closeBudget(budget, snap, exempt)
+	return []string{majorityReason(down)}
+}
+
+func majorityReason(down []string) string {
+	return "buckets and keys would lose their majority while " + msgfmt.Names(down) + " is down"
+}
+
+func closeBudget(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, unhealthy []disruption.Member) {
 	if disruption.Restrict(budget, v1beta2.LabelNode, unhealthy) {
 		// Only an integer minAvailable works for Pods whose controller has no scale subresource.
 		budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = new(intstr.FromInt(len(snap.Nodes))), nil
 		delete(budget.Spec.Selector.MatchLabels, v1beta2.LabelS3Member) // a Pod outside the Service still counts for quorum
 	}
-	return reasons
 }
 
 // missingForMajority returns the unavailable nodes, such as gateways, if buckets and keys cannot spare another.

@@ -104,6 +104,38 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 	}
 }
 
+func TestGatewayBudgetProtectsTheMajority(t *testing.T) {
+	const open, closed = v1beta2.LabelS3Member + "=true", v1beta2.LabelNode + " notin "
+	for name, c := range map[string]struct {
+		change func(observe.Snapshot)
+		want   string
+	}{
+		"healthy":           {func(observe.Snapshot) {}, open},
+		"storage node down": {func(s observe.Snapshot) { s.Nodes[1].Pod = nil }, closed + "(g-gateway)"},
+		"gateway down":      {func(s observe.Snapshot) { s.Nodes[2].Pod = nil }, closed + "(c,g-gateway)"},
+		"fixed budget": {func(s observe.Snapshot) {
+			s.Nodes[1].Pod = nil
+			s.Cluster.Spec.Gateway = &v1beta2.GatewaySpec{
+				PodDisruptionBudget: &v1beta2.PodDisruptionBudget{MaxUnavailable: new(intstr.FromInt32(1))},
+			}
+		}, open},
+	} {
+		snap := healthyCluster()
+		snap.Nodes[2].GarageNode.Spec.Gateway = new(true)
+		gatewaysDown()(snap)
+		c.change(snap)
+		budget := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{
+			MaxUnavailable: new(intstr.FromInt32(1)),
+			Selector:       &metav1.LabelSelector{MatchLabels: map[string]string{v1beta2.LabelS3Member: "true"}},
+		}}
+		reasons := restrictGateways(budget, snap)
+		if got := metav1.FormatLabelSelector(budget.Spec.Selector); got != c.want ||
+			(budget.Spec.MaxUnavailable != nil) != (c.want == open) {
+			t.Errorf("%s: got %s, %v and %v, want %s", name, got, budget.Spec, reasons, c.want)
+		}
+	}
+}
+
 func TestRestartIsRememberedUntilCatchUp(t *testing.T) {
 	var memory Memory
 	snap, outage := healthyCluster(), healthyCluster()

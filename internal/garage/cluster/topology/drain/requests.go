@@ -62,8 +62,8 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 // drain's source, or nothing if the user has withdrawn the request.
 func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
 	nodes := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool { return !node.DrainRequested() })
-	// A lost node must not cancel a running scale-down, because its replacement restores the count.
-	if ScaleDownBlocker(snap) == "" || journal != nil && snap.ReplacingLost() != "" {
+	// Neither a lost node nor a further scale-down cancels a running drain.
+	if journal != nil || ScaleDownBlocker(snap) == "" {
 		nodes = append(nodes, surplusNodes(snap)...)
 	}
 	if snap.Cluster.IsRetiring() {

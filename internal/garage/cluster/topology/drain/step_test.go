@@ -93,6 +93,7 @@ func TestNodesToDrain(t *testing.T) {
 		"annotated node first":         {replicas: 4, annotated: true, want: []string{"0", "4"}},
 		"below the replication factor": {replicas: 2},
 		"only the running drain":       {replicas: 3, journal: &Journal{ID: "3"}, want: []string{"3"}},
+		"lowered further meanwhile":    {replicas: 2, journal: &Journal{ID: "4"}, want: []string{"4"}},
 		"request withdrawn":            {replicas: 4, journal: &Journal{ID: "3"}},
 	} {
 		snap := scaledSnapshot(c.replicas)

@@ -119,8 +119,15 @@ func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 	name := d.nameOf(role)
 	_, exists := d.Nodes.Get(name)
 	advice := "Otherwise remove the role, which cannot be undone: " + d.removeRoleCommand(role.ID)
+	isOwn := slices.Contains(role.Tags, render.ClusterTag(d.Cluster))
+	if other := render.TagValue(role.Tags, v1beta2.TagCluster); other != "" && !isOwn {
+		cluster, namespace, _ := strings.Cut(other, "/")
+		advice = fmt.Sprintf("Otherwise declare it lost in GarageCluster %s of namespace %s, which added it and can stop "+
+			"it. Only if that cluster is gone, remove the role here, which cannot be undone: %s",
+			cluster, namespace, d.removeRoleCommand(role.ID))
+	}
 	switch {
-	case d.Cluster.IsHandle() && !slices.Contains(role.Tags, render.ClusterTag(d.Cluster)):
+	case d.Cluster.IsHandle() && !isOwn:
 	case exists && !d.isStarting(name):
 		d.reportRole(role.ID, v1beta2.ReasonMetadataVolumeLost, fmt.Sprintf("The layout has a role for node %.16s, but %s "+
 			"now runs on other volumes with another ID. If the old volumes still exist, recreate the GarageNode on them. %s",

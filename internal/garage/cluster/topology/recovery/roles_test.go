@@ -28,6 +28,7 @@ func TestRoleWithoutGarageNode(t *testing.T) {
 			in.Cluster.Spec.RemoteClusters = []v1beta2.RemoteCluster{{Name: "a", Zone: "a"}, {Name: "b", Zone: "b"}}
 		}
 	}
+	foreign := views(func(p *observe.Process) { p.Layout.Roles[2].Tags = []string{"cluster:other/far"} })
 	declared, longDown := onCluster(v1beta2.AnnotationRemoveLostRole, 2), unseenFor(600)
 	gone, starting := all(tagged, down, deleted), all(tagged, down, recordedID(""))
 	replaced := all(tagged, down, recordedID(id(7)), runsAs(7))
@@ -41,6 +42,9 @@ func TestRoleWithoutGarageNode(t *testing.T) {
 		"still starting":  {starting, nothing},
 		"of this site":    {all(gone, longDown, federated("a")), nothing + " NodeUnreachable: .*"},
 		"of another site": {all(gone, longDown, federated("b")), nothing},
+		"of another GarageCluster": {
+			all(gone, foreign, longDown), nothing + " NodeUnreachable: .*GarageCluster other of namespace far" + command,
+		},
 
 		"accept":                    {all(gone, declared), accept},
 		"accept a replaced one":     {all(replaced, declared), accept},
