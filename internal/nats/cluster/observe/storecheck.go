@@ -32,3 +32,9 @@ func (s Server) RefusedStore() *storecheck.RefusalError {
 	}
 	return nil
 }
+
+// AcceptedStore reports whether the Pod has checked its volume and starts on it.
+func (s Server) AcceptedStore() bool {
+	exit := s.storeCheck().State.Terminated
+	return exit != nil && exit.ExitCode == 0
+}

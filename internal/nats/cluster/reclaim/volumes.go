@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 )
@@ -60,7 +61,7 @@ func update(
 	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
 		history.Adopted = history.Version == "" && hasUnknownContent(cluster, server)
 		annotations = describe(snap.Known(), server, history.Version)
-		maps.Copy(annotations, describeStore(server.RefusedStore()))
+		maps.Copy(annotations, describeStore(server))
 		env.Applier.Identity(cluster).Mark(holder)
 	}
 	if adopt {
@@ -120,8 +121,11 @@ func describe(servers observe.Servers, server observe.Server, version string) ma
 
 // describeStore replaces the annotations of the PVC template with what a Pod found on the volume. They would otherwise
 // block the only spec that can start on it.
-func describeStore(found *storecheck.RefusalError) map[string]string {
+func describeStore(server observe.Server) map[string]string {
+	found := server.RefusedStore()
 	switch {
+	case server.AcceptedStore():
+		return forgetRefusal(server)
 	case found == nil:
 		return nil
 	case found.SystemAccount == "":
@@ -130,6 +134,21 @@ func describeStore(found *storecheck.RefusalError) map[string]string {
 		return map[string]string{v1beta1.AnnotationSystemAccount: ""}
 	}
 	return map[string]string{v1beta1.AnnotationSystemAccount: found.SystemAccount}
+}
+
+// forgetRefusal corrects the annotations of a volume that has been refilled since it was refused.
+func forgetRefusal(server observe.Server) map[string]string {
+	var config struct {
+		SystemAccount string    `json:"system_account"`
+		Cluster       *struct{} `json:"cluster"`
+	}
+	if server.ConfigMap == nil || json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) != nil ||
+		config.Cluster == nil {
+		return nil
+	}
+	actual := map[string]string{v1beta1.AnnotationStandalone: "", v1beta1.AnnotationSystemAccount: config.SystemAccount}
+	maps.DeleteFunc(actual, func(key, value string) bool { return server.PVC.Annotations[key] == value })
+	return actual
 }
 
 func hasOnePVC(servers observe.Servers) bool {

@@ -280,21 +280,38 @@ func (v view) changesSystemUser() bool {
 	return !v.removes && pod != nil && v.SystemUser != "" && v.SystemUser != pod.Annotations[v1beta1.AnnotationSystemUser]
 }
 
-// losesStreams extends notEvacuated to memory streams if the restart adds or replaces the generated system user,
-// because no edit of the spec has asked for that.
+// mountsCopy reports whether the next step restarts a Pod of an earlier controller to mount the copy of a certificate.
+func (v view) mountsCopy() bool {
+	pod := v.servers.Get(v.next).Pod
+	isSource := func(of *render.Certificate, name string) bool { return of != nil && name != "" && name == of.Source }
+	return !v.removes && pod != nil && (isSource(v.RoutesTLS, render.RouteCertificate(pod)) ||
+		isSource(v.GatewayTLS, render.ListenerCertificate(pod, render.Gateway)))
+}
+
+// losesStreams extends notEvacuated to memory streams if the restart is for the generated system user or the copy of a
+// certificate, because no edit of the spec has asked for that.
 func losesStreams(v view) (string, bool) {
 	why, blocks := notEvacuated(v)
-	if !v.changesSystemUser() {
+	var purpose, optOut string
+	switch {
+	case v.mountsCopy(): // needed with or without the system user
+		purpose = "to mount the controller's copy of its certificate"
+	case v.changesSystemUser():
+		purpose = "for spec.systemUser"
+		if render.SystemUserOf(v.servers.Get(v.next).Pod) == "" {
+			optOut = "; to do without the system user and its restart, set spec.systemUser.enabled to false"
+		}
+	default:
 		return why, blocks
 	}
-	if sole := v.Settled.Servers[v.next].InMemory.Names(); !blocks && len(sole) > 0 {
-		why, blocks = fmt.Sprintf("%s needs a restart for spec.systemUser, but has the only replica of %s in memory",
-			v.next, msgfmt.Names(sole)), true
+	if blocks {
+		return why + optOut, true
 	}
-	if blocks && render.SystemUserOf(v.servers.Get(v.next).Pod) == "" {
-		why += "; to do without the system user and its restart, set spec.systemUser.enabled to false"
+	if sole := v.Settled.Servers[v.next].InMemory.Names(); len(sole) > 0 {
+		return fmt.Sprintf("%s needs a restart %s, but has the only replica of %s in memory%s", v.next, purpose,
+			msgfmt.Names(sole), optOut), true
 	}
-	return why, blocks
+	return "", false
 }
 
 // notReadyOrLocksOut extends notReady to the clients that the restarted server would refuse.

@@ -41,6 +41,8 @@ type Input struct {
 	SystemUser string
 	// Lockout explains why adding the system user may lock out a client, or is "".
 	Lockout string
+	// RoutesTLS and GatewayTLS are the target's certificates, or nil.
+	RoutesTLS, GatewayTLS *render.Certificate
 	// Leaving lists the servers that package removal takes out. They get no step here.
 	Leaving []string
 	// Removing names the server whose removal or replacement is in progress, or is "".
@@ -62,6 +64,7 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: cluster.Annotations[v1beta1.AnnotationForceStep],
 		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)), Lockout: a.Lockout,
 	}
+	in.RoutesTLS, in.GatewayTLS = a.Rendered.RoutesTLS, a.Rendered.ListenerTLS[render.Gateway]
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
 		in.Removing = a.Removal.Server
 	}

@@ -266,6 +266,9 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 		case storeNone:
 		}
 	}
+	if blocker := checkMixedVolumes(in, standalone, clustered); blocker != nil {
+		return blocker
+	}
 	// The CRD allows this change only while no server has been ready, so the user can still edit spec.replicas.
 	switch {
 	case !alone && len(standalone) > 0:
@@ -282,6 +285,20 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 		}
 	}
 	return nil
+}
+
+// checkMixedVolumes is checkClusterMode for a cluster that has been ready, whose spec.replicas cannot be set to 1.
+func checkMixedVolumes(in Input, standalone, clustered []string) *Blocker {
+	if len(standalone) == 0 || len(clustered) == 0 || in.NeverReady {
+		return nil
+	}
+	advice := "If the server is new, restore the previous spec.replicas."
+	if standalone[0] == in.Rendered.Servers[0].Name {
+		advice = "To serve that data, recreate the NatsCluster with spec.replicas 1; its PVCs are kept."
+	}
+	return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("%s has data from a standalone server and would delete "+
+		"its streams on joining the cluster. %s Otherwise, move the data off the volume and restore the server's own, "+
+		"if any. The server then starts by itself.", msgfmt.Names(standalone), advice)}
 }
 
 // PreservePVCTemplates keeps the parts of an existing StatefulSet's immutable PVC template that need no new volume: a

@@ -28,15 +28,30 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 
 // storeCheckImage keeps the image that a server has, or its lack of one, so that an upgrade of the controller restarts
 // nothing. A server gets the current image with its next version, or if its own does not work.
+//
+// Reverting the version removes a check that cannot run, since the server has already run on its volume.
 func storeCheckImage(server observe.Server, version, current string) string {
-	switch {
-	case server.StoreCheckStuck():
-	case server.StatefulSet == nil && server.Pod != nil && server.Pod.DeletionTimestamp == nil:
-		return render.StoreCheckImage(server.Pod.Spec)
-	case server.StatefulSet != nil && server.ImageTag() == version:
+	if server.StatefulSet == nil {
+		if server.Pod != nil && server.Pod.DeletionTimestamp == nil && !server.StoreCheckStuck() {
+			return render.StoreCheckImage(server.Pod.Spec)
+		}
+		return current
+	}
+	failing := storeCheckFails(server)
+	switch unchanged := server.ImageTag() == version; {
+	case unchanged && !failing:
 		return render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec)
+	case !unchanged && failing && server.RefusedStore() == nil && server.History().Version == version:
+		return ""
 	}
 	return current
+}
+
+// storeCheckFails reports whether the check in the server's template may be what keeps it from starting. An admission
+// policy can refuse the Pod because of the image.
+func storeCheckFails(server observe.Server) bool {
+	return render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec) != "" &&
+		(server.StoreCheckStuck() || server.PodRefused())
 }
 
 // checkRefusedStores explains why the servers of a new cluster do not start on their volumes. They are recreated when

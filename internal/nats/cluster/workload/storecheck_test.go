@@ -1,10 +1,12 @@
 package workload
 
 import (
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
@@ -25,6 +27,13 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 			State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}},
 		}}
 	}
+	denied := func(s *observe.Server) { s.Pod, s.Cause = nil, "the image is not allowed" }
+	refuses := func(s *observe.Server) {
+		s.Pod.Status.InitContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+			ExitCode: 1, Message: (&storecheck.RefusalError{}).Error(),
+		}
+	}
+	ran := withPVC(map[string]string{v1beta1.AnnotationHistory: `{"version":"2.15.3"}`}, false)
 	for name, tc := range map[string]struct {
 		server   observe.Server
 		replicas int
@@ -37,6 +46,14 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 		"only a Pod is left": {server(0, running("2.15.3", "old"), bare), 3, "old"},
 		"another version":    {server(0, running("2.15.2", "old")), 3, "new"},
 		"image is gone":      {server(0, running("2.15.3", "old"), unpullable), 3, "new"},
+		"image is denied":    {server(0, running("2.15.3", "old"), denied), 3, "new"},
+		"denied, no check":   {server(0, running("2.15.3", ""), denied), 3, ""},
+		"reverted":           {server(0, running("2.15.4", "new"), ran, unpullable), 3, ""},
+		"reverted, denied":   {server(0, running("2.15.4", "new"), ran, denied), 3, ""},
+		"reverted, old Pod":  {server(0, running("2.15.3", ""), ran, unpullable), 3, ""},
+		"reverted, refuses":  {server(0, running("2.15.4", "new"), ran, unpullable, refuses), 3, "new"},
+		"reverted, healthy":  {server(0, running("2.15.4", "new"), ran), 3, "new"},
+		"has never run":      {server(0, running("2.15.4", "new"), unpullable), 3, "new"},
 	} {
 		out := rendered(tc.replicas)
 		for _, wanted := range out.Servers {
@@ -61,6 +78,20 @@ func TestStoreCheckStaysUntilThePVCIsReplaced(t *testing.T) {
 	for i, want := range []string{"", "old"} {
 		if got := render.StoreCheckImage(out.Servers[i].StatefulSet.Spec.Template.Spec); got != want {
 			t.Errorf("server %d: got image %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestAdviceForAStandaloneVolumeInARunningCluster(t *testing.T) {
+	standalone := withPVC(map[string]string{v1beta1.AnnotationStandalone: "true"}, false)
+	for want, servers := range map[string]observe.Servers{
+		"restore the previous spec.replicas":            {server(0), server(1), server(2, standalone)},
+		"recreate the NatsCluster with spec.replicas 1": {server(0, standalone), server(1), server(2)},
+	} {
+		blocker := checkClusterMode(Input{Rendered: rendered(3)}, servers)
+		if blocker == nil || !strings.Contains(blocker.Message, want) ||
+			strings.Contains(blocker.Message, "Set spec.replicas to 1") {
+			t.Errorf("got %+v, want the advice to %s", blocker, want)
 		}
 	}
 }
