@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -93,5 +94,20 @@ func TestAdviceForAStandaloneVolumeInARunningCluster(t *testing.T) {
 			strings.Contains(blocker.Message, "Set spec.replicas to 1") {
 			t.Errorf("got %+v, want the advice to %s", blocker, want)
 		}
+	}
+}
+
+func TestAdviceForForgottenSeedsStartsWithTheDeletion(t *testing.T) {
+	pair, _ := nkeys.CreateAccount()
+	account, _ := pair.PublicKey()
+	refusing := server(0)
+	refusing.Pod = &corev1.Pod{Status: corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{{
+		Name: storecheck.Command, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
+			ExitCode: 1, Message: (&storecheck.RefusalError{SystemAccount: account}).Error(),
+		}},
+	}}}}
+	blocker := checkRefusedStores(Input{NeverReady: true}, observe.Servers{refusing})
+	if blocker == nil || !strings.Contains(blocker.Message, "first delete the NatsOperator") {
+		t.Errorf("got %+v", blocker)
 	}
 }
