@@ -91,6 +91,9 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 		"HOLDFAST_GARAGE_SERVERS=" + list(s.garage, "garage"),
 		"HOLDFAST_GARAGE_SHORT_DELAY=" + program(toolbox.GarageShortDelay, "garage"),
 	}
+	if r.box.Prebuilt() {
+		env = append(env, "HOLDFAST_GARAGE_PREBUILT="+program(toolbox.GarageServer(toolbox.PrebuiltGarage), "garage"))
+	}
 	if s.natsTools {
 		env = append(env, "HOLDFAST_NATS_CLI="+program("natscli", "nats"),
 			"HOLDFAST_OLDER_NATS_SERVERS="+list(natsServers(toolbox.OlderNATSServers), "nats-server"),

@@ -27,15 +27,17 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 	}
 	e.ownerID = e.Session.OwnerID(ctx, garagecontroller.Owner, e.Session.Namespace)
 	managers, err := e.listBucketManagers(ctx)
-	ids, listErr := api.ListBucketIDs(ctx)
+	all, listErr := api.ListBuckets(ctx)
 	if err := cmp.Or(err, listErr); err != nil {
 		return err
 	}
-	for _, id := range ids {
+	for _, listed := range all {
+		id := listed.ID
 		switch manager := managers[id]; {
 		case manager == nil:
 			observed, err := api.GetBucket(ctx, id)
 			if err = adminapi.IgnoreTooLarge(err); err == nil {
+				observed.Markers = listed.Markers
 				err = e.addBucket(ctx, name, id, observed)
 			}
 			if err != nil {

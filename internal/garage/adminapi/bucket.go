@@ -19,7 +19,8 @@ type Bucket struct {
 	// Lifecycle is always empty before Garage 2.3.
 	Lifecycle []LifecycleRule
 	Keys      []BucketKey
-	// Markers are the bucket's local aliases on marker keys, which are not in Keys.
+	// Markers are the bucket's local aliases on marker keys, which are not in Keys. Garage 2.2 reports them only in
+	// ListBuckets, because it omits keys without permissions from other replies.
 	Markers []Alias
 	// The counters can lag behind recent writes.
 	Objects, Bytes, Uploads, UploadBytes int64

@@ -97,7 +97,7 @@ func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 		return resource.Waiting(v1beta1.ReasonBucketConflict, "Waiting for GarageBucket %s to give up the name %s.",
 			client.ObjectKeyFromObject(other), s.alias()).After(aliasPoll)
 	}
-	other, err := s.Garage.GetBucketByAlias(ctx, s.alias())
+	other, err := s.readNamed(ctx)
 	if err != nil {
 		return adminapi.IgnoreNotFound(err)
 	}

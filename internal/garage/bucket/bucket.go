@@ -86,12 +86,16 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	return cmp.Or(s.reportPermissions(ctx), err)
 }
 
-// record keeps the result of a successful Admin API call.
+// record keeps the result of a successful Admin API call. If it has no markers, the known ones stay.
 func (s *syncer) record(observed adminapi.Bucket, err error) error {
-	if err == nil {
-		s.observed, s.isFresh = observed, true
+	if err != nil {
+		return err
 	}
-	return err
+	if len(observed.Markers) == 0 && observed.ID == s.observed.ID {
+		observed.Markers = s.observed.Markers
+	}
+	s.observed, s.isFresh = observed, true
+	return nil
 }
 
 func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
@@ -167,7 +171,8 @@ func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
 	case adminapi.IgnoreTooLarge(err) != nil:
 		return adminapi.Bucket{}, err
 	case s.bucket.Status.BucketID != "":
-		return s.Garage.GetBucket(ctx, id)
+		err := s.read(ctx, id)
+		return s.observed, err
 	case err != nil:
 		return s.Garage.GetBucketByAlias(ctx, s.alias())
 	}

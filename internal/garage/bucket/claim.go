@@ -33,11 +33,11 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 		}
 		return s.create(ctx)
 	}
-	if cached, ok := s.Buckets.Get(s.Target, id, s.Version()); ok {
+	if cached, ok := s.Buckets.Get(s.Target, id, s.Version()); ok && len(cached.Markers) > 0 {
 		s.observed = cached
 		return s.hold(ctx)
 	}
-	switch err := s.record(s.Garage.GetBucket(ctx, id)); {
+	switch err := s.read(ctx, id); {
 	case errors.Is(err, adminapi.ErrNoSuchBucket):
 		return s.replaceMissing(ctx, id)
 	case err != nil:
@@ -54,7 +54,7 @@ func (s *syncer) find(ctx context.Context, after time.Time) (found bool, err err
 	if id == "" {
 		return false, adminapi.IgnoreTooLarge(err)
 	}
-	err = s.record(s.Garage.GetBucket(ctx, id))
+	err = s.read(ctx, id)
 	return err == nil && s.hasIdentity(s.observed), adminapi.IgnoreNotFound(err)
 }
 
@@ -110,7 +110,8 @@ func (s *syncer) addMarker(ctx context.Context, marked *marker.Bucket) error {
 	marked.Serial = max(marker.OfBucket(s.observed).Serial+1, s.Clock.Now().Unix())
 	err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {
 		alias := adminapi.Alias{BucketID: s.observed.ID, KeyID: key, Local: marked.String()}
-		return s.record(s.Garage.AddBucketAlias(ctx, alias))
+		observed, err := s.Garage.AddBucketAlias(ctx, alias)
+		return s.recordMarked(alias, observed, err)
 	})
 	s.Inventory.NoteMarked(s.Identity(), err)
 	return err
@@ -126,7 +127,7 @@ func (s *syncer) mark(ctx context.Context, want marker.Bucket) error {
 	}
 	for _, old := range s.observed.Markers {
 		if old.Local != want.String() {
-			if err := s.record(s.Garage.RemoveBucketAlias(ctx, old)); err != nil {
+			if err := s.removeMarker(ctx, old); err != nil {
 				return err
 			}
 		}
@@ -169,7 +170,7 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 			return cmp.Or(adminapi.IgnoreTooLarge(err), denied)
 		}
 	}
-	switch err := s.record(s.Garage.GetBucket(ctx, id)); {
+	switch err := s.read(ctx, id); {
 	case errors.Is(err, adminapi.ErrNoSuchBucket):
 		return resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s. Correct spec.bucketId.", id)
 	case err != nil:
@@ -232,11 +233,13 @@ func (s *syncer) create(ctx context.Context) error {
 	marked := s.newMarker(s.alias(), declaredSettings(s.bucket.Spec))
 	marked.Serial = s.Clock.Now().Unix()
 	err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {
-		return s.record(s.Garage.CreateBucket(ctx, s.alias(), adminapi.Alias{KeyID: key, Local: marked.String()}))
+		alias := adminapi.Alias{KeyID: key, Local: marked.String()}
+		observed, err := s.Garage.CreateBucket(ctx, s.alias(), alias)
+		return s.recordMarked(alias, observed, err)
 	})
 	s.Inventory.NoteMarked(s.Identity(), err)
 	if errors.Is(err, adminapi.ErrBucketExists) { // the list may have been out of date, or incomplete
-		if named, unread := s.Garage.GetBucketByAlias(ctx, s.alias()); unread == nil && s.hasIdentity(named) {
+		if named, unread := s.readNamed(ctx); unread == nil && s.hasIdentity(named) {
 			s.observed, s.isFresh = named, true
 			return s.hold(ctx)
 		}

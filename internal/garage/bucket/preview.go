@@ -106,10 +106,10 @@ func readForPreview(
 ) (adminapi.Bucket, error) {
 	id := cmp.Or(bucket.Status.BucketID, bucket.Spec.BucketID)
 	garage, err := connect()
-	if err == nil && id == "" {
-		var all []adminapi.Bucket
+	var all []adminapi.Bucket
+	if err == nil && bucket.Status.BucketID == "" {
 		all, err = garage.ListBuckets(ctx)
-		id = marker.FindBucket(all, identity, aliasOf(bucket))
+		id, err = cmp.Or(id, marker.FindBucket(all, identity, aliasOf(bucket))), adminapi.IgnoreTooLarge(err)
 	}
 	if id == "" { // an ordinary creation, or a take-back, which discards nothing
 		return adminapi.Bucket{}, nil
@@ -117,7 +117,11 @@ func readForPreview(
 	if err != nil {
 		return adminapi.Bucket{}, err
 	}
-	return garage.GetBucket(ctx, id)
+	observed, err := garage.GetBucket(ctx, id)
+	if len(observed.Markers) == 0 {
+		observed.Markers, _ = marker.Listed(all, id)
+	}
+	return observed, err
 }
 
 func previewChange(

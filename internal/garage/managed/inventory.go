@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	utilcache "k8s.io/apimachinery/pkg/util/cache"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -39,6 +41,8 @@ func NewInventory() *Inventory {
 type memberState struct {
 	keys    listing[adminapi.Key]
 	buckets listing[adminapi.Bucket]
+	// showsMarkers is true once a reply about one bucket had a marker.
+	showsMarkers atomic.Bool
 
 	mu        sync.Mutex
 	markerKey string
@@ -86,6 +90,25 @@ func (i *Inventory) Buckets(
 	ctx context.Context, garage connect.Connection, after time.Time,
 ) ([]adminapi.Bucket, error) {
 	return i.member(garage).buckets.get(ctx, after, garage.ListBuckets)
+}
+
+// Markers returns the markers of a bucket that Garage has just reported. A reply without any does not prove that there
+// are none, so it then reads a list that was requested after the given time. The caller must not modify the result.
+func (i *Inventory) Markers(
+	ctx context.Context, garage connect.Connection, bucket adminapi.Bucket, after time.Time,
+) ([]adminapi.Alias, error) {
+	state := i.member(garage)
+	if len(bucket.Markers) > 0 {
+		state.showsMarkers.Store(true)
+		return bucket.Markers, nil
+	}
+	all, err := i.Buckets(ctx, garage, after)
+	markers, found := marker.Listed(all, bucket.ID)
+	if err = adminapi.IgnoreTooLarge(err); err != nil || found || state.showsMarkers.Load() {
+		return markers, err
+	}
+	return nil, fmt.Errorf("the marker of bucket %s is unknown, because Garage's list of buckets lacks the bucket or is "+
+		"too large to read; if that lasts, delete unused buckets or aliases, or upgrade to Garage 2.4", bucket.ID)
 }
 
 // NoteMarked records the end of a request that writes a marker with the identity, and its error.

@@ -77,6 +77,16 @@ func OfBucket(bucket adminapi.Bucket) (latest Bucket) {
 	return latest
 }
 
+// Listed returns the markers of the bucket with the given ID, and whether the list has that bucket.
+func Listed(buckets []adminapi.Bucket, id string) (markers []adminapi.Alias, found bool) {
+	for _, bucket := range buckets {
+		if bucket.ID == id {
+			return bucket.Markers, true
+		}
+	}
+	return nil, false
+}
+
 // IsFrom reports whether the installation with the given owner ID wrote the marker.
 func (b Bucket) IsFrom(id owner.ID) bool { return b.installation == short(id.String()) }
 

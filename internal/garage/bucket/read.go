@@ -1,0 +1,76 @@
+package bucket
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+)
+
+// read observes a bucket with its markers. If only the list has them, drift checks that find nothing to change share a
+// recent list. Anything else needs a new one, because a copy may have taken the bucket.
+func (s *syncer) read(ctx context.Context, id string) (err error) {
+	if s.observed, err = s.Garage.GetBucket(ctx, id); err != nil {
+		return err
+	}
+	s.isFresh = true
+	reply := s.observed
+	if len(reply.Markers) == 0 && s.isSettled() {
+		s.observed.Markers, err = s.Inventory.Markers(ctx, s.Garage, reply, s.Inventory.LastMarked(s.Identity()))
+		if err == nil && s.hasOnlyCurrentMarker() {
+			return nil
+		}
+	}
+	s.observed.Markers, err = s.Inventory.Markers(ctx, s.Garage, reply, s.Started)
+	return err
+}
+
+// isSettled reports whether the observed bucket needs no write, apart from its marker.
+func (s *syncer) isSettled() bool {
+	bucket := s.bucket
+	ready := meta.FindStatusCondition(bucket.Status.Conditions, v1beta1.ConditionReady)
+	return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == bucket.Generation &&
+		bucket.DeletionTimestamp == nil && slices.Contains(s.observed.GlobalAliases, s.alias()) &&
+		s.pendingUpdate() == adminapi.BucketUpdate{}
+}
+
+func (s *syncer) hasOnlyCurrentMarker() bool {
+	want, has := s.newMarker(s.alias(), s.bucket.Status.ManagedSettings), marker.OfBucket(s.observed)
+	want.Serial = has.Serial
+	return want == has && len(s.observed.Markers) == 1
+}
+
+// readNamed returns the bucket that has the GarageBucket's name. It has no markers if they cannot be read.
+func (s *syncer) readNamed(ctx context.Context) (adminapi.Bucket, error) {
+	named, err := s.Garage.GetBucketByAlias(ctx, s.alias())
+	if err == nil && s.bucket.Status.BucketID == "" {
+		named.Markers, _ = s.Inventory.Markers(ctx, s.Garage, named, s.Started)
+	}
+	return named, err
+}
+
+// recordMarked keeps the result of a call that added a marker.
+func (s *syncer) recordMarked(added adminapi.Alias, observed adminapi.Bucket, err error) error {
+	if err := s.record(observed, err); err != nil {
+		return err
+	}
+	if added.BucketID = observed.ID; !slices.Contains(s.observed.Markers, added) {
+		s.observed.Markers = append(slices.Clip(s.observed.Markers), added)
+	}
+	return nil
+}
+
+func (s *syncer) removeMarker(ctx context.Context, old adminapi.Alias) error {
+	if err := s.record(s.Garage.RemoveBucketAlias(ctx, old)); err != nil {
+		return err
+	}
+	s.observed.Markers = slices.DeleteFunc(slices.Clone(s.observed.Markers), func(alias adminapi.Alias) bool {
+		return alias == old
+	})
+	return nil
+}
