@@ -166,8 +166,8 @@ func (b *Book) reportGap(subject string) {
 		message = fmt.Sprintf("The keys were used before, but Secret %s was not restored, so %s that no longer exist "+
 			"may be valid. %s", name, subject, way)
 	case reason == v1beta1.ReasonRecordsRestored:
-		message = fmt.Sprintf("Secret %s is from a backup, so %s that were created or revoked after the backup may "+
-			"be valid. %s", name, subject, way)
+		message = fmt.Sprintf("The records are from a backup of Secret %s or from their copy in a seed Secret, so %s "+
+			"that were created or revoked later may be valid. %s", name, subject, way)
 	case b.review.Omitted > 0:
 		reason, message = v1beta1.ReasonRecordsFull, fmt.Sprintf("Secret %s lists only %d %s. The others stay valid if "+
 			"their objects are lost. Delete the %[3]s that you do not need.", name, record.MaxKeys, subject)

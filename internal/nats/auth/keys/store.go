@@ -150,7 +150,9 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 	}
 	if owner.Recorded != "" && owner.Recorded != identity.Public {
 		return Set{}, resource.Stalled(v1beta1.ReasonInvalidKeys,
-			"The identity cannot change from %s to %s. Restore the previous key, or create a new object.",
+			"The identity cannot change from %s to %s. To keep the first, restore its key. To use the second, delete "+
+				"this object and create it again. If you restored the seeds too late, delete the NatsOperator, its accounts "+
+				"and users, and their new seed and records Secrets. Then restore the old Secrets and apply the manifests again.",
 			owner.Recorded, identity.Public)
 	}
 	if signers == nil {

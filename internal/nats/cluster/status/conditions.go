@@ -42,7 +42,16 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 	case 2*count > members:
 		return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonQuorumAvailable, message)
 	}
-	return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonQuorumUnavailable, message)
+	return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonQuorumUnavailable,
+		withRefusal(message, r))
+}
+
+// withRefusal adds the way out if the servers do not start because of the spec.
+func withRefusal(message string, r Report) string {
+	if r.Blocker == nil || r.Blocker.Reason != v1beta1.ReasonUnsupportedSpec {
+		return message
+	}
+	return message + ". " + r.Blocker.Message
 }
 
 func settledCondition(r Report) metav1.Condition {

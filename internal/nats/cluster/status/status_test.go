@@ -261,6 +261,12 @@ func TestConditions(t *testing.T) {
 			brief{"Unknown", "ObservationFailed", "m"},
 		},
 
+		"the spec keeps the servers from starting": {
+			healthy(servers(server("demo-0", true), server("demo-1", false), server("demo-2", false)), func(r *Report) {
+				r.Blocker = &workload.Blocker{Reason: "UnsupportedSpec", Message: "m"}
+			}), "Ready",
+			brief{"False", "QuorumUnavailable", "1 of 3 servers ready. m"},
+		},
 		"a failure comes first": {
 			healthy(func(r *Report) { r.Failure.Text, r.Blocker = "no", &workload.Blocker{Reason: "UnsupportedSpec"} }),
 			"Progressing",

@@ -141,6 +141,8 @@ func TestDecide(t *testing.T) {
 	}
 	blocker := func(reason, message string) Plan { return Plan{Blocker: &Blocker{Reason: reason, Message: message}} }
 	const (
+		accountKey = "ADYI7QQ7TLKG6QRIEQIMPHMACJETE7NXBYRIXPZCDVHATKJLOT4IZSOV"
+
 		wayOut = "To start without that data, give the NatsCluster another name."
 		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on " +
 			"joining a cluster. Set spec.replicas to 1. " + wayOut
@@ -296,6 +298,13 @@ func TestDecide(t *testing.T) {
 				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
 					"delete every stream. "+
 					"Name that account in spec.staticAuth, or reference a NatsOperatorTrust with it in spec.auth. "+wayOut),
+		},
+		"the seeds of the PVC's account were generated again": {
+			withAccount("A", newInput(2, true, server(0, bare, withPVC(account(accountKey), false)))),
+			blocker(v1beta1.ReasonUnsupportedSpec,
+				"Retained PVC data-demo-0-0 was written under system account "+accountKey+", and a different account would "+
+					"delete every stream. Name that account in spec.staticAuth, or reference a NatsOperatorTrust with it in "+
+					"spec.auth. "+restoreSeeds+" "+wayOut),
 		},
 		"PVC has a system account but the spec has none": {
 			withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),

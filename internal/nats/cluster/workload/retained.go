@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nats-io/nkeys"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -16,6 +18,11 @@ import (
 
 // startEmpty is the way out of a check on retained PVCs that keeps their data.
 const startEmpty = "To start without that data, give the NatsCluster another name."
+
+// restoreSeeds is the way out for volumes of a system account whose seeds were generated again.
+const restoreSeeds = "If the seeds were not restored, first delete the NatsOperator, its accounts and users, and " +
+	"their new seed and records Secrets, because an identity cannot change. Then restore the old Secrets and apply " +
+	"the manifests again."
 
 // foreignPVCs returns the PVCs that a new server would start on but that are not the cluster's. When the whole cluster
 // is created on existing PVCs, those of additional servers count too, because its quorum may depend on them.
@@ -72,7 +79,8 @@ func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
 		default:
 			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s was written under system "+
 				"account %s, and a different account would delete every stream. Name that account in spec.staticAuth, or "+
-				"reference a NatsOperatorTrust with it in spec.auth. %s", pvc.Name, pvc.Annotations[key], startEmpty)}
+				"reference a NatsOperatorTrust with it in spec.auth. %s", pvc.Name, pvc.Annotations[key],
+				otherWays(pvc.Annotations[key]))}
 		}
 	}
 	if len(unmarked) == 0 {
@@ -83,6 +91,14 @@ func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
 		"systemAccount if the data was written without it. If the account is correct, run: "+
 		"kubectl annotate pvc %s -n %s %s=%s",
 		unmarked[0], wants, strings.Join(unmarked, " "), namespace, key, wants)}
+}
+
+// otherWays returns what else a user can do about a volume of the given system account.
+func otherWays(account string) string {
+	if nkeys.IsValidPublicAccountKey(account) {
+		return restoreSeeds + " " + startEmpty
+	}
+	return startEmpty
 }
 
 // checkSurplusPVCs blocks recreating a cluster with fewer servers than retained PVCs. The surplus PVCs may have the

@@ -62,9 +62,7 @@ func checkRefusedStores(in Input, servers observe.Servers) *Blocker {
 		if !in.NeverReady || found == nil || found.SystemAccount == "" {
 			continue
 		}
-		advice := "Reference a NatsOperatorTrust with that account in spec.auth. If the seeds were not restored, first " +
-			"delete the NatsOperator, its accounts and users, and their new seed and records Secrets, because an identity " +
-			"cannot change. Then restore the old Secrets and apply the manifests again."
+		advice := "Reference a NatsOperatorTrust with that account in spec.auth. " + restoreSeeds
 		if found.SystemAccount == storecheck.DefaultAccount {
 			advice = "Remove spec.auth. Do not set spec.staticAuth.systemAccount."
 		} else if !nkeys.IsValidPublicAccountKey(found.SystemAccount) {
