@@ -105,9 +105,10 @@ func (l *lab) checkBlocked(name, why string, want []string, how func(*v1beta1.Na
 	l.change(name, func(spec *v1beta1.NatsClusterSpec) { *spec = good })
 	l.untilSteady(name)
 	// A reverted step leaves a fence annotation, which does not affect the server.
-	// The PodDisruptionBudget keeps following the servers' health.
+	// The PodDisruptionBudget keeps following the servers' health, and the history on the PVCs their streams.
 	marks := func(write string) bool {
-		return strings.Contains(write, clustercontroller.Owner+"-fence") || strings.Contains(write, "PodDisruptionBudget")
+		return strings.Contains(write, clustercontroller.Owner+"-fence") || strings.Contains(write, "PodDisruptionBudget") ||
+			strings.Contains(write, "PersistentVolumeClaim") && strings.Contains(write, clustercontroller.Owner+"-owner")
 	}
 	if found := slices.DeleteFunc(writes(), marks); len(found) > 0 {
 		l.Errorf("written while blocked: %v", found)

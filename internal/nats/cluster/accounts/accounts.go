@@ -6,7 +6,8 @@
 // port and a hash would allow guessing the passwords.
 //
 // An edit that would leave streams without their account is blocked. A stream that is created between that check and
-// the reload keeps its files, and is served again once the account is restored.
+// the reload keeps its files, and is served again once the account is restored. While an edit is blocked, the file
+// keeps its users and accounts, but follows their Secrets.
 //
 // # Safety
 //
@@ -48,6 +49,8 @@ const (
 	keyJetStream = "jetstream.json"
 	// keyLeaves holds a value of type leaves.
 	keyLeaves = "leaves.json"
+	// keyApplied holds the spec.staticAuth that the file was written from.
+	keyApplied = "applied.json"
 )
 
 // Result is the state of spec.staticAuth on the servers.
@@ -72,9 +75,11 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
 	}
 	if err := validate(cluster.Spec); err != nil {
-		return Result{}, step.Block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: "+err.Error()+".")
+		return keepApplied(ctx, env, snap), step.Block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: "+err.Error()+".")
 	}
-	file, live, err := read(ctx, env, cluster)
+	live, errLive := readSecret(ctx, env, cluster)
+	file, err := readFile(ctx, env, cluster)
+	err = errors.Join(errLive, err)
 	if len(apply.Foreign(err)) > 0 && !env.DryRun {
 		return Result{Conflict: err}, outcome.Continue()
 	} else if err != nil {
@@ -83,19 +88,56 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	return update(ctx, env, snap, file, live)
 }
 
-// read returns the content for the file, and the present Secret, which has no name if it does not exist.
-func read(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, *corev1.Secret, error) {
-	f, live, name := file{spec: cluster.Spec}, &corev1.Secret{}, render.AccountsSecretName(cluster.Name)
+// readSecret returns the present Secret, which has no name if it does not exist.
+func readSecret(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (*corev1.Secret, error) {
+	live, name := &corev1.Secret{}, render.AccountsSecretName(cluster.Name)
 	err := env.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live)
 	if err == nil {
 		err = env.Claim(ctx, cluster, live)
 	}
+	return live, client.IgnoreNotFound(err)
+}
+
+// readFile returns the content for the file.
+func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, error) {
+	f := file{spec: cluster.Spec}
 	var errUsers, errLogins error
 	if render.NoSystemUser(cluster.Spec) == "" {
 		f.system, errUsers = systemuser.Ensure(ctx, env, cluster)
 	}
 	f.logins, errLogins = readLogins(ctx, env.Live, cluster)
-	return f, live, errors.Join(client.IgnoreNotFound(err), errUsers, errLogins)
+	return f, errors.Join(errUsers, errLogins)
+}
+
+// keepApplied updates only the credentials in the file, so that a blocked edit cannot delay a revocation. It logs an
+// error, because the status has the reason for the block.
+func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) (result Result) {
+	if !slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
+		return result
+	}
+	if err := result.writeCredentials(ctx, env, snap); err != nil {
+		log.FromContext(ctx).Error(err, "Cannot update the credentials of the present users")
+	}
+	return result
+}
+
+func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+	live, err := readSecret(ctx, env, snap.Cluster)
+	if err != nil || live.Data[keyApplied] == nil {
+		return err
+	}
+	cluster := snap.Cluster.DeepCopy()
+	cluster.Spec.StaticAuth = &v1beta1.StaticAuth{}
+	if err := json.Unmarshal(live.Data[keyApplied], cluster.Spec.StaticAuth); err != nil {
+		return fmt.Errorf("reading key %s of Secret %s: %w", keyApplied, live.Name, err)
+	}
+	useSecretsOf(snap.Cluster.Spec.StaticAuth, cluster.Spec.StaticAuth)
+	f, err := readFile(ctx, env, cluster)
+	if err != nil || f.hasToken() && f.logins.token == "" {
+		return err
+	}
+	r.Revision = string(live.Data[keyRevision])
+	return r.write(ctx, env, snap, f, live)
 }
 
 func update(
@@ -107,7 +149,8 @@ func update(
 		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
 		// leaving the token out would admit everyone.
 		if !inUse || f.hasToken() {
-			return result, step.Block(v1beta1.ReasonUserSecretNotReady, missing+". Correct the Secret or spec.staticAuth.")
+			return keepApplied(ctx, env, snap),
+				step.Block(v1beta1.ReasonUserSecretNotReady, missing+". Correct the Secret or spec.staticAuth.")
 		}
 		result.Problem = &workload.Blocker{
 			Reason:  v1beta1.ReasonUserSecretNotReady,
@@ -117,9 +160,9 @@ func update(
 	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
 	blocker := checkEdit(snap, live.Data[keyJetStream], inUse)
 	if blocker != nil && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
-		return result, blocker.Outcome()
+		return keepApplied(ctx, env, snap), blocker.Outcome()
 	}
-	f.remoteAccounts = remoteAccounts(snap.Known())
+	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
 	if err := result.write(ctx, env, snap, f, live); err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
@@ -128,6 +171,7 @@ func update(
 
 // write updates the Secret if it differs, and brings the servers up to date with it.
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
+	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
 	var recorded leaves
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
 	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
@@ -136,12 +180,14 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	if changed {
 		r.Revision = rand.Text()
 	}
-	record, _ := json.Marshal(next) // only strings
+	record, _ := json.Marshal(next)               // only strings
+	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
 	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
 		render.AccountsKey: f.encode(r.Revision), keyRevision: []byte(r.Revision),
-		keyJetStream: f.jetStream(), keyLeaves: record,
+		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied,
 	})
-	if !env.DryRun && (changed || !bytes.Equal(live.Data[keyLeaves], record)) {
+	recordsMatch := bytes.Equal(live.Data[keyLeaves], record) && bytes.Equal(live.Data[keyApplied], applied)
+	if !env.DryRun && (changed || !recordsMatch) {
 		if err := env.Applier.ApplyAt(ctx, snap.Cluster, secret, apply.At(live)); err != nil {
 			return err
 		}
@@ -181,7 +227,7 @@ func (r *Result) awaitLeaves(snap observe.Snapshot, record leaves) {
 }
 
 // reload sends a request to each server with an older file. A server without a system user is left to the rollout, and
-// one that does not respond reads the file when it starts.
+// one that does not respond at all is reloaded when it does.
 func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	reloader := env.NATS.Reloader(len(snap.Known()))
 	for _, server := range snap.Known() {

@@ -134,11 +134,38 @@ func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetSt
 		}
 	}
 	if len(stranded) == 0 {
-		return nil
+		return checkVolumes(snap, wanted)
 	}
 	slices.Sort(stranded)
 	return block(v1beta1.ReasonAccountInUse, "The change would make these streams unreachable: %s. %s, or back them "+
 		"up and delete them first.", msgfmt.Within(stranded, maxStreamListBytes), advice)
+}
+
+// checkVolumes is CheckStranded while no server responds, as in a recreated cluster. It uses the records on the PVCs.
+func checkVolumes(snap observe.Snapshot, wanted limits) *workload.Blocker {
+	if snap.Cluster.Spec.JetStream == nil || slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
+		_, answers := snap.Settled.Servers[s.Name]
+		return answers
+	}) {
+		return nil
+	}
+	for _, server := range snap.Known() {
+		missing := slices.DeleteFunc(server.History().Accounts, func(account string) bool {
+			_, kept := wanted[account]
+			return kept
+		})
+		if len(missing) == 0 || server.PVC == nil || server.PVCTerminating() || server.Removed() {
+			continue
+		}
+		advice := "Keep each with jetstream enabled"
+		if slices.Contains(missing, render.GlobalAccount) {
+			advice = "Account $G has JetStream only if there is no other account, so use only spec.staticAuth.users"
+		}
+		return block(v1beta1.ReasonAccountInUse, "PVC %s was last seen with streams of account %s, which would be "+
+			"unreachable. %s until the servers are ready and those streams are deleted. To start without that data, give "+
+			"the NatsCluster another name.", server.PVC.Name, msgfmt.Within(missing, maxStreamListBytes), advice)
+	}
+	return nil
 }
 
 // maxStreamListBytes keeps a message within the limit of a condition.
@@ -155,14 +182,57 @@ func reserved(streams map[string]settled.StoredStream, account string, memory bo
 	return total, names
 }
 
-// stores describes the memory and the file store.
-var stores = []struct {
-	field     string
-	memory    bool
-	ofAccount func(v1beta1.AccountJetStream) *resource.Quantity
-}{
-	{"maxMemoryStore", true, func(js v1beta1.AccountJetStream) *resource.Quantity { return js.MaxMemoryStore }},
-	{"maxFileStore", false, func(js v1beta1.AccountJetStream) *resource.Quantity { return js.MaxFileStore }},
+// A store is the memory or the file store.
+type store struct {
+	field  string
+	memory bool
+}
+
+var stores = []store{{"maxMemoryStore", true}, {"maxFileStore", false}}
+
+func (s store) ofAccount(js v1beta1.AccountJetStream) *resource.Quantity { return *s.fieldOf(&js) }
+
+func (s store) fieldOf(js *v1beta1.AccountJetStream) **resource.Quantity {
+	if s.memory {
+		return &js.MaxMemoryStore
+	}
+	return &js.MaxFileStore
+}
+
+// needed returns the bytes that a standalone server must have to start, or 0 if no account has a limit.
+func (s store) needed(wanted limits, streams map[string]settled.StoredStream) int64 {
+	var limited, others int64
+	for account, js := range wanted {
+		if limit := s.ofAccount(js); limit != nil {
+			limited += limit.Value()
+		} else {
+			total, _ := reserved(streams, account, s.memory)
+			others += total
+		}
+	}
+	if limited == 0 {
+		return 0
+	}
+	return limited + others
+}
+
+// exceedsServer reports whether the standalone server's process or ConfigMap has fewer bytes.
+func (s store) exceedsServer(snap observe.Snapshot, bytes int64) bool {
+	name := render.ServerName(snap.Cluster.Name, 0)
+	var config struct {
+		JetStream struct {
+			Memory int64 `json:"max_memory_store"`
+			File   int64 `json:"max_file_store"`
+		} `json:"jetstream"`
+	}
+	if configMap := snap.Known().Get(name).ConfigMap; configMap != nil {
+		_ = json.Unmarshal([]byte(configMap.Data[render.ConfigKey]), &config) // invalid JSON has no limits
+	}
+	has := []int64{config.JetStream.File, snap.Settled.Servers[name].File.Limit}
+	if s.memory {
+		has = []int64{config.JetStream.Memory, snap.Settled.Servers[name].Memory.Limit}
+	}
+	return slices.ContainsFunc(has, func(limit int64) bool { return limit > 0 && limit < bytes })
 }
 
 func size(bytes int64) *resource.Quantity { return resource.NewQuantity(bytes, resource.BinarySI) }
@@ -204,20 +274,39 @@ func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]se
 		if store.memory {
 			available = cmp.Or(planned.MaxMemoryStore, size(process.Memory.Limit))
 		}
-		var limited, others int64
-		for account, js := range wanted {
-			if limit := store.ofAccount(js); limit != nil {
-				limited += limit.Value()
-			} else {
-				total, _ := reserved(streams, account, store.memory)
-				others += total
-			}
-		}
-		if limited > 0 && !available.IsZero() && limited+others > available.Value() {
+		if needed := store.needed(wanted, streams); !available.IsZero() && needed > available.Value() {
 			return block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: the accounts need a %s of %s together, but the "+
 				"standalone server has %s and would not start. Lower their limits, or raise spec.jetstream.limits.%[1]s.",
-				store.field, size(limited+others), available)
+				store.field, size(needed), available)
 		}
 	}
 	return nil
+}
+
+// deferLimits returns spec.staticAuth without the new or higher limits that a standalone server cannot reserve yet. Its
+// own limit follows the spec only after a volume expansion, reload or restart, and it could not start until then.
+// record is the value of keyJetStream.
+func deferLimits(snap observe.Snapshot, record []byte) *v1beta1.StaticAuth {
+	spec := snap.Cluster.Spec
+	if spec.Replicas > 1 {
+		return spec.StaticAuth
+	}
+	var previous limits
+	_ = json.Unmarshal(record, &previous) // empty if the Secret is new
+	auth, wanted, streams := spec.StaticAuth.DeepCopy(), render.JetStreamAccounts(spec), streamsOf(snap)
+	for _, store := range stores {
+		if !store.exceedsServer(snap, store.needed(wanted, streams)) {
+			continue
+		}
+		for _, account := range auth.Accounts {
+			if account.JetStream == nil {
+				continue
+			}
+			limit, before := store.fieldOf(account.JetStream), store.ofAccount(previous[string(account.Name)])
+			if *limit != nil && (before == nil || before.Cmp(**limit) < 0) {
+				*limit = before
+			}
+		}
+	}
+	return auth
 }

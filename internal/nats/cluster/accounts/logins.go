@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -22,6 +23,27 @@ type logins struct {
 	byUser map[string]string
 	// problems describes the other Secrets, without their content.
 	problems []string
+}
+
+// useSecretsOf gives the logins in applied the Secret references that they have in wanted. The edit that changed a
+// reference may have deleted the previous Secret.
+func useSecretsOf(wanted, applied *v1beta1.StaticAuth) {
+	if applied.TokenSecretRef.Name != "" && wanted.TokenSecretRef.Name != "" {
+		applied.TokenSecretRef = wanted.TokenSecretRef
+	}
+	byName := map[string]v1beta1.StaticUser{}
+	for _, user := range render.StaticUsers(wanted) {
+		if !ptr.Deref(user.Anonymous, false) {
+			byName[user.Name] = user
+		}
+	}
+	for _, account := range append(slices.Clone(applied.Accounts), v1beta1.StaticAccount{Users: applied.Users}) {
+		for i, user := range account.Users {
+			if next, kept := byName[user.Name]; kept && !ptr.Deref(user.Anonymous, false) {
+				account.Users[i].PasswordSecretRef, account.Users[i].NKeySecretRef = next.PasswordSecretRef, next.NKeySecretRef
+			}
+		}
+	}
 }
 
 // readLogins reads each referenced Secret once.

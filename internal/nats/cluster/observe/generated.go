@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
@@ -66,6 +68,27 @@ func (o *Observer) credentials(ctx context.Context) (options sysapi.Options, err
 		options.Seed, err = o.secretKey(ctx, render.SystemUserSecretName(o.Cluster.Name), render.KeySeed)
 	}
 	return options, err
+}
+
+// varzTime limits the query of Processes.
+const varzTime = 2 * time.Second
+
+// Processes returns the responding servers of snap, and those that can be reloaded although their JetStream report is
+// missing. A tenant can make that report too large or too slow. The added entries say nothing about JetStream.
+func (o *Observer) Processes(ctx context.Context, snap Snapshot) map[string]settled.ServerFacts {
+	silent := slices.DeleteFunc(slices.Clone(snap.Known()), func(s Server) bool {
+		_, answers := snap.Settled.Servers[s.Name]
+		return answers || render.SystemUserOf(s.Pod) == "" || s.Stopped()
+	})
+	if len(silent) == 0 || o.Cluster.Spec.JetStream == nil {
+		return snap.Settled.Servers
+	}
+	ctx, cancel := context.WithTimeout(ctx, varzTime)
+	defer cancel()
+	all := map[string]settled.ServerFacts{}
+	maps.Copy(all, settled.Check(ctx, o.Monitor, targetsOf(silent, false), false).Servers)
+	maps.Copy(all, snap.Settled.Servers)
+	return all
 }
 
 // leavesAPI is an optional extension of System.

@@ -27,6 +27,9 @@ type History struct {
 	Minors  []string `json:"minors,omitempty"`
 	// Adopted is true if the PVC came with unknown content, and no server has reported a version since.
 	Adopted bool `json:"adopted,omitempty"`
+	// Accounts lists the accounts that had file streams on the PVC when the server last reported. It is empty with
+	// spec.auth.
+	Accounts []string `json:"accounts,omitempty"`
 	// Removal is the server's entry in status.removals. Spare is true if it is status.spareServer.
 	Removal *v1beta1.RemovalStatus `json:"removal,omitempty"`
 	Spare   bool                   `json:"spare,omitempty"`

@@ -121,7 +121,7 @@ func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
 	if answers && server.StatefulSet != nil && !snap.NeverReady() {
 		next.Version = process.Version
 	}
-	next.Minors = nextMinors(cluster, server, next)
+	next.Minors, next.Accounts = nextMinors(cluster, server, next), nextAccounts(snap, server)
 	if entry := removal.Find(cluster.Status.Removals, server.Name); entry != nil || !server.Removed() {
 		next.Removal = entry
 	}
@@ -130,6 +130,29 @@ func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
 		next.Writer = cluster.UID
 	}
 	return next
+}
+
+// maxAccounts limits the size of the annotation. spec.staticAuth has fewer accounts.
+const maxAccounts = 256
+
+// nextAccounts returns the accounts with streams on the server's PVC. Only a complete report removes one.
+func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
+	if _, isPVC := server.HistoryHolder().(*corev1.PersistentVolumeClaim); !isPVC || snap.Cluster.Spec.Auth != nil {
+		return nil
+	}
+	accounts := server.History().Accounts
+	process, answers := snap.Settled.Servers[server.Name]
+	if answers && process.Health.Unlisted == "" && server.WithoutSidecars().NotServing() == "" {
+		accounts = nil
+	}
+	for _, stream := range process.Streams {
+		if !stream.Memory {
+			accounts = append(accounts, stream.Account)
+		}
+	}
+	slices.Sort(accounts)
+	accounts = slices.Compact(accounts)
+	return accounts[:min(len(accounts), maxAccounts)]
 }
 
 // nextMinors returns the minor versions that the server may have run without reporting them.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 // retained returns server demo-3 with only a PVC, which has the given history and no labels.
@@ -81,6 +82,30 @@ func TestDescribeInfersWhatThePVCHolds(t *testing.T) {
 		},
 	} {
 		if diff := cmp.Diff(tc.want, describe(tc.servers, tc.servers[0], "2.15.3")); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestHistoryListsAccountsWithStreams(t *testing.T) {
+	streams := []settled.StoredStream{{Account: "B"}, {Account: "B"}, {Account: "M", Memory: true}}
+	for name, tc := range map[string]struct {
+		answers bool
+		ready   corev1.ConditionStatus
+		want    []string
+	}{
+		"ready":         {true, corev1.ConditionTrue, []string{"B"}},
+		"still loading": {true, corev1.ConditionFalse, []string{"A", "B"}},
+		"silent":        {false, corev1.ConditionTrue, []string{"A"}},
+	} {
+		server, snap := retained(`{"accounts":["A"]}`), observe.Snapshot{Cluster: &v1beta1.NatsCluster{}}
+		server.Pod = &corev1.Pod{Status: corev1.PodStatus{
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: tc.ready}},
+		}}
+		if tc.answers {
+			snap.Settled.Servers = map[string]settled.ServerFacts{server.Name: {Streams: streams}}
+		}
+		if diff := cmp.Diff(tc.want, nextHistory(snap, server).Accounts); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

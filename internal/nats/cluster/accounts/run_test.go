@@ -1,0 +1,164 @@
+package accounts
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/nats-io/nkeys"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// onlyVarz is a server whose JetStream report is too large.
+type onlyVarz struct{}
+
+func (onlyVarz) Varz(context.Context, string) (varz monitorapi.Varz, _ error) {
+	varz.Name, varz.ID, varz.Metadata = "q-0", "ID", map[string]string{settled.AccountsRevisionKey: "r"}
+	return varz, nil
+}
+
+func (onlyVarz) Jsz(context.Context, string, int, int) (monitorapi.Jsz, error) {
+	return monitorapi.Jsz{}, monitorapi.ErrTooLarge
+}
+
+// running returns a dry run for a standalone server that has loaded the accounts, with the password old for the user u.
+// The Secret s now has the given password, and the key new.
+func running(t *testing.T, accounts, password string) (step.Env, observe.Snapshot) {
+	t.Helper()
+	cluster := &v1beta1.NatsCluster{Spec: specOf(t, "accounts: ["+accounts+"]")}
+	cluster.Name, cluster.UID, cluster.Status.NeverReady = "q", "uid", new(false)
+	pair, _ := nkeys.CreateUser()
+	seed, _ := pair.Seed()
+	key, _ := pair.PublicKey()
+	f := file{
+		spec: cluster.Spec, logins: logins{byUser: map[string]string{"u": "old"}},
+		system: render.SystemUsers{Controller: key, Balancer: key},
+	}
+	applied, _ := json.Marshal(cluster.Spec.StaticAuth)
+	live := fake.NewClientBuilder()
+	for name, data := range map[string]map[string][]byte{
+		"s":             {"u": []byte(password), "new": []byte("new")},
+		"q-system-user": {render.KeySeed: seed}, "q-balancer-user": {render.KeySeed: seed},
+		"q-accounts": {
+			render.AccountsKey: f.encode("r"), keyRevision: []byte("r"), keyJetStream: f.jetStream(), keyApplied: applied,
+		},
+	} {
+		owner := metav1.NewControllerRef(cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster))
+		live.WithObjects(&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: name, OwnerReferences: []metav1.OwnerReference{*owner}}, Data: data,
+		})
+	}
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationSystemUser: key}},
+		Spec: corev1.PodSpec{Volumes: []corev1.Volume{{
+			Name: "accounts", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "q-accounts"}},
+		}}},
+		Status: corev1.PodStatus{
+			PodIP: "127.0.0.1", Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+			ContainerStatuses: []corev1.ContainerStatus{
+				{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+			},
+		},
+	}
+	env := step.Env{
+		Live: live.Build(), Applier: &apply.Applier{}, DryRun: true,
+		NATS: &observe.Observer{Cluster: cluster, Monitor: onlyVarz{}},
+	}
+	return env, observe.Snapshot{
+		Cluster: cluster, Servers: fact.Known(observe.Servers{{Name: "q-0", StatefulSet: &appsv1.StatefulSet{}, Pod: pod}}),
+		Settled: settled.Verdict{Servers: map[string]settled.ServerFacts{"q-0": {
+			AccountsRevision: "r", File: settled.Store{Limit: 1024}, Streams: []settled.StoredStream{{Account: "A", Name: "S"}},
+		}}},
+	}
+}
+
+func TestRun(t *testing.T) {
+	limited := func(limit int) string { return fmt.Sprintf(`{name: A, jetstream: {maxFileStore: %d}}, `, limit) }
+	user := func(key string) string {
+		return `{name: B, users: [{name: u, passwordSecretRef: {name: s, key: ` + key + `}}]}`
+	}
+	same, invalid := limited(512)+user("u"), `, {name: $SYS, jetstream: {}}`
+	noReport := func(s *observe.Snapshot) { s.Settled.Servers = nil }
+	planned := func(s *observe.Snapshot) {
+		s.Cluster.Spec.JetStream.Limits.MaxFileStore = new(resource.MustParse("4Ki"))
+	}
+	configured := func(limit int) func(*observe.Snapshot) {
+		return func(s *observe.Snapshot) {
+			planned(s)
+			process := s.Settled.Servers["q-0"]
+			process.File.Limit = 4096
+			s.Settled.Servers["q-0"] = process
+			s.Known()[0].ConfigMap = &corev1.ConfigMap{Data: map[string]string{
+				render.ConfigKey: fmt.Sprintf(`{"jetstream": {"max_file_store": %d}}`, limit),
+			}}
+		}
+	}
+	for name, c := range map[string]struct {
+		accounts, password string
+		change             func(*observe.Snapshot)
+		reloads            bool
+		reason             string
+	}{
+		"unchanged":                        {same, "old", nil, false, ""},
+		"new password":                     {same, "new", nil, true, ""},
+		"no JetStream report":              {same, "old", noReport, false, ""},
+		"no JetStream report, password":    {same, "new", noReport, true, ""},
+		"blocked":                          {user("u"), "old", nil, false, v1beta1.ReasonAccountInUse},
+		"blocked, new password":            {user("u"), "new", nil, true, v1beta1.ReasonAccountInUse},
+		"blocked, deleted password":        {user("u"), "", nil, true, v1beta1.ReasonAccountInUse},
+		"blocked, other key":               {user("new"), "old", nil, true, v1beta1.ReasonAccountInUse},
+		"invalid":                          {same + invalid, "old", nil, false, v1beta1.ReasonUnsupportedSpec},
+		"invalid, new password":            {same + invalid, "new", nil, true, v1beta1.ReasonUnsupportedSpec},
+		"limit that the server has":        {limited(1024) + user("u"), "old", nil, true, ""},
+		"limit that the server will have":  {limited(2048) + user("u"), "old", planned, false, ""},
+		"limit that a restart would lose":  {limited(2048) + user("u"), "old", configured(1024), false, ""},
+		"limit that the server has gained": {limited(2048) + user("u"), "old", configured(4096), true, ""},
+	} {
+		env, snap := running(t, same, c.password)
+		if snap.Cluster.Spec = specOf(t, "accounts: ["+c.accounts+"]"); c.change != nil {
+			c.change(&snap)
+		}
+		result, out := Run(t.Context(), env, snap)
+		if reason, message := out.Problem(); reason != c.reason || len(result.Pending) > 0 != c.reloads {
+			t.Errorf("%s: got %q (%s) and reloads %v, want %q and %t",
+				name, reason, message, result.Pending, c.reason, c.reloads)
+		}
+	}
+}
+
+func TestAccountsOnRetainedPVCs(t *testing.T) {
+	for name, c := range map[string]struct{ auth, history, want string }{
+		"kept":           {`accounts: [{name: A, jetstream: {}}]`, `{"accounts": ["A"]}`, ""},
+		"omitted":        {`accounts: [{name: B, jetstream: {}}]`, `{"accounts": ["A", "B"]}`, "streams of account A,"},
+		"no JetStream":   {`accounts: [{name: A}]`, `{"accounts": ["A"]}`, "streams of account A,"},
+		"first account":  {`accounts: [{name: A, jetstream: {}}]`, `{"accounts": ["$G"]}`, "spec.staticAuth.users"},
+		"no record":      {`users: [{name: u}]`, `{}`, ""},
+		"removed server": {`users: [{name: u}]`, `{"accounts": ["A"], "removal": {"phase": "Deleting"}}`, ""},
+	} {
+		pvc := &corev1.PersistentVolumeClaim{}
+		pvc.Annotations = map[string]string{v1beta1.AnnotationHistory: c.history}
+		snap := observe.Snapshot{
+			Cluster: &v1beta1.NatsCluster{Spec: specOf(t, c.auth)},
+			Servers: fact.Known(observe.Servers{{Name: "q-0", PVC: pvc}}),
+		}
+		got := ""
+		if blocker := CheckStranded(snap, render.JetStreamAccounts(snap.Cluster.Spec)); blocker != nil {
+			got = blocker.Message
+		}
+		expect(t, name, got, c.want)
+	}
+}
