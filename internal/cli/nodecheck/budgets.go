@@ -106,7 +106,7 @@ func currentStatus(budget *policyv1.PodDisruptionBudget, selected []corev1.Pod) 
 	if budget.Spec.MaxUnavailable != nil {
 		desired = max(0, len(selected)-desired)
 	}
-	status.DesiredHealthy = int32(desired) //nolint:gosec // a budget holds an int32
+	status.DesiredHealthy = int32(desired)
 	status.DisruptionsAllowed = max(0, status.CurrentHealthy-status.DesiredHealthy)
 	return status
 }

@@ -26,7 +26,7 @@ func TestOtherSecretsAreNotSentAsTokens(t *testing.T) {
 		"ServiceAccount": {corev1.SecretTypeServiceAccountToken, "CANARY", invalid},
 		"bootstrap":      {corev1.SecretTypeBootstrapToken, "CANARY", invalid},
 		"signing seed":   {corev1.SecretTypeOpaque, string(seed) + "\n", invalid},
-		"several lines":  {corev1.SecretTypeOpaque, "CANARY\nCANARY", invalid},
+		"several lines":  {corev1.SecretTypeOpaque, "CANARY\nmore", invalid},
 		"empty":          {corev1.SecretTypeOpaque, "\n", invalid},
 	} {
 		secrets := fake.NewClientBuilder().WithObjects(&corev1.Secret{

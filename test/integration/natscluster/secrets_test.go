@@ -27,9 +27,9 @@ import (
 const canary = "Canary7"
 
 // checkNoCanary checks the objects that the controller writes, its events and its log.
-func (l *lab) checkNoCanary(name string) {
+func (l *lab) checkNoCanary() {
 	l.Helper()
-	public := []any{l.cluster(name).Status, l.log.summary()}
+	public := []any{l.cluster("demo").Status, l.log.summary()}
 	for _, list := range []client.ObjectList{
 		&corev1.ConfigMapList{}, &appsv1.StatefulSetList{}, &corev1.PersistentVolumeClaimList{}, &eventsv1.EventList{},
 	} {
@@ -80,7 +80,7 @@ func TestSecretsStayInSecrets(t *testing.T) {
 	extra := extraConfigSecret(cluster, `authorization: {users: [{user: a, password: a, `+canary+`: x}]}`)
 	l.create(keySecret(), extra, cluster)
 	l.untilProgress("the error may quote a Secret")
-	l.checkNoCanary("demo")
+	l.checkNoCanary()
 
 	l.edit(extra, func(client.Object) {
 		extra.Data["config.yaml"] = []byte(`authorization: {timeout: 60, user: app, password: ` + canary + `}`)
@@ -91,7 +91,7 @@ func TestSecretsStayInSecrets(t *testing.T) {
 		endpoint{l.clientURL("demo-0"), nats.UserInfo("app", canary)}, 10)
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.JetStream.Encryption = nil })
 	l.checkKeyRefused("cannot decrypt")
-	l.checkNoCanary("demo")
+	l.checkNoCanary()
 }
 
 // A single server keeps its messages while its key moves from the inline configuration to a Secret and is rotated.
@@ -118,7 +118,7 @@ func TestEncryptionKeyRotation(t *testing.T) {
 	l.change("demo", encrypting("new", ""))
 	l.untilSteady("demo")
 	checkMessages(t, l.clientURL("demo-0"))
-	l.checkNoCanary("demo")
+	l.checkNoCanary()
 
 	// The PVC remembers the key.
 	l.edit(l.cluster("demo"), func(o client.Object) {

@@ -64,8 +64,8 @@ func (l *lab) setLogin(key string, value []byte) {
 	l.poke("demo")
 }
 
-func (l *lab) urlAs(server, user, password string) string {
-	return "nats://" + url.UserPassword(user, password).String() + "@" + l.kubelet.Addr(server+"-0") + ":4222"
+func (l *lab) appURL(server, password string) string {
+	return "nats://" + url.UserPassword("app", password).String() + "@" + l.kubelet.Addr(server+"-0") + ":4222"
 }
 
 func (l *lab) untilRefused(server string, options ...nats.Option) {
@@ -110,7 +110,7 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 	l.change("demo", use(`users: [`+appUser+`]`))
 	l.untilSteady("demo")
 	l.untilRefused("demo-0")
-	checkMessages(t, l.urlAs("demo-0", "app", oldPassword))
+	checkMessages(t, l.appURL("demo-0", oldPassword))
 
 	l.setLogin("app", nil) // a server without any client user must not admit everyone
 	l.untilRefused("demo-0", nats.UserInfo("app", oldPassword))
@@ -120,12 +120,12 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 
 	l.change("demo", use(`tokenSecretRef: {name: logins, key: other}`))
 	l.untilSteady("demo")
-	l.mustLogin("demo-0", nats.Token(newPassword)).Close()
+	l.mustLogin(nats.Token(newPassword)).Close()
 	l.setLogin("other", []byte(canary))
 	l.untilRefused("demo-0", nats.Token(newPassword))
 	l.untilSteady("demo")
 	checkMessages(t, "nats://"+canary+"@"+l.kubelet.Addr("demo-0-0")+":4222")
-	l.checkNoCanary("demo")
+	l.checkNoCanary()
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = nil })
 	l.untilSteady("demo")
@@ -171,9 +171,9 @@ func TestStaticAccounts(t *testing.T) {
 	l.expectEcho(endpoint{address, l.withSeed(logins.Data["robot"])}, app, 10)
 	l.expectEcho(endpoint{l.startLeaf("edge", newPassword), nil}, app, 10)
 	l.untilRefused("demo-0", nats.UserInfo("edge", newPassword))
-	l.Expect(l.mustLogin("demo-0", nats.UserInfo("admin", newPassword)).Request("$SYS.REQ.SERVER.PING.CONNZ", nil, wait)).
+	l.Expect(l.mustLogin(nats.UserInfo("admin", newPassword)).Request("$SYS.REQ.SERVER.PING.CONNZ", nil, wait)).
 		NotTo(gomega.BeNil())
-	guest := l.mustLogin("demo-0", nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+	guest := l.mustLogin(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	events, err := guest.SubscribeSync("orders.*")
 	l.Expect(errors.Join(err, guest.Publish("secret", nil), guest.FlushTimeout(wait))).To(gomega.Succeed())
 	l.Expect(guest.LastError()).To(gomega.MatchError(nats.ErrPermissionViolation))
@@ -185,7 +185,7 @@ func TestStaticAccounts(t *testing.T) {
 	device.Disconnect(0)
 	l.checkBalancerReaches("orders")
 
-	js, end := connect(t, l.urlAs("demo-0", "app", oldPassword))
+	js, end := connect(t, l.appURL("demo-0", oldPassword))
 	l.Expect(js.AccountInfo(t.Context())).To(gomega.HaveField("Limits.MaxStore", int64(1<<30)))
 	l.Expect(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "BIG", MaxBytes: 1 << 29})).NotTo(gomega.BeNil())
 	end()
@@ -200,7 +200,7 @@ func TestStaticAccounts(t *testing.T) {
 	l.Expect(l.previewChange(limit("2Gi"))).To(gomega.ConsistOf(gomega.HaveField("Action", preview.Reload)))
 
 	// A password changes even while the rest of the spec is blocked.
-	old := l.mustLogin("demo-0", app.user)
+	old := l.mustLogin(app.user)
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
 		s.ExtraConfig.Inline = &runtime.RawExtension{Raw: []byte(`{"no_auth_user": "app"}`)}
 	})
@@ -208,7 +208,7 @@ func TestStaticAccounts(t *testing.T) {
 	l.setLogin("app", []byte(newPassword))
 	l.untilRefused("demo-0", app.user)
 	l.Eventually(old.IsClosed).Should(gomega.BeTrue())
-	l.mustLogin("demo-0", nats.UserInfo("app", newPassword)).Close()
+	l.mustLogin(nats.UserInfo("app", newPassword)).Close()
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
 	l.untilSteady("demo")
 	l.Expect(guest.FlushTimeout(wait)).To(gomega.Succeed())
@@ -223,7 +223,7 @@ func TestStaticAccounts(t *testing.T) {
 		s.StaticAuth.Accounts[1].JetStream = &v1beta1.AccountJetStream{MaxMemoryStore: new(resource.MustParse("1Mi"))}
 	})
 	l.untilSteady("demo")
-	js, end = connect(t, l.urlAs("demo-0", "app", newPassword))
+	js, end = connect(t, l.appURL("demo-0", newPassword))
 	l.Expect(js.CreateStream(t.Context(), jetstream.StreamConfig{
 		Name: "GREEDY", Storage: jetstream.MemoryStorage, MaxBytes: l.memoryLimit() - 1,
 	})).NotTo(gomega.BeNil())
@@ -234,7 +234,7 @@ func TestStaticAccounts(t *testing.T) {
 	l.untilRefused("demo-0", nats.UserInfo("admin", newPassword))
 	l.Eventually(leaves).Should(gomega.BeEmpty(), "a leaf node must not outlast its password")
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
-	l.checkNoCanary("demo")
+	l.checkNoCanary()
 }
 
 // memoryLimit returns the size of the memory store of demo-0.
@@ -276,7 +276,7 @@ func (l *lab) startLeaf(user, password string) string {
 // checkBalancerReaches checks that the generated user for balancers can send leader moves to an account.
 func (l *lab) checkBalancerReaches(account string) {
 	l.Helper()
-	conn := l.mustLogin("demo-0", l.withSeed(l.seed("demo-balancer-user")),
+	conn := l.mustLogin(l.withSeed(l.seed("demo-balancer-user")),
 		nats.CustomInboxPrefix("_INBOX.jetstream-controller"))
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(l.Context(), time.Minute)
@@ -295,7 +295,7 @@ func TestStaticAccountsInACluster(t *testing.T) {
 	l.create(loginSecret(), cluster)
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
-	fill(t, l.urlAs("demo-0", "app", oldPassword), 2)
+	fill(t, l.appURL("demo-0", oldPassword), 2)
 	l.checkBalancerReaches("A")
 	from := l.mark()
 
@@ -307,5 +307,5 @@ func TestStaticAccountsInACluster(t *testing.T) {
 	l.until("demo", "two servers", func(c *v1beta1.NatsCluster) bool { return len(c.Status.Servers) == 2 })
 	l.untilSteady("demo")
 	l.Expect(l.stops(from)).To(gomega.Equal([]string{"demo-2"}))
-	checkMessages(t, l.urlAs("demo-1", "app", newPassword))
+	checkMessages(t, l.appURL("demo-1", newPassword))
 }

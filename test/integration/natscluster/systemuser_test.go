@@ -44,9 +44,9 @@ func (l *lab) login(server string, options ...nats.Option) (*nats.Conn, error) {
 	return conn, err
 }
 
-func (l *lab) mustLogin(server string, options ...nats.Option) *nats.Conn {
+func (l *lab) mustLogin(options ...nats.Option) *nats.Conn {
 	l.Helper()
-	conn, err := l.login(server, options...)
+	conn, err := l.login("demo-0", options...)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	return conn
 }
@@ -94,12 +94,12 @@ func TestGeneratedSystemUsers(t *testing.T) {
 	l.create(withJetStream("demo", 1))
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
-	from, anonymous, balancer := l.mark(), l.mustLogin("demo-0"), l.seed("demo-balancer-user")
+	from, anonymous, balancer := l.mark(), l.mustLogin(), l.seed("demo-balancer-user")
 	for _, c := range []struct{ secret, inbox, allowed, denied string }{
 		{"demo-system-user", "_INBOX.cluster-controller", "VARZ", "CONNZ"},
 		{"demo-balancer-user", "_INBOX.jetstream-controller", "JSZ", "VARZ"},
 	} {
-		conn := l.mustLogin("demo-0", l.withSeed(l.seed(c.secret)), nats.CustomInboxPrefix(c.inbox),
+		conn := l.mustLogin(l.withSeed(l.seed(c.secret)), nats.CustomInboxPrefix(c.inbox),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		l.Expect(conn.Request(sysapi.Ping(c.allowed), nil, wait)).NotTo(gomega.BeNil())
 		l.Expect(conn.Publish(sysapi.Ping(c.denied), nil)).To(gomega.Succeed())
@@ -111,7 +111,7 @@ func TestGeneratedSystemUsers(t *testing.T) {
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"disk": "fast"} })
 	l.Expect(l.untilSteady("demo").Status.Config.AppliedBy).To(gomega.Equal(v1beta1.ApplyReload))
 	l.Expect(l.login("demo-0", l.withSeed(balancer))).Error().To(gomega.MatchError(nats.ErrAuthorization))
-	l.mustLogin("demo-0", l.withSeed(l.seed("demo-balancer-user"))).Close()
+	l.mustLogin(l.withSeed(l.seed("demo-balancer-user"))).Close()
 	l.Expect(anonymous.Flush()).To(gomega.Succeed())
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 	anonymous.Close()
@@ -134,7 +134,7 @@ func TestSystemUserWaitsForClientsThatItWouldLockOut(t *testing.T) {
 	l := start(t)
 	l.create(withoutSystemUser(withJetStream("demo", 1)))
 	l.untilSteady("demo")
-	from, named := l.mark(), l.mustLogin("demo-0", nats.UserInfo("sensor", "ignored"))
+	from, named := l.mark(), l.mustLogin(nats.UserInfo("sensor", "ignored"))
 
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.SystemUser = v1beta1.SystemUser{} })
 	l.untilProgress("a client of demo-0 sends credentials")

@@ -63,7 +63,7 @@ type NatsAccountSpec struct {
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
-	Imports []Import `json:"imports,omitempty"`
+	Imports []Import `json:"imports,omitempty"` //nolint:kubeapilinter // CEL requires one of two fields
 	// roles lists permissions that NatsUsers select with spec.role. Each role is a scoped signing key, so the servers
 	// apply a change without new credentials, and disconnect the role's clients to do so. Mutable.
 	// +optional

@@ -107,7 +107,7 @@ func child(parent object, key string) object {
 // conflictingSetting names a setting of the extra configuration with which a server would reject a further user, lock
 // it out, or stop admitting other clients. It returns "" if there is none.
 func conflictingSetting(inline, secret object) string {
-	for _, path := range strings.Fields(`authorization.token authorization.user authorization.username
+	for path := range strings.FieldsSeq(`authorization.token authorization.user authorization.username
 		authorization.auth_callout authorization.auth_hook authorization.proxy_required
 		websocket.authorization mqtt.authorization websocket.authentication mqtt.authentication
 		tls.verify tls.verify_and_map tls.handshake_first tls.first tls.immediate`) {

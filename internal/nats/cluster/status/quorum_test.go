@@ -13,7 +13,7 @@ import (
 func TestReadyPodsWithoutAMetaLeaderLoseReadiness(t *testing.T) {
 	var previous v1beta1.NatsClusterStatus
 	for _, poll := range []struct {
-		second       time.Duration
+		second       int
 		leader, want string
 	}{
 		{0, "demo-1", v1beta1.ReasonAllServersReady},
@@ -25,7 +25,7 @@ func TestReadyPodsWithoutAMetaLeaderLoseReadiness(t *testing.T) {
 		{70, "demo-2", v1beta1.ReasonAllServersReady},
 	} {
 		previous = Build(healthy(func(r *Report) { r.Cluster.Status, r.Settled.MetaLeader = previous, poll.leader }),
-			now.Add(poll.second*time.Second))
+			now.Add(time.Duration(poll.second)*time.Second))
 		if got := meta.FindStatusCondition(previous.Conditions, v1beta1.ConditionReady); got.Reason != poll.want {
 			t.Errorf("second %d: %+v", poll.second, got)
 		}

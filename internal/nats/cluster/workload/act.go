@@ -84,16 +84,17 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 		env.Events.Action(cluster, object, "ObjectDeleted", "Delete",
 			"Deleted "+object.GetName()+", which has no data, to apply the corrected spec")
 	}
+	var failures error
 	timeLeft := step.Budget(ctx)
 	for ordinal, server := range out.Servers {
 		if slices.Contains(plan.Create, server.Name) && timeLeft() {
 			if plan.Held != "" {
 				server.ConfigMap = render.Unelectable(server.ConfigMap, ordinal)
 			}
-			errs = append(errs, create(ctx, env, cluster, server, snap.Known().Get(server.Name)))
+			failures = errors.Join(failures, create(ctx, env, cluster, server, snap.Known().Get(server.Name)))
 		}
 	}
-	return errors.Join(errs...)
+	return failures
 }
 
 // create creates or completes a server's objects, provided they have not changed since they were read. The ConfigMap

@@ -153,6 +153,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
 			delete(node.Annotations, v1beta2.AnnotationLostSourceRefused)
 		})
+	case AcceptRole: // has no GarageNode, so the caller reports it
 	case Accept:
 		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
 	case Fence:
