@@ -44,7 +44,7 @@ func main() { manager.Main("nats-cluster-controller", run) }
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 2 && args[0] == storecheck.Command {
-		return storecheck.Check("/", args[1])
+		return storecheck.Check(ctx, "/", args[1])
 	}
 	options, own, err := parse(args)
 	if err != nil {

@@ -3,6 +3,7 @@
 package natssys
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -20,7 +21,9 @@ func inDir(server *realnats.Server, name string) string {
 	return filepath.Join(filepath.Dir(server.Log()), name)
 }
 
-func check(server *realnats.Server) error { return storecheck.Check("/", inDir(server, "nats.conf")) }
+func check(server *realnats.Server) error {
+	return storecheck.Check(context.Background(), "/", inDir(server, "nats.conf"))
+}
 
 // stopWithStream stores one message on every server, and kills them.
 func (p peers) stopWithStream() {

@@ -60,7 +60,9 @@ func (f fixture) spreadOverThreeHosts() {
 		ceph config set osd osd_crush_update_on_start false
 		ceph osd crush rule create-replicated by-host default host
 		for pool in $(ceph osd pool ls); do
-			for setting in "crush_rule by-host" "size 3" "min_size 2"; do ceph osd pool set $pool $setting; done
+			ceph osd pool set $pool crush_rule by-host
+			ceph osd pool set $pool size 3
+			ceph osd pool set $pool min_size 2
 		done`)
 	f.must(err)
 	f.waitForPGs("three replicas", func(pgs []ceph.PG) bool {

@@ -21,7 +21,9 @@ func TestOldVolumesBehindNewPVCsKeepTheirStreams(t *testing.T) {
 	l := newLab(t)
 	l.kubelet = kubelet.Start(t, l.env.Config, kubelet.Options{
 		Namespace: l.namespace, Servers: kubelet.ServersFromEnv(t), ReuseVolumes: true,
-		Init: func(container corev1.Container, root string) error { return storecheck.Check(root, container.Args[1]) },
+		Init: func(container corev1.Container, root string) error {
+			return storecheck.Check(t.Context(), root, container.Args[1])
+		},
 	})
 	names, stop := []string{"demo-0", "demo-1", "demo-2"}, l.startController(controllerOptions{})
 	upgrade := func(image string) {

@@ -188,7 +188,7 @@ func (s Servers) FindCauses(ctx context.Context, live client.Reader) {
 		defer cancel()
 	}
 	s.FindMissingSecrets(ctx, live)
-	Concurrently(len(s), func(i int) {
+	Concurrently(ctx, len(s), func(i int) {
 		switch server := &s[i]; {
 		case server.Pod == nil && server.StatefulSet != nil:
 			server.Cause = pods.CreateFailure(ctx, live, server.StatefulSet)
@@ -203,8 +203,8 @@ const maxRequests = 16
 
 // Concurrently calls read for each index below count and waits. One request after another for each of 64 servers would
 // exceed the deadline of a reconcile on a slow API server.
-func Concurrently(count int, read func(i int)) {
-	workqueue.ParallelizeUntil(context.Background(), maxRequests, count, read)
+func Concurrently(ctx context.Context, count int, read func(i int)) {
+	workqueue.ParallelizeUntil(context.WithoutCancel(ctx), maxRequests, count, read) // no index is skipped
 }
 
 // ReadNamed is like Read, but also finds StatefulSets and Pods that lost their labels. It sends two extra requests for
@@ -218,7 +218,7 @@ func ReadNamed(
 		return listed
 	}
 	named, errs := make(Servers, len(names)), make([]error, len(names))
-	Concurrently(len(names), func(i int) {
+	Concurrently(ctx, len(names), func(i int) {
 		if named[i] = servers.Get(names[i]); named[i].StatefulSet == nil && named[i].Pod == nil {
 			errs[i] = named[i].readNamed(ctx, reader, cluster)
 		}

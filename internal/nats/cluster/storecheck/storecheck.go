@@ -7,6 +7,7 @@ package storecheck
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func Parse(output string) *RefusalError {
 
 // Check returns an error unless a server can start with the configuration file. It writes nothing. root is the root
 // directory of the container.
-func Check(root, configFile string) error {
+func Check(ctx context.Context, root, configFile string) error {
 	text, err := os.ReadFile(filepath.Join(root, configFile))
 	if err != nil {
 		return fmt.Errorf("reading the configuration: %w", err)
@@ -68,21 +69,21 @@ func Check(root, configFile string) error {
 		} `json:"jetstream"`
 	}
 	if err := json.Unmarshal(text, &config); err != nil {
-		slog.Warn("The volume is not checked, because the configuration was edited")
+		slog.WarnContext(ctx, "The volume is not checked, because the configuration was edited")
 	} else if config.Cluster != nil && config.JetStream.StoreDir != "" {
 		dir := filepath.Join(root, config.JetStream.StoreDir, "jetstream")
-		return checkStore(dir, cmp.Or(config.SystemAccount, DefaultAccount))
+		return checkStore(ctx, dir, cmp.Or(config.SystemAccount, DefaultAccount))
 	}
 	return nil
 }
 
-func checkStore(dir, system string) error {
+func checkStore(ctx context.Context, dir, system string) error {
 	_, err := os.Stat(filepath.Join(dir, system)) // a system account has no streams, so only Raft creates this
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrPermission): // without runAsUser, the two images can have different users
-		slog.Warn("The volume is not checked, because it is unreadable. Set runAsUser in spec.podTemplate")
+		slog.WarnContext(ctx, "The volume is not checked, because it is unreadable. Set runAsUser in spec.podTemplate")
 		return nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("reading the volume: %w", err)

@@ -40,7 +40,7 @@ func TestCheck(t *testing.T) {
 		if err := os.WriteFile(file, config, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := storecheck.Check(root, "/nats.conf")
+		err := storecheck.Check(t.Context(), root, "/nats.conf")
 		if got := storecheck.Parse(fmt.Sprintln("program:", err)); !cmp.Equal(got, tc.want) || (err == nil) != (got == nil) {
 			t.Errorf("%s: got %v", name, err)
 		}

@@ -69,7 +69,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 	applier, cluster := env.Applier, snap.Cluster
 	errs := make([]error, 1+len(out.Servers))
 	errs[0] = applyShared(ctx, env, cluster, out.Shared)
-	observe.Concurrently(len(out.Servers), func(i int) {
+	observe.Concurrently(ctx, len(out.Servers), func(i int) {
 		server := out.Servers[i]
 		errs[1+i] = errors.Join(applier.Check(ctx, cluster, server.ConfigMap),
 			applier.Check(ctx, cluster, server.StatefulSet))
