@@ -249,15 +249,16 @@ func TestMemoryStreamsAreRecreatedOnRequest(t *testing.T) {
 	f.awaitNote("Warning The stream cache was lost with its messages")
 }
 
-func TestPasswordInURLWorksAndIsNeverReported(t *testing.T) {
+func TestPasswordIsNeverReported(t *testing.T) {
 	f := newFixture(t, 1)
 	f.serve(1, map[string]any{"authorization": map[string]any{"user": "app", "password": "ab/CANARY"}},
 		nats.UserInfo("app", "ab/CANARY"))
 	f.run(f.user, f.intercept)
-	servers := func(password string) string {
-		return fmt.Sprintf("servers: [%q]", strings.Replace(f.servers[0].Client, "://", "://app:"+password+"@", 1))
+	f.setSecret("login", map[string][]byte{"password": []byte("CANARY")})
+	spec := func(url string) string {
+		return fmt.Sprintf("servers: [%q], password: {username: app, secretKeyRef: {name: login}}", url)
 	}
-	connection, stream := f.create("Connection", "demo", servers("ab/CANARY")), f.create("Stream", "s", "")
+	connection, stream := f.create("Connection", "demo", spec("nats://q:99999")), f.create("Stream", "s", "")
 	check := func(reason, text string) {
 		f.await(connection, "Ready=False/"+reason)
 		f.await(stream, "Ready=False/ConnectionFailed", text)
@@ -265,11 +266,11 @@ func TestPasswordInURLWorksAndIsNeverReported(t *testing.T) {
 		f.Expect(f.conditions(connection) + f.conditions(stream) + f.notes()).
 			NotTo(gomega.MatchRegexp("CANARY|REDACTED"))
 	}
-	check("InvalidURL", "percent-encode")
+	check("InvalidURL", "spec.servers")
 	f.await(connection, "Stalled=True/InvalidURL")
-	f.edit(connection, servers("CANARY"))
+	f.edit(connection, spec(f.servers[0].Client))
 	check("ConnectFailed", "Authorization")
-	f.edit(connection, servers("ab%2FCANARY"))
+	f.setSecret("login", map[string][]byte{"password": []byte("ab/CANARY")})
 	f.await(stream, synced)
 }
 
