@@ -60,14 +60,17 @@ func TestExistingClusterGainsSystemUser(t *testing.T) {
 	l.untilMeshed(trio...)
 	fill(t, l.clientURL(trio...), 2)
 	js, end := connect(t, l.clientURL(trio...))
-	var single jetstream.Stream
+	// A placement cannot name a server, but a stream that shrinks to one replica stays on its leader.
+	single, err := realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "ONE", Replicas: 3})
+	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.Eventually(func(g gomega.Gomega) {
-		_ = js.DeleteStream(t.Context(), "ONE")
-		var err error
-		single, err = realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "ONE"})
-		g.Expect(err).NotTo(gomega.HaveOccurred())
-		g.Expect(single.CachedInfo().Cluster.Leader).To(gomega.Equal("demo-2"))
+		_, _ = js.Conn().Request("$JS.API.STREAM.LEADER.STEPDOWN.ONE", []byte(`{"placement":{"preferred":"demo-2"}}`),
+			time.Second) // refused once demo-2 leads
+		g.Expect(single.Info(t.Context())).To(gomega.HaveField("Cluster.Leader", "demo-2"))
 	}).Should(gomega.Succeed())
+	l.Expect(js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "ONE", Replicas: 1})).NotTo(gomega.BeNil())
+	l.Eventually(func() (*jetstream.StreamInfo, error) { return single.Info(t.Context()) }).Should(gomega.And(
+		gomega.HaveField("Cluster.Leader", "demo-2"), gomega.HaveField("Cluster.Replicas", gomega.BeEmpty())))
 	l.Expect(js.Publish(t.Context(), "ONE", []byte("kept"))).NotTo(gomega.BeNil())
 	end()
 	from := l.mark()
@@ -81,7 +84,7 @@ func TestExistingClusterGainsSystemUser(t *testing.T) {
 	checkMessages(t, l.clientURL("demo-0"))
 	js, end = connect(t, l.clientURL("demo-0"))
 	defer end()
-	single, err := js.Stream(t.Context(), "ONE")
+	single, err = js.Stream(t.Context(), "ONE")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.Expect(single.GetMsg(t.Context(), 1)).To(gomega.HaveField("Data", []byte("kept")))
 }
