@@ -14,7 +14,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -75,22 +74,7 @@ func (a *accountRun) cancelDeletion(ctx context.Context, namespace *corev1.Names
 	if isDeleting(namespace) {
 		return nil
 	}
-	canceller := undelete.Canceller{
-		Client: a.Client, Events: a.Events, Finalizer: v1beta1.FinalizerDelete,
-		Annotation: v1beta1.AnnotationDeletionPending,
-	}
-	if requested, err := canceller.IsRequested(ctx, a.Object); !requested {
-		return err
-	}
-	live := &v1beta1.NatsAccount{} // the cache has no managed fields
-	if err := a.Live.Get(ctx, a.ID().ObjectKey, live); err != nil || live.UID != a.Object.GetUID() {
-		return cmp.Or(client.IgnoreNotFound(err), resource.Skip(a.RetryPeriod, "the account is gone"))
-	}
-	if err := canceller.Check(ctx, live); err != nil {
-		a.Events.Warning(live, nil, "DeletionCancelFailed", "Create", fmt.Sprint("Cannot create it again: ", err))
-		return nil
-	}
-	return cmp.Or(canceller.Replace(ctx, live), resource.Skip(a.RetryPeriod, "the deletion was cancelled"))
+	return a.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending)
 }
 
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
