@@ -228,12 +228,14 @@ func (f *fixture) awaitCondition(kind, name, conditionType, reason string) strin
 	return found.Message
 }
 
-// condition returns a condition of the current generation, or the zero value.
+// condition returns a condition of the current generation, or the zero value. The object may be missing, as it is
+// for a moment when its deletion is cancelled.
 func (f *fixture) condition(kind, name, conditionType string) metav1.Condition {
 	var parsed struct {
 		Status v1beta1.ResourceStatus `json:"status"`
 	}
-	object := read(f, name, f.object(kind, name))
+	object := f.object(kind, name)
+	f.must(client.IgnoreNotFound(f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)))
 	f.must(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &parsed))
 	found := meta.FindStatusCondition(parsed.Status.Conditions, conditionType)
 	if found == nil || found.ObservedGeneration != object.GetGeneration() {

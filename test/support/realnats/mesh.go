@@ -61,15 +61,19 @@ func routes(ctx context.Context, url string) int {
 const noPeers jetstream.ErrorCode = 10005
 
 // CreateStream creates a stream, retrying placement failures for up to a minute. The meta leader treats a new server as
-// offline until its first statistics message, and no monitoring endpoint shows that state.
+// offline until its first statistics message, and no monitoring endpoint shows that state. It also repeats a request
+// that gets no reply, because the servers drop requests until they have elected that leader.
 func CreateStream(
 	ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig,
 ) (jetstream.Stream, error) {
 	within, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	for {
-		stream, err := js.CreateStream(within, config)
-		if refused, is := errors.AsType[*jetstream.APIError](err); !is || refused.ErrorCode != noPeers {
+		attempt, cancel := context.WithTimeout(within, 5*time.Second)
+		stream, err := js.CreateStream(attempt, config)
+		cancel()
+		refused, is := errors.AsType[*jetstream.APIError](err)
+		if !errors.Is(err, context.DeadlineExceeded) && (!is || refused.ErrorCode != noPeers) {
 			return stream, err
 		}
 		select {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -93,12 +94,12 @@ func TestReadNamed(t *testing.T) {
 		bare(&appsv1.StatefulSet{ObjectMeta: meta("demo-1", "u2")}),
 		bare(&corev1.Pod{ObjectMeta: meta("demo-10-0", "")}), // its server is already listed
 	).Build()
-	var gets []string
+	gets := make(chan string, 100) // the servers are read concurrently
 	counted := interceptor.NewClient(api, interceptor.Funcs{
 		Get: func(
 			ctx context.Context, c client.WithWatch, key client.ObjectKey, into client.Object, opts ...client.GetOption,
 		) error {
-			gets = append(gets, key.Name)
+			gets <- key.Name
 			return c.Get(ctx, key, into, opts...)
 		},
 	})
@@ -116,9 +117,15 @@ func TestReadNamed(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("servers (-want +got):\n%s", diff)
 	}
+	close(gets)
+	var read []string
+	for name := range gets {
+		read = append(read, name)
+	}
+	slices.Sort(read)
 	if diff := cmp.Diff([]string{
-		"demo-3", "demo-3-0", "demo-2", "demo-2-0", "demo-1", "demo-1-0", "demo-0", "demo-0-0",
-	}, gets); diff != "" {
+		"demo-0", "demo-0-0", "demo-1", "demo-1-0", "demo-2", "demo-2-0", "demo-3", "demo-3-0",
+	}, read); diff != "" {
 		t.Errorf("objects read by name (-want +got):\n%s", diff)
 	}
 	for _, silent := range []string{"demo-2", "demo-2-0"} {
