@@ -93,7 +93,7 @@ func (s *site) untilFluxReady() {
 	for i, name := range []string{"buckets.source.toolkit.fluxcd.io/manifests", "kustomization/apps"} {
 		request := time.Now().Format(time.RFC3339Nano)
 		s.kubectl("annotate", "-n", fluxNamespace, "--overwrite", name, "reconcile.fluxcd.io/requestedAt="+request)
-		s.until(layoutSettles, name+" to be Ready", func(ctx context.Context) (bool, string) {
+		s.until(5*time.Minute, name+" to be Ready", func(ctx context.Context) (bool, string) {
 			bucket, kustomization, err := s.fluxObjects(ctx)
 			if err != nil {
 				return false, err.Error()

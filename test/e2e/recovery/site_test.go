@@ -28,10 +28,6 @@ const (
 		"natssystemaccounts,natsaccounts,natsusers,natsconnections,natsstreams"
 )
 
-// layoutSettles bounds the wait of a GarageCluster on new PVCs. It has no record that its last layout change finished,
-// so it waits out Garage's block deletion delay.
-const layoutSettles = 13 * time.Minute
-
 // everything lists the manifests that Flux normally applies.
 var everything = []string{"base.yaml", "garage.yaml", "nats.yaml"}
 
@@ -121,7 +117,7 @@ func (s *site) decode(manifest string) []*unstructured.Unstructured {
 func (s *site) untilAll(what string, problem func(*unstructured.Unstructured) string, files ...string) {
 	s.Helper()
 	objects := s.decode(s.read(files...))
-	s.until(layoutSettles, what, func(ctx context.Context) (bool, string) {
+	s.until(5*time.Minute, what, func(ctx context.Context) (bool, string) {
 		var problems []string
 		for _, object := range objects {
 			live := object.DeepCopy()

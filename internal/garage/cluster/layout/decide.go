@@ -54,6 +54,8 @@ type Plan struct {
 	Gates []gates.Gate
 	// Wanted reports whether the roles or the zone redundancy differ from the spec.
 	Wanted bool
+	// OnlyOwnerTags reports whether the wanted change only marks the roles with the UID of a recreated GarageCluster.
+	OnlyOwnerTags bool
 	// Settled reports whether all members respond, agree on the layout, are connected and have finished syncing, and no
 	// other gate is closed.
 	Settled bool
@@ -164,7 +166,7 @@ func Decide(in Input) Plan {
 	v.lost = in.lost(v.at)
 	plan.Lost, plan.Wanted, plan.Version = v.restorable(), v.wanted(), v.version()
 	plan.Settled = plan.Version > 0 && len(gates.Closed(v, checks)) == 0
-	plan.SingleVersion = v.singleVersion()
+	plan.SingleVersion, plan.OnlyOwnerTags = v.singleVersion(), v.changesOnlyOwnerTags()
 	if plan.Action = cmp.Or(v.skip(), v.skipRemoved()); plan.Action != nil {
 		return plan
 	}

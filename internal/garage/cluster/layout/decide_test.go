@@ -795,3 +795,25 @@ func TestSettled(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyOwnerTags(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*fixture)
+		want   bool
+	}{
+		"recreated":        {func(*fixture) {}, true},
+		"with another tag": {func(b *fixture) { b.node(1).Role.Tags = append(b.node(1).Role.Tags, "ssd") }, false},
+		"with a new zone":  {func(b *fixture) { b.node(1).Role.Zone = "z2" }, false},
+		"with a new node":  {func(b *fixture) { b.Nodes = append(b.Nodes, fresh(4).Nodes[3]) }, false},
+	} {
+		b := settled(3)
+		b.PendingResync = "g-storage-0 still checks blocks"
+		for i := range b.Nodes {
+			b.node(i).Role.Tags = append([]string{"cluster-uid:new"}, b.node(i).Role.Tags...)
+		}
+		c.change(b)
+		if plan := Decide(b.input()); plan.OnlyOwnerTags != c.want || plan.Action != nil || !plan.WaitsForBlocks() {
+			t.Errorf("%s: %+v", name, plan)
+		}
+	}
+}

@@ -64,3 +64,25 @@ func ownerTags(snap observe.Snapshot) []string {
 	}
 	return tags
 }
+
+// changesOnlyOwnerTags reports whether a change is wanted that leaves everything but the owner tags as it is.
+func (v view) changesOnlyOwnerTags() bool {
+	withoutOwner := func(role adminapi.Role) adminapi.Role {
+		role.Tags = slices.DeleteFunc(slices.Clone(role.Tags), func(tag string) bool {
+			return strings.HasPrefix(tag, v1beta2.TagClusterUID)
+		})
+		return role
+	}
+	for _, change := range v.change.Roles {
+		role, assigned := change.Role()
+		if !assigned || !slices.ContainsFunc(v.at.Roles, func(old adminapi.NodeRole) bool {
+			return old.ID == change.Node() && withoutOwner(old.Role).Equal(withoutOwner(role))
+		}) {
+			return false
+		}
+	}
+	_, _, additions, _ := v.compare(v.at) // they follow in the next version
+	gateways := v.compareGateways(v.at)
+	return len(v.change.Roles) > 0 && len(additions)+len(gateways.additions)+len(v.lost) == 0 &&
+		v.at.Redundancy == v.Redundancy
+}

@@ -113,7 +113,7 @@ func (r Report) topology() metav1.Condition {
 	case len(r.Expansion.Growing) > 0:
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			"Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
-	case r.Layout.Wanted || len(r.Layout.Gates) > 0 || r.Layout.Version == 0:
+	case r.layoutPending():
 		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.lostNodeHint()))
 	case r.layoutSyncing():
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
@@ -121,6 +121,17 @@ func (r Report) topology() metav1.Condition {
 	}
 	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionTrue, v1beta2.ReasonConverged,
 		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.suspendedNodes()))
+}
+
+// layoutPending reports whether the layout does not provide what the spec asks for yet. After a rebuild, new owner tags
+// wait for minutes like any other change, because nothing records that the last change has finished. No client depends
+// on them.
+func (r Report) layoutPending() bool {
+	plan := r.Layout
+	if plan.OnlyOwnerTags && plan.WaitsForBlocks() && len(plan.Foreign) == 0 {
+		return false
+	}
+	return plan.Wanted || len(plan.Gates) > 0 || plan.Version == 0
 }
 
 // lostNodeHint explains how to skip unreachable nodes without a role that block the layout sync, or returns "".

@@ -178,6 +178,13 @@ func TestConditions(t *testing.T) {
 				first:    "True NodeReady: The node is connected and has its layout role.",
 			},
 		},
+		"only the owner tags wait for blocks": {
+			change: func(r *Report) {
+				r.Layout.Wanted, r.Layout.OnlyOwnerTags = true, true
+				r.Layout.Gates = []gates.Gate{{Name: layout.GateBlocks, Why: "g-storage-0 has just started"}}
+			},
+			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles."},
+		},
 		"rollout not evaluated": {
 			change: func(r *Report) { r.Rollout = nil },
 			want: map[string]string{
