@@ -46,6 +46,13 @@ func (c Client) Resume(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, "/resume", nil)
 }
 
+// Checkpoint declares that the service will later be restored from a backup that begins after this call. Finish then
+// requires every write that was acknowledged before it, and accepts a later write whether it is stored or not. Pause
+// the writers before the service is lost, and do not resume them.
+func (c Client) Checkpoint(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, "/checkpoint", nil)
+}
+
 const minimumWritesTimeout = time.Minute
 
 // EndWithEnough ends the open change once it has Report.Minimum acknowledged writes, or after one minute. A very short

@@ -20,6 +20,8 @@ type Report struct {
 	Minimum int `json:"minimum"`
 
 	Acknowledged uint64 `json:"acknowledged"`
+	// Checkpoint is the number of writes that were acknowledged before Client.Checkpoint, or 0 without one.
+	Checkpoint uint64 `json:"checkpoint,omitempty"`
 	// Faults has a count for every kind that the workload checks, including zeros.
 	Faults map[Kind]uint64 `json:"faults"`
 	// Findings lists individual faults, up to MaxFindings.

@@ -136,13 +136,15 @@ type Tally struct {
 	Increments uint64
 	// Unresolved is true if the outcome of the last update is unknown.
 	Unresolved bool
+	// Later counts the updates after a checkpoint, which a restore may lack.
+	Later uint64
 	// Stored is the writer's number in the counter at the end.
 	Stored uint64
 }
 
 // CompareTally returns at most one finding, with the number of increments that are missing or too many.
 func CompareTally(t Tally) []ledger.Finding {
-	most := t.Increments
+	most := t.Increments + t.Later
 	if t.Unresolved {
 		most++
 	}

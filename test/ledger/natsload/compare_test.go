@@ -264,6 +264,24 @@ func TestCompareFindsExactlyTheFault(t *testing.T) {
 	}
 }
 
+// After a restore, only the messages and confirmations from before the checkpoint are required.
+func TestCheckpoint(t *testing.T) {
+	stream := oneWriter(t).load.streams[0]
+	all := []Message{at(1, "a"), at(2, "b"), at(3, "c"), at(4, "d")}
+	stream.acked, stream.delivered = all[:2], got(all[:2]...)
+	rewind := stream.checkpoint()
+	stream.acked, stream.delivered = all, got(all[0], all[1], all[2], all[3], all[2])
+	rewind()
+	if faults, _ := Compare(stream.history(all[:3])); len(faults) > 0 {
+		t.Errorf("a restore from after the checkpoint has faults: %v", faults)
+	}
+	stream.delivered = append(stream.delivered, got(all[0])...)
+	faults, _ := Compare(stream.history(all[:1]))
+	if len(faults) != 2 || faults[0].Kind != ledger.Doubled || faults[1].Kind != ledger.Lost {
+		t.Errorf("a restore from before the checkpoint has the faults %v, want a doubled and b lost", faults)
+	}
+}
+
 func TestCompareTally(t *testing.T) {
 	cases := map[string]struct {
 		tally Tally
@@ -278,6 +296,8 @@ func TestCompareTally(t *testing.T) {
 		"unresolved, applied too often": {
 			tally: Tally{Increments: 5, Stored: 8, Unresolved: true}, kind: ledger.Doubled, count: 2,
 		},
+		"restored from between": {tally: Tally{Increments: 5, Later: 3, Stored: 7}},
+		"restored from before":  {tally: Tally{Increments: 5, Later: 3, Stored: 4}, kind: ledger.Lost, count: 1},
 		"unresolved, one below": {tally: Tally{Increments: 5, Stored: 4, Unresolved: true}, kind: ledger.Lost, count: 1},
 	}
 	for name, c := range cases {

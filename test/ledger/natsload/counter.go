@@ -28,6 +28,7 @@ type writer struct {
 	increments uint64 // successes
 	revision   uint64 // highest revision known to hold a success
 	unresolved bool   // the outcome of the last write is unknown
+	later      uint64 // successes after a checkpoint, once they have been removed from increments
 }
 
 func (l *load) setUpBucket(ctx context.Context, js jetstream.JetStream) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -83,7 +84,7 @@ func (l *load) compare(ctx context.Context) {
 		w.mu.Lock()
 		tally := Tally{
 			Bucket: l.bucket(), Counter: w.counter, Writer: w.name, Increments: w.increments,
-			Unresolved: w.unresolved, Stored: stored,
+			Unresolved: w.unresolved, Later: w.later, Stored: stored,
 		}
 		w.mu.Unlock()
 		l.runner.Found.Add(CompareTally(tally)...)
@@ -94,8 +95,14 @@ func (l *streamLoad) history(stored []Message) History {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := History{Stream: l.name, Acknowledged: l.acked, Stored: stored, Delivered: append([]Delivery(nil), l.delivered...)}
+	if l.confirmedBefore != nil {
+		for i := *l.confirmedBefore; i < len(h.Delivered); i++ {
+			h.Delivered[i].Confirmed = false
+		}
+	}
+	h.Unresolved = slices.Clone(l.later)
 	if l.sending != "" {
-		h.Unresolved = []string{l.sending}
+		h.Unresolved = append(h.Unresolved, l.sending)
 	}
 	return h
 }

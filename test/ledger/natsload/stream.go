@@ -43,6 +43,10 @@ type streamLoad struct {
 	sending   string // the id that is sent and not acknowledged; empty when none is
 	delivered []Delivery
 	highest   uint64 // highest sequence delivered
+	// later has the ids that were acknowledged after a checkpoint, once they have been removed from acked.
+	later []string
+	// confirmedBefore, if set, is the number of deliveries whose confirmations a restored consumer must remember.
+	confirmedBefore *int
 }
 
 func (l *streamLoad) setUp(ctx context.Context) error {

@@ -32,11 +32,26 @@ func (b *Runner) Finish(ctx context.Context) (ledger.Report, error) {
 	return b.Report(), nil
 }
 
+// Checkpoint implements ledger.Client.Checkpoint.
+func (b *Runner) Checkpoint() {
+	acknowledged := b.counts().Acknowledged
+	rewind := b.work.Checkpoint()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.rewind, b.checkpoint = rewind, acknowledged
+}
+
 func (b *Runner) end(running context.Context) {
 	b.stopWriting()
+	b.mu.Lock()
+	rewind, checkpoint := b.rewind, b.checkpoint
+	b.mu.Unlock()
+	if rewind != nil {
+		rewind()
+	}
 	b.work.Compare(running)
 	report := b.counts()
-	report.Finished = true
+	report.Finished, report.Checkpoint = true, checkpoint
 	report.Reasons = ledger.Judge(report)
 	report.OK = len(report.Reasons) == 0
 	b.mu.Lock()

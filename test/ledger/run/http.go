@@ -7,7 +7,8 @@ import (
 )
 
 // Handler serves the API used by ledger.Client: GET /ready and /report, and POST /mark?name=, /mark/end, /pause,
-// /resume and /finish. It returns 409 for a request that is invalid in the current state, and 503 when not ready.
+// /resume, /checkpoint and /finish. It returns 409 for a request that is invalid in the current state, and 503 when not
+// ready.
 func (b *Runner) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
@@ -23,6 +24,7 @@ func (b *Runner) Handler() http.Handler {
 	})
 	mux.HandleFunc("POST /pause", func(http.ResponseWriter, *http.Request) { b.paused.Store(true) })
 	mux.HandleFunc("POST /resume", func(http.ResponseWriter, *http.Request) { b.paused.Store(false) })
+	mux.HandleFunc("POST /checkpoint", func(http.ResponseWriter, *http.Request) { b.Checkpoint() })
 	mux.HandleFunc("GET /report", func(w http.ResponseWriter, _ *http.Request) {
 		b.answer(w, b.Report())
 	})

@@ -49,6 +49,9 @@ type Workload interface {
 	Writers() []func(ctx context.Context, stop <-chan struct{})
 	// Watchers is called once after SetUp. Each function runs until ctx is done.
 	Watchers() []func(ctx context.Context)
+	// Checkpoint records which writes have been acknowledged. The returned function is called after the writers have
+	// stopped, and makes Compare treat all later writes as unanswered.
+	Checkpoint() (rewind func())
 	// Compare verifies all data after the writers have stopped. It may use two phases, each limited by Config.Bound.
 	Compare(ctx context.Context)
 	// Close ends all connections.
@@ -95,6 +98,9 @@ type Runner struct {
 	ending  sync.Once
 	ended   chan struct{} // closed when final is set
 	stopped time.Duration // when writing ended; 0 before
+
+	rewind     func() // nil without a checkpoint
+	checkpoint uint64 // the writes acknowledged before it
 }
 
 // New returns a Runner. config must have passed Check.

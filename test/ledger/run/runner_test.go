@@ -43,6 +43,7 @@ func (w *work) Writers() []func(context.Context, <-chan struct{}) {
 }
 
 func (w *work) Watchers() []func(context.Context) { return nil }
+func (w *work) Checkpoint() func()                { return func() {} }
 func (w *work) Compare(context.Context)           { w.compare(w.runner.Found) }
 func (w *work) Close()                            { close(w.ended) }
 

@@ -27,8 +27,10 @@ func (p keyState) sizes(key string) []int {
 	if p.acked > 0 && !p.absent() {
 		sizes = append(sizes, shapeOf(key, p.acked).size)
 	}
-	if p.last > p.acked && p.deleted != p.last {
-		sizes = append(sizes, shapeOf(key, p.last).size)
+	for write := p.acked + 1; write <= p.last; write++ {
+		if write != p.deleted {
+			sizes = append(sizes, shapeOf(key, write).size)
+		}
 	}
 	return sizes
 }

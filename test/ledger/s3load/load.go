@@ -116,6 +116,26 @@ func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	return all
 }
 
+// Checkpoint implements run.Workload.
+func (l *load) Checkpoint() func() {
+	acked := map[*object]uint64{}
+	l.eachObject(func(o *object) { acked[o] = o.history.acked })
+	return func() { l.eachObject(func(o *object) { o.history.acked = acked[o] }) }
+}
+
+// eachObject calls do with the object locked.
+func (l *load) eachObject(do func(*object)) {
+	for _, w := range l.writers {
+		w.mu.Lock()
+		for _, o := range w.objects {
+			o.mu.Lock()
+			do(o)
+			o.mu.Unlock()
+		}
+		w.mu.Unlock()
+	}
+}
+
 // Watchers returns nil.
 func (l *load) Watchers() []func(context.Context) { return nil }
 

@@ -49,6 +49,22 @@ func one(f ledger.Finding) []ledger.Finding { return []ledger.Finding{f} }
 
 var tamperings = map[string]tampering{
 	"nothing": func(scene) []ledger.Finding { return nil },
+	"a restore lacks writes from before and after the checkpoint": func(x scene) []ledger.Finding {
+		lost, old, between, deleted := x.key(1), x.key(1), x.key(1), x.key(1)
+		rewind := x.load.Checkpoint()
+		late := x.key(1)
+		x.overwrite(old)
+		x.overwrite(between)
+		x.overwrite(between)
+		x.delete(deleted)
+		rewind()
+		x.remove(lost.key)
+		x.remove(late.key)
+		x.put(old.key, content(old.key, 1))
+		x.put(between.key, content(between.key, 2))
+		x.put(deleted.key, content(deleted.key, 1))
+		return one(found(ledger.Lost, lost, nil))
+	},
 	"an object is deleted": func(x scene) []ledger.Finding {
 		o := x.key(2)
 		x.remove(o.key)
