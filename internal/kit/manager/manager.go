@@ -18,7 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/metrics/filters"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
@@ -93,7 +92,7 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 		},
 		Metrics: server.Options{
 			BindAddress: o.MetricsAddress, CertDir: o.MetricsCertDir,
-			SecureServing: true, FilterProvider: filters.WithAuthenticationAndAuthorization,
+			SecureServing: true, FilterProvider: newMetricsFilter,
 		},
 		HealthProbeBindAddress:        o.ProbeAddress,
 		LeaderElection:                o.LeaderElection,

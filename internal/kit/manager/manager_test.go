@@ -165,6 +165,7 @@ func TestMetricsRequireAuthorization(t *testing.T) {
 	start(t, e.Config, o)
 	url := "https://" + o.MetricsAddress + "/metrics"
 	g.Eventually(status).WithArguments(trust, url, "").WithTimeout(waitTimeout).Should(gomega.Equal(401))
+	g.Expect(status(trust, url, "forged")).To(gomega.Equal(401))
 
 	stranger, scraper := account(t, e, "stranger"), account(t, e, "scraper")
 	role := rbacv1.ClusterRole{

@@ -13,14 +13,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/kubernetes"
+	authorization "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	"k8s.io/client-go/rest"
 )
 
 // namespaceAccess tracks watched namespaces that the operator cannot access. Deleting a namespace also deletes its
 // Role, and waiting for that namespace's cache would block all other namespaces.
 type namespaceAccess struct {
-	api    kubernetes.Interface
+	api    authorization.SelfSubjectAccessReviewInterface
 	probe  schema.GroupResource
 	denied []string
 }
@@ -34,13 +34,13 @@ const (
 
 // dropDeniedNamespaces removes inaccessible namespaces from o.WatchNamespaces. It fails if none remain.
 func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, error) {
-	api, err := kubernetes.NewForConfig(cluster)
+	api, err := authorization.NewForConfig(cluster)
 	if err != nil {
 		return nil, fmt.Errorf("creating the access review client: %w", err)
 	}
 	ctx, stop := context.WithTimeout(context.Background(), reconcileTimeout)
 	defer stop()
-	a := &namespaceAccess{api: api, probe: o.AccessProbe, denied: o.WatchNamespaces}
+	a := &namespaceAccess{api: api.SelfSubjectAccessReviews(), probe: o.AccessProbe, denied: o.WatchNamespaces}
 	var allowed []string
 	// the last review may outlast the poll
 	err = wait.PollUntilContextTimeout(ctx, rbacPropagationTimeout/20, rbacPropagationTimeout, true,
@@ -71,7 +71,7 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 
 // canList reports whether the operator may list the probed resource.
 func (a *namespaceAccess) canList(ctx context.Context, namespace string) (bool, error) {
-	answer, err := a.api.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
+	answer, err := a.api.Create(ctx, &authorizationv1.SelfSubjectAccessReview{
 		Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{
 			Namespace: namespace, Verb: "list", Group: a.probe.Group, Resource: cmp.Or(a.probe.Resource, "configmaps"),
 		}},

@@ -36,9 +36,11 @@ type object struct {
 	types.NamespacedName
 }
 
+type conditionLabels struct{ conditionType, status, reason string }
+
 type state struct {
-	// conditions is keyed by type, because a duplicate series would fail the scrape.
-	conditions map[string]metav1.Condition
+	// conditions has one entry per type, because a duplicate series would fail the scrape.
+	conditions []conditionLabels
 	rollout    bool
 	pending    int
 	// waitingFor has the sorted names of the blocking gates.
@@ -66,11 +68,12 @@ func New(registry prometheus.Registerer, prefix string) *Recorder {
 
 // Conditions replaces the conditions of an object.
 func (r *Recorder) Conditions(kind string, key types.NamespacedName, conditions []metav1.Condition) {
-	byType := make(map[string]metav1.Condition, len(conditions))
-	for _, condition := range conditions {
-		byType[condition.Type] = condition
+	labels := make([]conditionLabels, 0, len(conditions))
+	for _, c := range conditions {
+		labels = slices.DeleteFunc(labels, func(earlier conditionLabels) bool { return earlier.conditionType == c.Type })
+		labels = append(labels, conditionLabels{c.Type, string(c.Status), c.Reason})
 	}
-	r.change(kind, key, func(s *state) { s.conditions = byType })
+	r.change(kind, key, func(s *state) { s.conditions = labels })
 }
 
 // Rollout sets the number of servers pending in a rollout and its blocking gates. Like Gates, it reports whether the
@@ -128,7 +131,7 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 			found <- prometheus.MustNewConstMetric(description, prometheus.GaugeValue, value, labels...)
 		}
 		for _, condition := range s.conditions {
-			gauge(r.condition, 1, condition.Type, string(condition.Status), condition.Reason)
+			gauge(r.condition, 1, condition.conditionType, condition.status, condition.reason)
 		}
 		if s.rollout {
 			gauge(r.pending, float64(s.pending))

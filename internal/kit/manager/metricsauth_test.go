@@ -1,0 +1,91 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	authenticationv1 "k8s.io/api/authentication/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/cache"
+	clocktesting "k8s.io/utils/clock/testing"
+)
+
+// reviewer is the Create method of a review client.
+type reviewer[T any] func(T) (T, error)
+
+func (r reviewer[T]) Create(_ context.Context, review T, _ metav1.CreateOptions) (T, error) {
+	return r(review)
+}
+
+func TestMetricsReviewsAreCachedAndFailClosed(t *testing.T) {
+	now := clocktesting.NewFakeClock(time.Now())
+	var reviews int
+	failures := map[string]error{"flaky": apierrors.NewInternalError(errors.New("once"))}
+	a := &metricsAuth{
+		users: cache.NewLRUExpireCacheWithClock(9, now), decisions: cache.NewLRUExpireCacheWithClock(9, now),
+		tokens: reviewer[*authenticationv1.TokenReview](
+			func(review *authenticationv1.TokenReview) (*authenticationv1.TokenReview, error) {
+				reviews++
+				token := review.Spec.Token
+				err := failures[token]
+				delete(failures, token)
+				if token == "unreviewed" {
+					err = context.DeadlineExceeded
+				}
+				review.Status.Authenticated, review.Status.User.Username = token != "forged", token
+				return review, err
+			}),
+		access: reviewer[*authorizationv1.SubjectAccessReview](
+			func(review *authorizationv1.SubjectAccessReview) (*authorizationv1.SubjectAccessReview, error) {
+				reviews++
+				review.Status.Allowed = review.Spec.User != "stranger" && slices.Contains(review.Spec.Groups, authenticatedGroup) &&
+					*review.Spec.NonResourceAttributes == authorizationv1.NonResourceAttributes{Verb: "get", Path: "/metrics"}
+				if review.Spec.User == "undecided" {
+					return review, errors.New("no answer")
+				}
+				return review, nil
+			}),
+	}
+	for i, step := range []struct {
+		after           time.Duration
+		header, path    string
+		status, reviews int
+	}{
+		{0, "", "/metrics", 401, 0},
+		{0, "Basic scraper", "/metrics", 401, 0},
+		{0, "Bearer forged", "/metrics", 401, 1},
+		{0, "Bearer forged", "/metrics", 401, 0},
+		{0, "Bearer unreviewed", "/metrics", 500, 1},
+		{0, "Bearer undecided", "/metrics", 500, 2},
+		{0, "Bearer undecided", "/metrics", 500, 1},
+		{0, "Bearer flaky", "/metrics", 200, 3},
+		{0, "Bearer scraper", "/metrics", 200, 2},
+		{0, "bearer scraper", "/metrics", 200, 0},
+		{0, "Bearer scraper", "/other", 403, 1},
+		{0, "Bearer stranger", "/metrics", 403, 2},
+		{0, "Bearer stranger", "/metrics", 403, 0},
+		{31 * time.Second, "Bearer stranger", "/metrics", 403, 1},
+		{30 * time.Second, "Bearer scraper", "/metrics", 200, 1},
+		{4 * time.Minute, "Bearer scraper", "/metrics", 200, 2},
+	} {
+		now.Step(step.after)
+		reviews = 0
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, step.path, nil)
+		response := httptest.NewRecorder()
+		request.Header.Set("Authorization", step.header)
+		served := false
+		a.protect(logr.Discard(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served = true })).
+			ServeHTTP(response, request)
+		if response.Code != step.status || served != (step.status == http.StatusOK) || reviews != step.reviews {
+			t.Errorf("step %d, %+v: got %d after %d reviews, served: %t", i, step, response.Code, reviews, served)
+		}
+	}
+}
