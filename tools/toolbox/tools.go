@@ -62,7 +62,7 @@ var OlderNATSServers = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10"}
 func NATSServer(version string) string { return "nats-server/" + version }
 
 // GarageServers lists the Garage versions that are built from source, oldest first.
-var GarageServers = []string{"2.3.0", "2.4.1"}
+var GarageServers = []string{"2.3.0", "2.4.1", "2.5.0"}
 
 const (
 	// PrebuiltGarage is the Garage version installed from conda-forge.
