@@ -53,7 +53,7 @@ operator:
     digest: ""
     pullPolicy: IfNotPresent
   # Default Garage image for GarageClusters that do not set one.
-  garageImage: dxflrs/garage:v2.4.1
+  garageImage: dxflrs/garage:v2.5.0
   leaderElection:
     # Leader election prevents two replicas from writing conflicting layouts.
     enabled: true

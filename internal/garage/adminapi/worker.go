@@ -28,6 +28,10 @@ const (
 // ResyncWorker is the name prefix of the block resync workers, which are numbered 1 to 8.
 const ResyncWorker = "Block resync worker #"
 
+// ResyncBuffer is the name of the worker that collects blocks for up to two seconds before it adds them to the resync
+// queue. It exists since Garage 2.5.
+const ResyncBuffer = "Block resync queue deferred worker"
+
 // SyncWorker is the name suffix of the table sync workers, as in "object sync".
 const SyncWorker = " sync"
 
@@ -57,11 +61,49 @@ type WorkerError struct {
 }
 
 // ResyncWorkers returns the enabled block resync workers. Disabled ones report no queue length.
+//
+// The work of the ResyncBuffer counts as theirs: its blocks and errors are added, and none is idle while it is active.
 func ResyncWorkers(workers []Worker) []Worker {
-	return slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool {
+	resync := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool {
 		_, enabled := w.QueueLength.Get()
 		return !strings.HasPrefix(w.Name, ResyncWorker) || !enabled
 	})
+	buffer, exists := findResyncBuffer(workers)
+	if !exists {
+		return resync
+	}
+	for i := range resync {
+		w := &resync[i]
+		queued, _ := w.QueueLength.Get()
+		w.QueueLength = fact.Known(queued + BufferedBlocks(workers))
+		w.ConsecutiveErrors += buffer.ConsecutiveErrors
+		if w.State == WorkerIdle && buffer.State != WorkerIdle {
+			w.State = WorkerBusy
+		}
+	}
+	return resync
+}
+
+// BufferedBlocks returns how many blocks the ResyncBuffer has yet to add to the resync queue.
+func BufferedBlocks(workers []Worker) uint64 {
+	buffer, _ := findResyncBuffer(workers)
+	blocks, _ := buffer.QueueLength.Get()
+	return blocks
+}
+
+// PostponesRepairs reports whether a block repair on the node skips the blocks that are queued for a later time. Since
+// Garage 2.5, the queue has one entry per block, and the later time wins. A block that has just gained its first
+// reference is then not fetched for twice the RPC timeout, even though the repair is done and the workers are idle.
+func PostponesRepairs(workers []Worker) bool {
+	_, exists := findResyncBuffer(workers)
+	return exists
+}
+
+func findResyncBuffer(workers []Worker) (Worker, bool) {
+	if i := slices.IndexFunc(workers, func(w Worker) bool { return w.Name == ResyncBuffer }); i >= 0 {
+		return workers[i], true
+	}
+	return Worker{}, false
 }
 
 // SyncWorkers returns the table sync workers.

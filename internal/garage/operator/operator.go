@@ -32,7 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
-const defaultImage = "dxflrs/garage:v2.4.1"
+const defaultImage = "dxflrs/garage:v2.5.0"
 
 // Run runs garage-operator with the given command-line arguments until ctx ends.
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {

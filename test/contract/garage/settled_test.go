@@ -90,6 +90,10 @@ func disabledWorkers(l fixture) {
 	if _, there := l.workers(0)["Block scrub worker"]; !there {
 		l.Error("no scrub worker")
 	}
+	l.eventually("the resync buffer exists since 2.5", func() bool {
+		_, there := l.workers(0)[adminapi.ResyncBuffer]
+		return there != l.before(adminapi.Version{Major: 2, Minor: 5})
+	})
 }
 
 // idleIsNotEmpty relies on new blocks being queued for ten seconds later. It writes an object on every poll because a

@@ -18,14 +18,14 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// TestUpgradeRecoversFromBadImage upgrades Garage 2.3 under load.
+// TestUpgradeRecoversFromBadImage upgrades Garage 2.4 under load.
 //   - An image that does not exist stops the rollout at the first node, and the status names the image.
 //   - The corrected image resumes with that node. Node IDs are kept, and one Pod is down at a time.
 //   - A downgrade is rejected without a restart.
 func TestUpgradeRecoversFromBadImage(t *testing.T) {
 	tier.FullOnly(t)
 	f := garageenv.Wrap(changes.Start(t, framework.Garage()))
-	f.Must(f.LoadImages(f.Context(), images.GarageServer("2.3.0")))
+	f.Must(f.LoadImages(f.Context(), images.GarageServer("2.4.1")))
 	ctx := f.Context()
 	cluster := f.Apply("upgrade/cluster.yaml", 3*time.Minute)
 	before := f.Nodes()
@@ -36,7 +36,7 @@ func TestUpgradeRecoversFromBadImage(t *testing.T) {
 	f.ApplyManifest("upgrade/missing-image.yaml")
 	untilMessage(f, v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut,
 		"garage-storage-0 is restarting (1 of 3, each must catch up and stay healthy for 3s), from "+
-			"dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not "+
+			"dxflrs/garage:v2.4.1 to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not "+
 			"ready: container garage, ImagePullBackOff")
 	f.Must(load.EndWithEnough(ctx))
 
@@ -45,14 +45,14 @@ func TestUpgradeRecoversFromBadImage(t *testing.T) {
 	f.Must(load.EndWithEnough(ctx))
 	for name, node := range f.Nodes() {
 		if node.Status.NodeID != before[name].Status.NodeID ||
-			node.Status.ObservedPodUID == before[name].Status.ObservedPodUID || !strings.Contains(node.Status.Version, "2.4.1") {
+			node.Status.ObservedPodUID == before[name].Status.ObservedPodUID || !strings.Contains(node.Status.Version, "2.5.0") {
 			f.Errorf("%s was %+v, and is %+v", name, before[name].Status, node.Status)
 		}
 	}
 
 	f.ApplyManifest("upgrade/cluster.yaml")
 	untilMessage(f, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed,
-		"GarageNode garage-storage-0: spec.image: the node has run Garage 2.4, and dxflrs/garage:v2.3.0 is older")
+		"GarageNode garage-storage-0: spec.image: the node has run Garage 2.5, and dxflrs/garage:v2.4.1 is older")
 	f.Apply("upgrade/newer.yaml", time.Minute)
 	seen := disruptions()
 	if seen.MostDown != 1 || seen.Times["garage-storage-0"] != 2 || seen.Times["garage-storage-1"] != 1 ||

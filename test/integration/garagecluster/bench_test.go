@@ -126,7 +126,7 @@ func BenchmarkImageChange(b *testing.B) {
 func (l *fixture) changeImage() benchutil.Rolled {
 	l.Helper()
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Image = "dxflrs/garage:v2.3.0"
+		cluster.Spec.Image = "dxflrs/garage:v2.4.1"
 	})
 	l.waitReady(cluster)
 	l.putFirst() // an empty server shuts down unrealistically fast

@@ -46,7 +46,7 @@ const (
 	// wait is the default timeout, generous enough for a busy host.
 	wait = 5 * time.Minute
 	// image is the default Garage image.
-	image = "dxflrs/garage:v2.4.1"
+	image = "dxflrs/garage:v2.5.0"
 )
 
 // A fixture is a test's own namespace, with its clients and simulated kubelet.

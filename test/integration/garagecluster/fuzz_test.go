@@ -137,7 +137,7 @@ var (
 	clusterFields = []field{
 		{"zone", []any{"a", "a", "rack 1", "", "-"}},
 		{"defaultNodeTags", []any{[]any{"ssd"}, []any{"tier:x"}, []any{"a", "a"}, []any{""}, []any{"\u00df"}}},
-		{"image", []any{"dxflrs/garage:v2.4.1", "dxflrs/garage", "a b", "x@sha256:0a"}},
+		{"image", []any{"dxflrs/garage:v2.5.0", "dxflrs/garage", "a b", "x@sha256:0a"}},
 		{"imageRepository", []any{"registry.example.com:5000/a/b", "Upper", "a//b"}},
 		{
 			"imagePullSecrets", []any{

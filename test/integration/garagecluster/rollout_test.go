@@ -66,10 +66,10 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	cluster := l.clusterOf("dxflrs/garage:v2.3.0")
+	cluster := l.clusterOf("dxflrs/garage:v2.4.1")
 	l.waitReady(cluster)
 	before := l.nodes()
-	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.4.1" })
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.5.0" })
 	l.waitReady(cluster)
 	for name, node := range l.nodes() {
 		if node.Status.NodeID != before[name].Status.NodeID ||
@@ -77,7 +77,7 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 			t.Errorf("%s: it is %s in Pod %s, and was %s in Pod %s", name, node.Status.NodeID, node.Status.ObservedPodUID,
 				before[name].Status.NodeID, before[name].Status.ObservedPodUID)
 		}
-		if !strings.Contains(node.Status.Version, "2.4.1") {
+		if !strings.Contains(node.Status.Version, "2.5.0") {
 			t.Errorf("%s runs %s", name, node.Status.Version)
 		}
 	}
@@ -172,7 +172,7 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	servers := kubelet.ShortDelayGarageFromEnv(t)
-	servers["garage"], servers["garage:edge"] = servers["garage:v2.3.0"], servers["garage:v2.4.1"]
+	servers["garage"], servers["garage:edge"] = servers["garage:v2.4.1"], servers["garage:v2.5.0"]
 	l := startServers(t, servers)
 	l.startController(controllerOptions{})
 	const older, newer = "dxflrs/garage@sha256:" +
@@ -194,14 +194,14 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	before = l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = older })
 	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.ContainSubstring(
-		"waits for this node: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 " +
-			"runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
+		"waits for this node: it runs Garage 2.4.1, after 2.5.0 (garage-storage-1 runs 2.5.0, garage-storage-2 " +
+			"runs 2.5.0): Garage cannot be downgraded to an earlier minor version"))
 	l.Consistently(replaced, 15*time.Second, time.Second).Should(gomega.Equal([]string{"garage-storage-0"}))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
 	l.waitReady(cluster)
 	l.Eventually(func(g gomega.Gomega) {
 		for name, node := range l.nodes() {
-			g.Expect(node.Status.Version).To(gomega.ContainSubstring("2.4.1"), name)
+			g.Expect(node.Status.Version).To(gomega.ContainSubstring("2.5.0"), name)
 		}
 	}).Should(gomega.Succeed())
 	l.Expect(replaced()).To(gomega.Equal([]string{"garage-storage-0"}))

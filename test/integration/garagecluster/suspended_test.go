@@ -37,7 +37,7 @@ func TestSuspended(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Image = "dxflrs/garage:v2.3.0"
+		cluster.Spec.Image = "dxflrs/garage:v2.4.1"
 	})
 	l.waitReady(cluster)
 	const one = "garage-storage-1"

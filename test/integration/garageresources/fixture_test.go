@@ -134,7 +134,7 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: f.clock, Transport: garage,
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner), Log: f.log},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
-			DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "garage-operator", ResyncPeriod: time.Second,
+			DefaultImage: "dxflrs/garage:v2.5.0", ScanImage: "garage-operator", ResyncPeriod: time.Second,
 		}
 		return errors.Join(clusters.Setup(mgr, options),
 			operator.SetupResources(f.Context(), mgr, options, clusters, time.Hour, f.namespaced...))

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) { env.Parallel(m, 6) }
 
 const (
 	timeout     = 10 * time.Minute
-	garageImage = "dxflrs/garage:v2.4.1"
+	garageImage = "dxflrs/garage:v2.5.0"
 )
 
 type fixture struct {

@@ -64,7 +64,7 @@ func TestInspectsAndExportsGarage(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
 	current := f.startGarage(1, 1)
-	f.await("status", 0, "Healthy 1 of 1 ready", "garage-storage-0 yes storage 2.4.1")
+	f.await("status", 0, "Healthy 1 of 1 ready", "garage-storage-0 yes storage 2.5.0")
 	f.plan(current, "None")
 	f.await("check-node "+f.node(0), cli.ExitNo, "The only replica is on this Node: object data")
 	f.expect("drain garage-storage-0 --yes", cli.ExitNo, "fewer than the replication factor")

@@ -167,7 +167,7 @@ func (f *fixture) startControllers() {
 		clusters := &garagecontroller.Reconciler{
 			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: fastclock.Clock{},
 			Events:  events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
-			Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"), DefaultImage: "garage:v2.4.1", ScanImage: "a",
+			Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"), DefaultImage: "garage:v2.5.0", ScanImage: "a",
 		}
 		return errors.Join(clusters.Setup(mgr, o), garageoperator.SetupResources(ctx, mgr, o, clusters, time.Hour))
 	})

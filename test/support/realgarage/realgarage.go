@@ -60,7 +60,7 @@ func Programs() ([]Program, error) {
 	return programs, nil
 }
 
-// ShortDelay returns a test build of Garage 2.4.1. It keeps unreferenced blocks for 20 s instead of 600 s, and uses a
+// ShortDelay returns a test build of Garage 2.5.0. It keeps unreferenced blocks for 20 s instead of 600 s, and uses a
 // cheap hash for the admin token.
 func ShortDelay() (Program, error) {
 	path := os.Getenv(ShortDelayVariable)
@@ -71,7 +71,7 @@ func ShortDelay() (Program, error) {
 	if _, err := os.Stat(path); err != nil {
 		return Program{}, fmt.Errorf("%s: %w", ShortDelayVariable, err)
 	}
-	return Program{Version: "2.4.1", Path: path, BlockDelay: 20 * time.Second}, nil
+	return Program{Version: "2.5.0", Path: path, BlockDelay: 20 * time.Second}, nil
 }
 
 // Ports of each server, at its own address.

@@ -28,6 +28,9 @@ func (n *node) startWorkers() {
 			name: fmt.Sprintf("Block resync worker #%d", i+1), state: "idle", disabled: i > 0, started: true,
 		})
 	}
+	if n.cluster.minor >= 5 {
+		n.workers = append(n.workers, &worker{name: "Block resync queue deferred worker", state: "idle", started: true})
+	}
 	if !n.cluster.options.DisableScrub {
 		n.workers = append(n.workers, &worker{name: "Block scrub worker", state: "idle", started: true})
 	}

@@ -155,7 +155,7 @@ func TestGarageReport(t *testing.T) {
 	node := func(identity, pod string, partitions int32) garagev1beta1.GarageNode {
 		n := garagev1beta1.GarageNode{}
 		n.Status.NodeID, n.Status.ObservedPodUID, n.Status.Partitions, n.Status.Version = identity, types.UID(pod),
-			&partitions, "cargo:2.4.1"
+			&partitions, "cargo:2.5.0"
 		return n
 	}
 	nodes := func(all ...garagev1beta1.GarageNode) map[string]garagev1beta1.GarageNode {
@@ -167,14 +167,14 @@ func TestGarageReport(t *testing.T) {
 	}
 	a, b := node("aa", "1", 256), node("bb", "2", 128)
 	older := node("aa", "3", 256)
-	older.Status.Version = "v2.3.0"
+	older.Status.Version = "v2.4.1"
 	good := ledger.Report{OK: true, Unit: "writes", Changes: []ledger.Change{{Acknowledged: minimumWrites}}}
 	few := ledger.Report{OK: true, Unit: "writes", Changes: []ledger.Change{{Acknowledged: minimumWrites - 1}}}
 	joins := func(before, after map[string]garagev1beta1.GarageNode) *garageChange {
-		return &garageChange{name: "c", version: "2.4.1", added: 1, before: before, after: after}
+		return &garageChange{name: "c", version: "2.5.0", added: 1, before: before, after: after}
 	}
 	rolls := func(after garagev1beta1.GarageNode) *garageChange {
-		return &garageChange{name: "c", version: "2.4.1", restarted: true, before: nodes(a), after: nodes(after)}
+		return &garageChange{name: "c", version: "2.5.0", restarted: true, before: nodes(a), after: nodes(after)}
 	}
 	cases := map[string]struct {
 		report ledger.Report
@@ -191,11 +191,11 @@ func TestGarageReport(t *testing.T) {
 		"no partitions": {good, joins(nodes(a), nodes(a, node("bb", "2", 0))), "c: garage-storage-1 stores no partitions"},
 		"no node added": {good, joins(nodes(a), nodes(a)), "c: 1 nodes became 1"},
 		"one is gone": {
-			good, &garageChange{name: "c", version: "2.4.1", before: nodes(a, b), after: nodes(a)}, "c: 2 nodes became 1",
+			good, &garageChange{name: "c", version: "2.5.0", before: nodes(a, b), after: nodes(a)}, "c: 2 nodes became 1",
 		},
 		"renewed":          {good, rolls(node("aa", "3", 256)), ""},
 		"not restarted":    {good, rolls(a), "c: garage-storage-0 was not restarted"},
-		"an older version": {good, rolls(older), "c: garage-storage-0 runs 2.3.0, want 2.4.1"},
+		"an older version": {good, rolls(older), "c: garage-storage-0 runs 2.4.1, want 2.5.0"},
 		"lost": {
 			ledger.Report{Reasons: []string{"1 lost"}, Changes: good.Changes}, joins(nodes(a), nodes(a, b)), "1 lost",
 		},
@@ -218,13 +218,13 @@ func TestGarageReport(t *testing.T) {
 func TestGarageView(t *testing.T) {
 	cluster := &v1beta2.GarageCluster{}
 	node := garagev1beta1.GarageNode{}
-	node.Status.NodeID, node.Status.Version, node.Status.Partitions = "0123456789abcdef", "cargo:2.4.1", new(int32(256))
+	node.Status.NodeID, node.Status.Version, node.Status.Partitions = "0123456789abcdef", "cargo:2.5.0", new(int32(256))
 	node.Status.Conditions = []metav1.Condition{
 		{Type: garagev1beta1.ConditionReady, Reason: garagev1beta1.ReasonNodeReady},
 	}
 	got := frameGarage(cluster, map[string]garagev1beta1.GarageNode{"b": {}, "a": node})
 	if want := []row{
-		{"a", "NodeReady", "2.4.1", "0123456789", "256"}, {"b", "starting", "", "", "-"},
+		{"a", "NodeReady", "2.5.0", "0123456789", "256"}, {"b", "starting", "", "", "-"},
 	}; !slices.Equal(got.rows, want) {
 		t.Errorf("%v, want %v", got.rows, want)
 	}
@@ -300,7 +300,7 @@ func TestDrainWaitsOnTimer(t *testing.T) {
 func TestHeadlineDropsDetailsAndAdvice(t *testing.T) {
 	for message, want := range map[string]string{
 		"restarting demo-2 (1 of 3); waiting for Ready. No action is needed": "restarting demo-2 (1 of 3)",
-		"from v2.3.0 to v2.4.1. The rollout waits for this node: a; b":       "from v2.3.0 to v2.4.1",
+		"from v2.4.1 to v2.5.0. The rollout waits for this node: a; b":       "from v2.4.1 to v2.5.0",
 		"0 of 3 nodes are ready.": "0 of 3 nodes are ready",
 	} {
 		if got := (view{message: message}).headline(); got != want {

@@ -26,8 +26,8 @@ import (
 
 const (
 	garageNamespace = "demo-garage"
-	olderGarage     = "2.3.0"
-	newerGarage     = "2.4.1"
+	olderGarage     = "2.4.1"
+	newerGarage     = "2.5.0"
 	// minimumWrites is the number of acknowledged writes needed for a meaningful result.
 	minimumWrites = 100
 )

@@ -4,7 +4,7 @@ kind: GarageCluster
 metadata: {name: garage, namespace: storage}
 spec:
   # A test build that is not published in any registry.
-  image: dxflrs/garage:v2.4.1-short-block-delay
+  image: dxflrs/garage:v2.5.0-short-block-delay
   replication: {factor: 2}
   storage:
     replicas: 2

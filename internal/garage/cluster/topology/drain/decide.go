@@ -322,7 +322,7 @@ func (p *proof) earliest() time.Time {
 		end = p.delayEnd()
 	}
 	for _, copied := range p.j.Copies {
-		if next := copied.DoneAt.Add(repairGap); !copied.DoneAt.IsZero() && next.After(end) {
+		if next := p.secondRepairAt(copied); !copied.DoneAt.IsZero() && next.After(end) {
 			end = next
 		}
 	}

@@ -525,6 +525,14 @@ func TestPhasesBlock(t *testing.T) {
 				s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1})
 			})
 		}, "", GateQueue},
+		"source has blocks that are not queued yet": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *driver) {
+			editState(&d.w, source, func(s *MemberState) {
+				s.Workers = append(s.Workers, adminapi.Worker{Name: adminapi.ResyncBuffer, QueueLength: fact.Known[uint64](1)})
+			})
+		}, "", GateQueue},
+		"moved blocks are not due yet": {PhaseVerifyingDestinations, PhaseVerifyingDestinations, func(d *driver) {
+			d.w.Members[2].RPCTimeout, d.w.Journal.SettledAt = time.Hour, start.Add(-2*time.Hour)
+		}, "", GateChecked},
 		"scan token mismatch": {
 			PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty,
 			func(d *driver) { d.w.Scan = fact.Known(ScanResult{Token: "other", Blocks: 7}) }, Scan, GateListed,

@@ -33,7 +33,7 @@ func flushSource(p *proof) stepResult {
 	if !known {
 		return blockOn(p.j.Name + ": " + state.Statistics.Blocks.Why())
 	}
-	if why == "" && blocks.ResyncQueue > 0 {
+	if why == "" && blocks.ResyncQueue+adminapi.BufferedBlocks(state.Workers) > 0 {
 		p.resetScans()
 		why = p.j.Name + " still has blocks in its resync queue"
 	}

@@ -12,6 +12,12 @@ const GateChecked = "DestinationsChecked"
 // idle this long while work is due.
 const repairGap = 10 * time.Minute
 
+// secondRepairAt returns the earliest start of a destination's second repair. By then the checks of the blocks that
+// moved to it are due, which a repair does not bring forward since Garage 2.5.
+func (p *proof) secondRepairAt(first Repair) time.Time {
+	return first.DoneAt.Add(max(repairGap, p.writeCheckDelay()))
+}
+
 // verifyDestinations repairs every destination a second time, with no restart since its first repair.
 func verifyDestinations(p *proof) stepResult {
 	// The restart of a relayed node shows only in that its first repair had to be repeated.
@@ -20,8 +26,8 @@ func verifyDestinations(p *proof) stepResult {
 	})
 	return p.repairAll(GateChecked, &p.j.Checks, func(m *Member) string {
 		i := slices.IndexFunc(p.j.Copies, func(r Repair) bool { return r.Node == m.ID })
-		if i >= 0 && p.now.Sub(p.j.Copies[i].DoneAt) < repairGap {
-			return m.Name + " gets its second repair ten minutes after the first"
+		if i >= 0 && p.now.Before(p.secondRepairAt(p.j.Copies[i])) {
+			return m.Name + " gets its second repair at " + p.secondRepairAt(p.j.Copies[i]).UTC().Format(time.TimeOnly) + " UTC"
 		}
 		return ""
 	})

@@ -151,7 +151,7 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		in.Unhealthy = fact.Known(health.Why(health.Members(snap), ""))
 		if record.Phase == v1beta2.FactorConverging {
 			in.Rebuild = fact.Known(m.verify(ctx, env, snap))
-			in.TablesSynced, in.BlocksFetched = m.rebuild.FirstPass()
+			in.TablesSynced, in.BlocksFetched = m.rebuild.Copied()
 		}
 	case Pending(snap.Cluster):
 		in.Layout = layout.Decide(build(ctx, snap))
@@ -188,7 +188,7 @@ func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string
 
 // verify advances the repairs on the snapshot's nodes, and returns what they are waiting for.
 func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) string {
-	if synced, _ := m.rebuild.FirstPass(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
+	if synced, _ := m.rebuild.Copied(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
 		if why := query(ctx, env, snap, queuedRows); why != "" {
 			m.rebuild = rebuild.Progress{}
 			return why

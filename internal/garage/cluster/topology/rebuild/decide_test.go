@@ -38,7 +38,10 @@ func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
 		"repair failed":   {blocks, func(_ *Member, w workers) { w[2].Errors = 1 }, "failed", true},
 		"earlier repair":  {blocks, func(_ *Member, w workers) { w[2].ID = 2 }, "failed", true},
 		"resync busy":     {blocks, func(_ *Member, w workers) { w[1].State = adminapi.WorkerThrottled }, "fetching", false},
-		"missing block":   {blocks, func(m *Member, _ workers) { m.FailedBlocks = 1 }, "cannot fetch", false},
+		"buffer busy": {blocks, func(_ *Member, w workers) {
+			w[0] = adminapi.Worker{Name: adminapi.ResyncBuffer, State: adminapi.WorkerBusy}
+		}, "fetching", false},
+		"missing block": {blocks, func(m *Member, _ workers) { m.FailedBlocks = 1 }, "cannot fetch", false},
 	} {
 		p, after := Progress{round: c.round}, finished()
 		p.launched(Member{Workers: fact.Known(after[:2])}, start)
@@ -77,6 +80,23 @@ func TestDisconnectionRepeatsOnlyTableRounds(t *testing.T) {
 		p.launched(Member{}, start)
 		if p.interrupt(); len(p.repairs) != kept {
 			t.Errorf("round %d keeps %d repairs, want %d", round, len(p.repairs), kept)
+		}
+	}
+}
+
+func TestBlocksCountAsCopiedAfterTheRepairThatReachesThem(t *testing.T) {
+	buffer := adminapi.Worker{ID: 4, Name: adminapi.ResyncBuffer, State: adminapi.WorkerIdle}
+	cases := map[int][]adminapi.Worker{secondPass: finished(), len(rounds): append(finished(), buffer)}
+	for round, workers := range cases {
+		p, now := Progress{rpcTimeout: time.Hour}, start
+		for copied := false; !copied && p.round < len(rounds); now = now.Add(startDelay) {
+			if launch, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
+				p.launched(Member{}, now)
+			}
+			_, copied = p.Copied()
+		}
+		if _, copied := p.Copied(); !copied || p.round != round || p.notBefore.Sub(start) < 2*time.Hour {
+			t.Errorf("copied is %t in round %d, want round %d; second pass at %s", copied, p.round, round, p.notBefore)
 		}
 	}
 }

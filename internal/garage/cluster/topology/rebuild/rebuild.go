@@ -3,7 +3,8 @@
 // A settled layout is no evidence of that. A quorum of the old nodes settles it, and Garage fetches a block only ten
 // minutes after its metadata arrives, or never if only the block file was lost. So every storage node first pushes its
 // tables and then repairs its blocks. Both are repeated after a quiet period, which covers writes that were in flight
-// and resync workers that missed a wake-up.
+// and resync workers that missed a wake-up. Since Garage 2.5, only the second block repair reaches the blocks whose
+// metadata has just arrived.
 //
 // Progress is kept in memory, because repeating a repair is harmless. It is discarded when a process restarts or the
 // layout changes. A member whose state is unknown has not finished.
@@ -30,8 +31,7 @@ var rounds = []adminapi.Repair{
 }
 
 const (
-	secondPass  = 2
-	quietPeriod = resync.DeletionDelay + resync.Margin
+	secondPass = 2
 	// startDelay is how long an idle or absent worker may simply not have started yet.
 	startDelay = 30 * time.Second
 )
@@ -52,10 +52,16 @@ type Progress struct {
 	round     int
 	notBefore time.Time
 	repairs   map[adminapi.NodeID]*repair
+	// rpcTimeout is the members' rpc_timeout_msec, or 0 for Garage's default.
+	rpcTimeout time.Duration
+	// postponed means that a member's first block repair skips the blocks whose metadata has just arrived.
+	postponed bool
 }
 
-// FirstPass reports whether every member has finished the first table repair and the first block repair.
-func (p *Progress) FirstPass() (tables, blocks bool) { return p.round > 0, p.round >= secondPass }
+// Copied reports whether every member has received the tables, and whether it has fetched their blocks.
+func (p *Progress) Copied() (tables, blocks bool) {
+	return p.round > 0, p.round == len(rounds) || p.round >= secondPass && !p.postponed
+}
 
 // A repair is one member's part of the current round.
 type repair struct {
@@ -101,7 +107,7 @@ func (p *Progress) observe(members []Member, now time.Time) (launch []Member, wa
 	if len(waiting) == 0 {
 		p.round, p.repairs = p.round+1, nil
 		if p.round == secondPass {
-			p.notBefore = now.Add(quietPeriod)
+			p.notBefore = now.Add(max(resync.DeletionDelay, resync.WriteCheckDelay(p.rpcTimeout)) + resync.Margin)
 		}
 	}
 	return launch, waiting
@@ -109,6 +115,7 @@ func (p *Progress) observe(members []Member, now time.Time) (launch []Member, wa
 
 func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 	workers, known := m.Workers.Get()
+	p.postponed = p.postponed || adminapi.PostponesRepairs(workers)
 	switch r := p.repairs[m.ID]; {
 	case !known:
 		return "did not report its workers: " + m.Workers.Why(), false
@@ -164,6 +171,9 @@ func Advance(
 	current := snap.Newest().Layout // all members agree
 	if subject := fmt.Sprint(losses, current.Version, snap.Processes.Incarnations()); p.subject != subject {
 		*p = Progress{subject: subject}
+	}
+	if snap.Plan != nil {
+		p.rpcTimeout = max(p.rpcTimeout, snap.Plan.RPCTimeout())
 	}
 	for p.round < len(rounds) {
 		now := env.Clock.Now()

@@ -5,7 +5,7 @@ metadata:
   name: garage
 spec:
   # A test build that is not published in any registry.
-  image: dxflrs/garage:v2.4.1-short-block-delay
+  image: dxflrs/garage:v2.5.0-short-block-delay
   replication:
     factor: 1
   network:

@@ -4,7 +4,7 @@ kind: GarageCluster
 metadata:
   name: garage
 spec:
-  image: dxflrs/garage:v2.3.0
+  image: dxflrs/garage:v2.4.1
   storage:
     replicas: 3
     metadata:

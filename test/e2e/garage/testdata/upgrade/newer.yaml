@@ -4,7 +4,7 @@ kind: GarageCluster
 metadata:
   name: garage
 spec:
-  image: dxflrs/garage:v2.4.1
+  image: dxflrs/garage:v2.5.0
   storage:
     replicas: 3
     metadata:
