@@ -50,7 +50,7 @@ test-integration: ## Run the integration tests on a real API server and real ser
 test-e2e: ## Run the short e2e tests on a local cluster (root)
 	@$(dev) test -tiers e2e $(test_flags)
 
-test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage|rook selects one system (root)
+test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage|rook|backup|shared|qemu selects one part (root)
 	@$(dev) test -tiers unit,integration,e2e -full $(test_flags)
 
 compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 checks only the minimums

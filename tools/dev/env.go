@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
@@ -26,11 +27,12 @@ type servers struct {
 // selectServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
 // the newest version, so that Garage is compiled once.
 func selectServers(full bool, system string) servers {
-	s := servers{nats: natsServers(toolbox.NATSServers), natsTools: full && inSystem("nats", system)}
+	needs := func(users ...string) bool { return full && (system == "" || slices.Contains(users, system)) }
+	s := servers{nats: natsServers(toolbox.NATSServers), natsTools: needs("nats", "backup", sharedSystem)}
 	for _, version := range toolbox.GarageServers {
 		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
 	}
-	if !full || !inSystem("garage", system) {
+	if !needs("garage") {
 		s.garage = []server{{toolbox.Newest(toolbox.GarageServers), toolbox.GarageShortDelay}}
 	}
 	return s

@@ -44,6 +44,14 @@ type tally struct {
 	fullOnly []testID
 	// messages holds the first line of each message that a failed test logged.
 	messages map[testID][]string
+	// timings has an entry for each top-level test.
+	timings []timing
+}
+
+// A timing is the duration of a test, without the time that it waited to run in parallel.
+type timing struct {
+	id      testID
+	seconds float64
 }
 
 // messagePrefix matches the file name and line number that start a test's log message.
@@ -148,6 +156,9 @@ func (r *reader) end(id testID, e event) {
 	if id.test == "" {
 		r.endPackage(id, e)
 		return
+	}
+	if _, nested := id.parent(); !nested {
+		r.tally.timings = append(r.tally.timings, timing{id, e.Elapsed})
 	}
 	leaf := !r.parents[id]
 	delete(r.parents, id) // with -count, the name occurs again

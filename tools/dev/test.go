@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -20,7 +21,7 @@ import (
 type testOptions struct {
 	// full enables the slow tests.
 	full bool
-	// pattern is passed to go test -run, and system is nats, garage or rook. Empty values select everything.
+	// pattern is passed to go test -run, and system names one of systems. Empty values select everything.
 	pattern, system string
 	// show matches the lines of test output that are printed even if the test passes. It may be nil.
 	show *regexp.Regexp
@@ -40,7 +41,7 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	names := set.String("tiers", "unit,integration", "comma-separated tiers to run")
 	set.BoolVar(&o.full, "full", false, "include slow tests and every server version")
 	set.StringVar(&o.pattern, "run", "", "run only the tests that match this pattern")
-	set.StringVar(&o.system, "system", "", "run only the tests of this system and of shared code")
+	set.StringVar(&o.system, "system", "", "run only the tests of this system")
 	set.Func("show", "print the lines of test output that match this pattern", func(pattern string) (err error) {
 		o.show, err = regexp.Compile(pattern)
 		return err
@@ -67,13 +68,14 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 		}
 		results = append(results, res)
 	}
-	return r.report(results, o.pattern != "")
+	r.printSlowest(results)
+	return r.report(results, o.pattern != "" || o.system != "")
 }
 
 // checkPrerequisites reports everything the run lacks before anything is compiled.
 func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOptions) error {
-	if o.system != "" && systemKeywords[o.system] == nil {
-		return fmt.Errorf("unknown system %q: choose nats, garage or rook", o.system)
+	if err := checkSystem(o.system); err != nil {
+		return err
 	}
 	var problems []error
 	for _, t := range selected {
@@ -166,6 +168,24 @@ func (r *repo) goTest(ctx context.Context, name, module string, env, args []stri
 		return fmt.Errorf("go test in %s: %w", module, err)
 	}
 	return errors.Join(ctx.Err(), readErr)
+}
+
+// slowestTests is how many tests printSlowest lists.
+const slowestTests = 10
+
+// printSlowest lists the top-level tests that took longest.
+func (r *repo) printSlowest(results []result) {
+	var all []timing
+	for _, res := range results {
+		all = append(all, res.tally.timings...)
+	}
+	slices.SortFunc(all, func(a, b timing) int { return cmp.Compare(b.seconds, a.seconds) })
+	if len(all) > slowestTests {
+		r.printf("\nslowest tests")
+		for _, t := range all[:slowestTests] {
+			r.printf("%9s  %s", seconds(t.seconds), strings.TrimPrefix(t.id.String(), rootModule+"/"))
+		}
+	}
 }
 
 // report prints the counts and writes them to out/test-counts. It returns an error if a test failed or was skipped

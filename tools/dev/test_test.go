@@ -16,14 +16,16 @@ func TestPackagesAreSelectedByBuildTagAndSystem(t *testing.T) {
 	const tagged = "//go:build integration\n\npackage a\n"
 	for file, content := range map[string]string{
 		"plain/a_test.go": "package a\n", "mixed/a_test.go": "package a\n", "mixed/b_test.go": tagged,
-		"nats/a_test.go": tagged, "garage/a_test.go": tagged,
+		"nats/a_test.go": tagged, "garage/a_test.go": tagged, "natsguest/a_test.go": tagged,
 	} {
 		write(t, r.path(file), content)
 	}
 	for _, c := range []struct{ tag, system, want string }{
 		{"", "", "x/mixed x/plain"},
-		{"integration", "", "x/garage x/mixed x/nats"},
-		{"integration", "nats", "x/mixed x/nats"},
+		{"integration", "", "x/garage x/mixed x/nats x/natsguest"},
+		{"integration", "nats", "x/nats"},
+		{"integration", "shared", "x/mixed"},
+		{"integration", "qemu", "x/natsguest"},
 		{"e2e", "", ""},
 	} {
 		got, err := r.testPackages(t.Context(), ".", tier{tag: c.tag}, c.system)
@@ -38,6 +40,19 @@ func TestSlowestPackagesExist(t *testing.T) {
 		if tests, err := filepath.Glob(filepath.Join("..", "..", dir, "*_test.go")); err != nil || len(tests) == 0 {
 			t.Errorf("%s has no tests (%v)", dir, err)
 		}
+	}
+}
+
+func TestSlowestTestsArePrintedFirst(t *testing.T) {
+	var out bytes.Buffer
+	events := newReader(&out, false)
+	for i := range slowestTests + 1 {
+		events.take(event{Action: "pass", Package: "p", Test: "Test" + strings.Repeat("A", i), Elapsed: float64(i)})
+	}
+	(&repo{out: &out}).printSlowest([]result{{tally: events.tally}})
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	if len(lines) != slowestTests+1 || !strings.HasSuffix(lines[1], "10s  p TestAAAAAAAAAA") {
+		t.Errorf("printed:\n%s", &out)
 	}
 }
 

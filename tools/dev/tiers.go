@@ -48,24 +48,44 @@ func parseTiers(names string) ([]tier, error) {
 	return selected, nil
 }
 
-// systemKeywords maps each system to the words that mark an import path as belonging to it.
-var systemKeywords = map[string][]string{
-	"nats": {"nats"}, "garage": {"garage", "storemodel", "s3load"}, "rook": {"rook"},
+// sharedSystem has the packages that belong to no other system.
+const sharedSystem = "shared"
+
+// systems lists the words that mark an import path as belonging to each system. The first match wins. The tests of
+// "qemu" run in an emulated machine.
+var systems = []struct {
+	name     string
+	keywords []string
+}{
+	{"qemu", []string{"rooklvm", "natsguest"}},
+	{"backup", []string{"backup"}},
+	{"nats", []string{"nats"}},
+	{"garage", []string{"garage", "storemodel", "s3load", "takeover"}},
+	{"rook", []string{"rook"}},
+	{sharedSystem, []string{""}},
 }
 
-// inSystem reports whether a package is tested for the system. Shared packages are tested for every system, and the
-// empty system selects every package.
-func inSystem(importPath, system string) bool {
-	shared := true
-	for name, keywords := range systemKeywords {
-		if slices.ContainsFunc(keywords, func(k string) bool { return strings.Contains(importPath, k) }) {
-			if name == system {
-				return true
-			}
-			shared = false
+// checkSystem returns an error unless name is a system or empty.
+func checkSystem(name string) error {
+	var names []string
+	for _, system := range systems {
+		names = append(names, system.name)
+	}
+	if name == "" || slices.Contains(names, name) {
+		return nil
+	}
+	return fmt.Errorf("unknown system %q: choose one of %s", name, strings.Join(names, ", "))
+}
+
+// inSystem reports whether a package belongs to the named system. Each package belongs to one system, and the empty
+// name selects every package.
+func inSystem(importPath, name string) bool {
+	for _, system := range systems {
+		if slices.ContainsFunc(system.keywords, func(k string) bool { return strings.Contains(importPath, k) }) {
+			return name == "" || name == system.name
 		}
 	}
-	return shared || system == ""
+	return false
 }
 
 // slowestPackages start first, so that the run does not end with one of them running alone.

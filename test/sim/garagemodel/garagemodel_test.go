@@ -15,7 +15,7 @@ const fullRun = 600
 
 // Runs are deterministic. To explore new histories, change -first and raise -histories.
 var (
-	first   = flag.Uint64("first", 1<<32, "number of the first history")
+	first   = flag.Uint64("first", tier.Seed()<<32, "number of the first history")
 	howMany = flag.Int("histories", tier.Scale(fullRun/10, fullRun), "number of histories")
 )
 

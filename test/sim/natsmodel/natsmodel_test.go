@@ -45,7 +45,9 @@ func natsCluster(replicas int32, jetstream bool) *v1beta1.NatsCluster {
 }
 
 // defaults make the search short and repeatable. To explore new histories, pass -rapid.seed and a larger -rapid.checks.
-var defaults = map[string]string{checksFlag: strconv.Itoa(tier.Scale(fullChecks/10, fullChecks)), "rapid.seed": "1"}
+var defaults = map[string]string{
+	checksFlag: strconv.Itoa(tier.Scale(fullChecks/10, fullChecks)), "rapid.seed": strconv.FormatUint(tier.Seed(), 10),
+}
 
 const fullChecks = 50
 

@@ -31,9 +31,9 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	for name, value := range map[string]string{"rapid.checks": fmt.Sprint(tier.Scale(2, fullRun)), "rapid.seed": "1"} {
+	for name, value := range map[string]uint64{"rapid.checks": tier.Scale[uint64](2, fullRun), "rapid.seed": tier.Seed()} {
 		if !given[name] {
-			if err := flag.Set(name, value); err != nil {
+			if err := flag.Set(name, fmt.Sprint(value)); err != nil {
 				panic(err)
 			}
 		}

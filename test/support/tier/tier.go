@@ -6,6 +6,7 @@ package tier
 
 import (
 	"os"
+	"strconv"
 	"testing"
 )
 
@@ -26,4 +27,18 @@ func Scale[T any](quick, full T) T {
 		return full
 	}
 	return quick
+}
+
+// Seed returns the seed of the models' random histories: HOLDFAST_SEED, or 1 if that is not set. It panics if the
+// variable is not a positive number.
+func Seed() uint64 {
+	text := os.Getenv("HOLDFAST_SEED")
+	if text == "" {
+		return 1
+	}
+	seed, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || seed == 0 {
+		panic("HOLDFAST_SEED must be a positive 32-bit number, not " + text)
+	}
+	return seed
 }

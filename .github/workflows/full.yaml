@@ -1,0 +1,52 @@
+name: Full tests
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: ${{ matrix.system }} ${{ matrix.tier }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [nats, garage, rook, backup, shared]
+        tier: [unit, integration, e2e]
+        include:
+          - {system: qemu, tier: e2e}
+    env:
+      HOLDFAST_CACHE: /opt/holdfast-cache
+      # A rerun keeps its number, so it repeats the histories of the run that failed.
+      HOLDFAST_SEED: ${{ github.run_number }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache-dependency-path: "**/go.sum"
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          path: ${{ env.HOLDFAST_CACHE }}
+          key: full-${{ matrix.system }}-${{ matrix.tier }}-${{ hashFiles('tools/toolbox/*.go', 'tools/**/go.sum', 'tools/**/Cargo.lock') }}
+          restore-keys: tools-${{ runner.arch }}-
+      - name: Test with seed ${{ github.run_number }}
+        run: >-
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME"
+          make test-${{ matrix.tier }} FULL=1 SYSTEM=${{ matrix.system }}
+      - name: Make the caches and results readable for upload
+        if: always()
+        run: sudo chown -R "$USER" out "$HOLDFAST_CACHE" "$(go env GOCACHE)" "$(go env GOMODCACHE)"
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: ${{ matrix.system }}-${{ matrix.tier }}
+          path: out/test
