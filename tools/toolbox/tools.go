@@ -61,6 +61,9 @@ var OlderNATSServers = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10"}
 // NATSServer returns the tool name of one nats-server version.
 func NATSServer(version string) string { return "nats-server/" + version }
 
+// NATSExporter is the tool name of the Prometheus exporter for nats-server.
+const NATSExporter = "prometheus-nats-exporter"
+
 // GarageServers lists the Garage versions that are built from source, oldest first.
 var GarageServers = []string{"2.3.0", "2.4.1", "2.5.0"}
 
@@ -156,6 +159,7 @@ func developerTools() []Tool {
 		released("0.3.0", goTool("crd-ref-docs", "github.com/elastic/crd-ref-docs", nil)),
 		released("0.5.0", Tool{Name: "natscli", Programs: map[string]string{"nats": "github.com/nats-io/natscli/nats"}}),
 		released("0.8.0", goTool("kube-network-policies", "sigs.k8s.io/kube-network-policies/cmd", nil)),
+		released("0.20.2", goTool(NATSExporter, "github.com/nats-io/"+NATSExporter, nil)),
 		released("0.18.1", goTool("ko", "github.com/google/ko", conda("ko=0.18.1"))),
 		goTool("controller-gen", "sigs.k8s.io/controller-tools/cmd/controller-gen", nil),
 		// The conda-forge build lacks the Kubernetes API linter plugin.

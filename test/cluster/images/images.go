@@ -58,9 +58,8 @@ func sources() []source {
 	list := []source{
 		{ref: PauseImage, module: "test/cluster", pkg: "images/pause", program: "pause", user: "65535:65535"},
 		{
-			// The stand-in uses the upstream reference, so that the operator's default works unchanged.
-			ref: Exporter, module: "test/cluster", pkg: "images/exporter",
-			program: "prometheus-nats-exporter", ports: []string{"7777/tcp"}, system: NATS,
+			ref: Exporter, tool: toolbox.NATSExporter, program: toolbox.NATSExporter,
+			ports: []string{"7777/tcp"}, system: NATS,
 		},
 		{
 			ref: Testbox, module: "test/cluster", pkg: "images/testbox", program: "testbox", user: unprivileged,

@@ -12,7 +12,7 @@ const (
 	Ledger = "holdfast.dev/ledger:dev"
 	// Testbox is the image of a small program that reads files and opens connections.
 	Testbox = "holdfast.dev/testbox:dev"
-	// Exporter is the default metrics sidecar of a NatsCluster. The local image contains a stand-in.
+	// Exporter is the default metrics sidecar of a NatsCluster.
 	Exporter = "docker.io/natsio/prometheus-nats-exporter:0.20.2"
 	// Velero is the image of the Velero server.
 	Velero = "docker.io/velero/velero:v" + toolbox.VeleroVersion

@@ -110,16 +110,10 @@ func (p *prometheus) checkDashboards() {
 	}
 	p.expectData(leaders...)
 
-	exporter := regexp.MustCompile(`\b(gnatsd|jetstream)_`)
 	variables := strings.NewReplacer("$namespace", ".+", "$cluster", ".+", "$__rate_interval", "1m")
 	for _, configMap := range ofKind[corev1.ConfigMap](p.fixture, p.rendered, "ConfigMap") {
 		for _, query := range p.queriesOf(configMap) {
-			query = variables.Replace(query)
-			if !exporter.MatchString(query) {
-				queries = append(queries, query)
-			} else if _, _, _, err := p.api.Query(p.Context(), query, time.Now()); err != nil {
-				p.Errorf("%s: %v", query, err) // the local cluster's exporter is a stub, so only the syntax is checked
-			}
+			queries = append(queries, variables.Replace(query))
 		}
 	}
 	if len(queries) == 0 {

@@ -26,6 +26,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
@@ -88,12 +89,12 @@ func startPrometheus(f fixture, c *cluster.Cluster) *prometheus {
 }
 
 // config translates the ServiceMonitors in place of the Prometheus Operator. The job for Garage's servers corresponds
-// to the ServiceMonitor of spec.monitoring.
+// to the ServiceMonitor of spec.monitoring, and the job for the NATS exporters to the PodMonitor of spec.exporter.
 func (p *prometheus) config() fields {
 	proxy := httptest.NewServer(http.HandlerFunc(p.forward))
 	p.Cleanup(proxy.Close)
+	const meta = "__meta_kubernetes_"
 	job := func(name, selector, port, jobLabel, services string) fields {
-		const meta = "__meta_kubernetes_"
 		jobLabel = strings.NewReplacer(".", "_", "/", "_").Replace(jobLabel)
 		return fields{
 			"job_name": name, "proxy_url": proxy.URL,
@@ -110,7 +111,17 @@ func (p *prometheus) config() fields {
 		}
 	}
 	const name = "app.kubernetes.io/name"
-	jobs := []fields{job("garage", name+"=garage", "admin", name, ".+-(headless|gateway)")}
+	jobs := []fields{job("garage", name+"=garage", "admin", name, ".+-(headless|gateway)"), {
+		"job_name": "nats", "proxy_url": proxy.URL,
+		"kubernetes_sd_configs": []fields{{
+			"role": "pod", "kubeconfig_file": p.cluster.Kubeconfig(),
+			"selectors": []fields{{"role": "pod", "label": natsv1beta1.LabelCluster}},
+		}},
+		"relabel_configs": []fields{
+			{"source_labels": []string{meta + "pod_container_port_name"}, "action": "keep", "regex": "metrics"},
+			{"action": "labelmap", "regex": meta + "(namespace|pod)(?:_name)?"},
+		},
+	}}
 	for _, monitor := range ofKind[monitoringv1.ServiceMonitor](p.fixture, p.rendered, "ServiceMonitor") {
 		spec, endpoint := monitor.Spec, monitor.Spec.Endpoints[0]
 		next := job(monitor.Name, labels.FormatLabels(spec.Selector.MatchLabels), endpoint.Port, spec.JobLabel, ".+")

@@ -4,3 +4,10 @@ metadata:
   name: orders
 spec:
   connectionRef: {name: orders}
+---
+apiVersion: jetstream.nats.mikluko.io/v1beta1
+kind: NatsConsumer
+metadata:
+  name: billing
+spec:
+  streamRef: {name: orders}
