@@ -104,7 +104,8 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: "inspect", Title: "Read-only Commands:"},
 		&cobra.Group{ID: "operate", Title: "Operations:"})
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
-		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.versionCommand())
+		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.takeoverCommand(),
+		a.versionCommand())
 	for _, command := range root.Commands() {
 		check := command.Args
 		command.Args = func(c *cobra.Command, args []string) error { return usageError(c, check(c, args)) }

@@ -55,6 +55,9 @@ const (
 	AnnotationDrain = "garage.rajsingh.info/drain"
 	// AnnotationFormerS3Member marks a Pod that was removed from the S3 Service. Clients may still be connected to it.
 	AnnotationFormerS3Member = "garage.rajsingh.info/former-s3-member"
+	// AnnotationPredecessor is "true" on a Pod of another installation that a takeover has handed to the GarageNode in
+	// its LabelNode.
+	AnnotationPredecessor = "garage.rajsingh.info/predecessor"
 	// AnnotationListing identifies the scan that a disk-scan Pod performs during a drain.
 	AnnotationListing = "garage.rajsingh.info/listing"
 	// AnnotationRecoverStorageRollout on a GarageCluster recreates the Pod of a stuck rollout. Each request needs a new

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
@@ -93,6 +94,9 @@ func (a Admin) Relay(
 // token reads the Secret that the Pod references, because Pods keep their old token until they are replaced.
 func (a Admin) token(ctx context.Context, pod *corev1.Pod) (string, error) {
 	ref := tokenRef(pod)
+	if ref == nil && a.Token != "" && pod.Annotations[v1beta2.AnnotationPredecessor] == "true" {
+		return a.Token, nil // it reads the token from a file, and the takeover has compared the two
+	}
 	if ref == nil {
 		return "", fmt.Errorf("the admin token is unknown: Pod %s does not set %s from a Secret",
 			pod.Name, adminTokenVariable)

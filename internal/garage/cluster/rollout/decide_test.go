@@ -633,3 +633,15 @@ func (in *Input) arbitrate(state arbiter.State) {
 	}
 	in.Blocked = arbiter.Decide(state).Rollout
 }
+
+func TestUnidentifiedPredecessorsAreNotReplaced(t *testing.T) {
+	in := three()
+	for i, name := range []string{"a", "b", "c"} {
+		in.outdate(name)
+		in.hang(name)
+		in.Nodes[i].ID, in.Members[i].ID, in.Nodes[i].Predecessor, in.Nodes[i].Workload.Rendered = "", "", true, true
+	}
+	if plan := Decide(*in, now); plan.Action != nil || len(plan.Gates) == 0 {
+		t.Errorf("got action %v and gates %v, want closed gates", plan.Action, plan.Gates)
+	}
+}

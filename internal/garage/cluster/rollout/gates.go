@@ -48,7 +48,7 @@ func (v view) checks() []gates.Check[view] {
 	switch {
 	case v.node.fresh():
 		return []gates.Check[view]{{Name: GateSuspended, Blocks: suspended}}
-	case v.node.down(), v.noLayoutConfirmed():
+	case v.node.down(), v.noLayoutConfirmed() && !v.node.Predecessor:
 		return []gates.Check[view]{{Name: GateSuspended, Blocks: suspended}, {Name: GatePVCs, Blocks: pvcsRetained}}
 	}
 	return []gates.Check[view]{

@@ -70,6 +70,8 @@ type Node struct {
 	// Disconnect reports whether the node is about to lose its role in a drain, and must restart first to close the
 	// connections of S3 clients.
 	Disconnect bool
+	// Predecessor reports whether a takeover handed over the Pod, which has data even if no node ID is recorded.
+	Predecessor bool
 	// Ephemeral reports whether the Pod has data on an EmptyDir, so that only the user may delete it.
 	Ephemeral bool
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
@@ -109,7 +111,7 @@ func (n Node) unready() bool { return n.Pod == nil || !n.Pod.Ready }
 func (n Node) down() bool { return n.unready() && !n.Reachable && !n.Seen }
 
 // fresh reports whether the node has never had a Garage node ID.
-func (n Node) fresh() bool { return n.ID == "" && !n.Reachable }
+func (n Node) fresh() bool { return n.ID == "" && !n.Reachable && !n.Predecessor }
 
 // behind reports whether the Pod, or the template if there is no Pod, differs from the desired revision, or the
 // Pod must restart for another reason.

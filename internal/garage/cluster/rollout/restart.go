@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -28,6 +29,7 @@ func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	// An edit to a field that the operator renders is reverted instead.
 	built.RestartRequested = built.Workload != nil && built.Workload.Rendered && node.Workload.Outdated(node.Pod)
 	built.Disconnect = hasClientsToMove(snap, node) && canReschedule(ctx, env.Live, node.Pod)
+	built.Predecessor = node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
 	built.Ephemeral = ephemeralProblem(node) != ""
 	if built.Pod.Revision != built.Rendered {
 		built.LimitProblem = limitProblem(snap, node)

@@ -59,6 +59,9 @@ func (Backing) Orphaned(ctx context.Context, reader client.Reader, node *v1beta1
 func (Backing) Create(
 	ctx context.Context, applier *apply.Applier, node *v1beta1.GarageNode, desired render.Node,
 ) error {
+	if err := rejectPredecessor(ctx, applier.Reader, node); err != nil {
+		return err
+	}
 	return applier.ApplyAt(ctx, node, desired.StatefulSet, apply.Precondition{})
 }
 
@@ -75,6 +78,9 @@ func (sets inventory) Locate(node *v1beta1.GarageNode, candidates []corev1.Pod) 
 	name := render.PodName(node.Name)
 	for i := range candidates {
 		pod := &candidates[i]
+		if found == nil && isPredecessor(node, pod) {
+			return predecessor{node, pod}, pod
+		}
 		if pod.Name == name && pod.Labels[v1beta2.LabelNode] == node.Name && controls(found, pod) {
 			return found, pod
 		}

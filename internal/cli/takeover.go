@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+)
+
+// takeoverInterval is how often a step of a takeover is repeated while it waits.
+const takeoverInterval = 500 * time.Millisecond
+
+func (a *app) takeoverCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use: "takeover SOURCE", GroupID: "operate", Args: cobra.NoArgs,
+		Short: "Move a running Garage installation to Holdfast",
+		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
+	}
+	return command
+}
+
+type takeoverOptions struct {
+	apply, rollback, manifests bool
+	timeout                    time.Duration
+}
+
+// takeoverSource completes the subcommand of one source.
+func (a *app) takeoverSource(
+	command *cobra.Command, source func(s *kube.Session, args []string) takeover.Source,
+) *cobra.Command {
+	var options takeoverOptions
+	command.Long += `
+
+Without flags, the command only checks, and prints the plan and the manifests to commit. It exits with 2 if the takeover
+is blocked, and with 3 if it stops waiting. Run it again to continue. See docs/how-to/garage-takeover.md.`
+	command.RunE = a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
+		plan, err := source(s, args).Plan(ctx)
+		if err != nil {
+			return err
+		}
+		return a.takeOver(ctx, &plan, options)
+	})
+	flags := command.Flags()
+	flags.BoolVar(&options.apply, "apply", false, "Carry out the takeover, or continue it")
+	flags.BoolVar(&options.rollback, "rollback", false, "Undo an unfinished takeover")
+	flags.BoolVar(&options.manifests, "manifests", false, "Print only the manifests to commit")
+	flags.DurationVar(&options.timeout, "timeout", time.Hour, "How long --apply and --rollback wait")
+	command.MarkFlagsMutuallyExclusive("apply", "rollback", "manifests")
+	return command
+}
+
+func (a *app) takeOver(ctx context.Context, plan *takeover.Plan, options takeoverOptions) error {
+	switch {
+	case options.rollback && plan.NoReturn != "":
+		a.answer(true, false)
+		return errors.New("cannot roll back: " + plan.NoReturn)
+	case options.rollback && len(plan.Back) == 0:
+		a.printer.Line("The takeover has not begun, so there is nothing to roll back.")
+		return nil
+	case options.rollback:
+		return a.runSteps(ctx, "Rollback to "+plan.Source, plan.Back, options.timeout)
+	case options.apply && len(plan.Blockers) == 0:
+		return a.runSteps(ctx, "Takeover of "+plan.Source, plan.Steps, options.timeout)
+	}
+	a.answer(len(plan.Blockers) > 0, false)
+	if options.manifests {
+		for _, blocker := range plan.Blockers {
+			a.warn(blocker)
+		}
+		return a.printManifests(plan.Manifests)
+	}
+	if plan.Print(a.printer); len(plan.Blockers) > 0 || len(plan.Manifests) == 0 {
+		return nil
+	}
+	a.printer.Heading("Manifests to commit")
+	return a.printManifests(plan.Manifests)
+}
+
+func (a *app) runSteps(ctx context.Context, title string, steps []takeover.Step, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	a.printer.Heading(title)
+	err := takeover.Run(ctx, steps, takeoverInterval, func(label, text string) {
+		a.printer.Field(view.Plain, label, text)
+	})
+	_, waiting := errors.AsType[*takeover.WaitingError](err)
+	if a.answer(false, waiting); err == nil {
+		a.printer.Field(view.Green, "Done", fmt.Sprintf("All %d steps are complete", len(steps)))
+	}
+	return err
+}

@@ -1,0 +1,132 @@
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// Garage is what the members of a Garage cluster report.
+type Garage struct {
+	// Layout is the layout of one member. Without problems, it is that of all.
+	Layout adminapi.Layout
+	// IDs and Versions contain the members that responded, by name.
+	IDs      map[string]adminapi.NodeID
+	Versions map[string]fact.Fact[adminapi.Version]
+	// Problems explain why the cluster is not healthy and idle.
+	Problems []string
+}
+
+type memberState struct {
+	health.Member
+	version fact.Fact[adminapi.Version]
+}
+
+// CheckGarage queries every member. The cluster is healthy if the rollout gate would open, and idle if no layout change
+// is staged or syncing.
+func CheckGarage(ctx context.Context, members map[string]*adminapi.Client) Garage {
+	found := Garage{IDs: map[string]adminapi.NodeID{}, Versions: map[string]fact.Fact[adminapi.Version]{}}
+	var all []health.Member
+	for _, member := range observe.Concurrently(slices.Sorted(maps.Keys(members)), func(name string) memberState {
+		return query(ctx, name, members[name])
+	}) {
+		all = append(all, member.Member)
+		report, known := member.Report.Get()
+		if !known {
+			continue
+		}
+		found.Layout, found.IDs[member.Name], found.Versions[member.Name] = report.Layout, member.ID, member.version
+		if len(report.Layout.Staged) > 0 || report.Layout.StagedRedundancy != nil {
+			found.Problems = append(found.Problems, member.Name+" has staged layout changes. Apply or revert them")
+		}
+	}
+	if why := health.Why(all, ""); why != "" {
+		found.Problems = append(found.Problems, why+". Repair the cluster, or wait until it has recovered")
+	}
+	return found
+}
+
+func query(ctx context.Context, name string, api *adminapi.Client) memberState {
+	var report health.Report
+	info, err := api.GetNodeInfo(ctx)
+	if err == nil {
+		var errs [4]error
+		report.Status, errs[0] = api.GetClusterStatus(ctx)
+		report.Health, errs[1] = api.GetClusterHealth(ctx)
+		report.Layout, errs[2] = api.GetClusterLayout(ctx)
+		report.History, errs[3] = api.GetClusterLayoutHistory(ctx)
+		err = cmp.Or(errs[:]...)
+	}
+	if err != nil {
+		return memberState{Member: health.Member{Name: name, Report: fact.Unknown[health.Report](err.Error())}}
+	}
+	return memberState{health.Member{Name: name, ID: info.Node, Report: fact.Known(report)}, info.Value.Version}
+}
+
+// CheckGitOps returns a blocker if Flux or Argo CD would undo a change to the object, and "" otherwise.
+func CheckGitOps(ctx context.Context, c client.Client, object client.Object) (string, error) {
+	for _, flux := range [][3]string{
+		{"helm.toolkit.fluxcd.io", "HelmRelease", "helmrelease"},
+		{"kustomize.toolkit.fluxcd.io", "Kustomization", "kustomization"},
+	} {
+		name, namespace := object.GetLabels()[flux[0]+"/name"], object.GetLabels()[flux[0]+"/namespace"]
+		owners, err := findOwners(ctx, c, schema.GroupKind{Group: flux[0], Kind: flux[1]}, namespace, name)
+		if err != nil {
+			return "", err
+		}
+		for _, owner := range owners {
+			if suspended, _, _ := unstructured.NestedBool(owner.Object, "spec", "suspend"); !suspended {
+				return fmt.Sprintf("Flux would restore %s. Suspend its %s, also in Git: flux suspend %s %s -n %s",
+					object.GetName(), flux[1], flux[2], name, namespace), nil
+			}
+		}
+	}
+	return checkArgo(ctx, c, object)
+}
+
+func checkArgo(ctx context.Context, c client.Client, object client.Object) (string, error) {
+	name, _, _ := strings.Cut(object.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
+	name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"],
+		object.GetLabels()["app.kubernetes.io/instance"])
+	name = name[strings.Index(name, "_")+1:] // an Application outside Argo CD's namespace is NAMESPACE_NAME
+	owners, err := findOwners(ctx, c, schema.GroupKind{Group: "argoproj.io", Kind: "Application"}, "", name)
+	for _, owner := range owners {
+		automated, found, _ := unstructured.NestedMap(owner.Object, "spec", "syncPolicy", "automated")
+		if found && automated["enabled"] != false {
+			return fmt.Sprintf("Argo CD would restore %s. Turn off automated sync for Application %s/%s, also in Git",
+				object.GetName(), owner.GetNamespace(), name), nil
+		}
+	}
+	return "", err
+}
+
+// findOwners returns the objects with the name, if their kind is installed.
+func findOwners(
+	ctx context.Context, c client.Client, kind schema.GroupKind, namespace, name string,
+) ([]unstructured.Unstructured, error) {
+	if name == "" {
+		return nil, nil
+	}
+	mapping, err := c.RESTMapper().RESTMapping(kind)
+	if meta.IsNoMatchError(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return kube.List(ctx, c, mapping.GroupVersionKind, client.InNamespace(namespace),
+		client.MatchingFields{"metadata.name": name})
+}
