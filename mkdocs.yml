@@ -114,6 +114,7 @@ nav:
       - reference/garage-compatibility.md
       - NATS API: reference/nats-api.md
       - reference/nats-permissions.md
+      - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/destructive-actions.md
       - reference/design-differences.md

@@ -27,3 +27,4 @@ data:
         end
         return {status = "Healthy"}
     "*nats.mikluko.io/*": *holdfast
+    "backup.holdfast.dev/*": *holdfast

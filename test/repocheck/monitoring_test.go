@@ -64,7 +64,7 @@ func TestEveryNATSKindHasAnAlert(t *testing.T) {
 }
 
 func TestMetricsAreDocumented(t *testing.T) {
-	const metric = `((?:garage_operator|nats_operator|rook_osd_replacement)_\w+)`
+	const metric = `((?:garage_operator|nats_operator|rook_osd_replacement|holdfast_backup)_\w+)`
 	documented := extract(t, `^docs/how-to/monitoring.md`, metric)
 	used := slices.Concat(extract(t, `^internal/.*\.go$`, `"`+metric), extract(t, alertFiles+"|"+dashboardFiles, metric))
 	for _, name := range used {

@@ -14,8 +14,8 @@ func (r *repo) generateAPIReference(ctx context.Context) error {
 		return err
 	}
 	for _, op := range operators {
-		if len(groupsOfCharts["charts/holdfast-"+op.system]) == 0 {
-			continue // no CRDs
+		if !op.hasCRDs() {
+			continue
 		}
 		file := r.path("docs", "reference", op.system+"-api.md")
 		err := r.run(ctx, ".", generator, "--config=tools/crd-ref-docs/config.yaml", "--renderer=markdown",

@@ -185,7 +185,7 @@ func (k kubeContext) checkUnused(ctx context.Context, ops []operator) error {
 		return err
 	}
 	return fmt.Errorf("nothing was uninstalled, because these objects still need their operator:\n%s\n"+
-		"Delete the clusters first, or leave them running unmanaged with: make undeploy FORCE=1", objects)
+		"Delete them first, or leave them running unmanaged with: make undeploy FORCE=1", objects)
 }
 
 // checkNoReplacements returns an error during an OSD replacement, whose node would otherwise stay tainted.

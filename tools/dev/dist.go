@@ -75,7 +75,7 @@ func (r *repo) writeDist(ctx context.Context, dir string, op operator, o release
 		args := append([]string{
 			"template", op.chart(), archive, "--namespace", o.namespace, "--kube-version", m.kubernetes, "--no-hooks",
 		}, imageFlags...)
-		if !op.addOn {
+		if op.hasCRDs() {
 			args = append(args, fmt.Sprintf("--set=crds.install=%t", m.crds))
 		}
 		text, err := stdoutOf(exec.CommandContext(ctx, helm, args...))
@@ -127,7 +127,7 @@ type plainManifest struct {
 func plainManifests(op operator, namespace string) []plainManifest {
 	const servesPolicies = "1.30.0"
 	install := fmt.Sprintf("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: %q\n", namespace)
-	if op.addOn {
+	if !op.hasCRDs() {
 		return []plainManifest{
 			{file: "install.yaml", kubernetes: op.minKubernetes, header: install},
 			{file: "uninstall.yaml", kubernetes: op.minKubernetes, header: "# For kubectl delete -f. Keeps the namespace.\n"},

@@ -19,6 +19,7 @@ const (
 
 // groupsOfCharts maps each chart to the API groups whose CRDs and policies it installs.
 var groupsOfCharts = map[string][]string{
+	"charts/holdfast-backup": {"backup.holdfast.dev"},
 	"charts/holdfast-garage": {"garage.rajsingh.info"},
 	"charts/holdfast-nats": {
 		"auth.nats.mikluko.io", "cluster.nats.mikluko.io", "jetstream.nats.mikluko.io", "nats.mikluko.io",

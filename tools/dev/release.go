@@ -28,7 +28,7 @@ type operator struct {
 	minKubernetes string
 	// managedCRDs are the kinds whose objects depend on a running operator.
 	managedCRDs []string
-	// addOn is true for a chart without CRDs that extends another operator. It is deployed only if SYSTEM names it.
+	// addOn is true for a chart that extends another operator. It is deployed only if SYSTEM names it.
 	addOn bool
 }
 
@@ -59,7 +59,14 @@ var operators = []operator{
 		system: "rook", minKubernetes: "1.29.0", addOn: true,
 		controllers: []controller{{"rook-osd-controller", "controller"}},
 	},
+	{
+		system: "backup", minKubernetes: "1.29.0", addOn: true,
+		controllers: []controller{{"backup-controller", "controller"}, {"backup-agent", "agent"}},
+		managedCRDs: []string{"holdfastbackupschedules.backup.holdfast.dev", "holdfastrestores.backup.holdfast.dev"},
+	},
 }
+
+func (o operator) hasCRDs() bool { return len(groupsOfCharts["charts/"+o.chart()]) > 0 }
 
 // chart returns the name of the chart, which is also the name of the Helm release.
 func (o operator) chart() string { return "holdfast-" + o.system }
@@ -76,7 +83,7 @@ var releaseVersion = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]*[0-9A-Za-
 // parseRelease adds the shared flags to set and parses args. An empty flag selects its default.
 func parseRelease(set *flag.FlagSet, args []string) (releaseOptions, error) {
 	var o releaseOptions
-	system := set.String("system", "", "garage, nats or rook")
+	system := set.String("system", "", "garage, nats, rook or backup")
 	set.StringVar(&o.namespace, "namespace", "", "namespace of the operators (default holdfast)")
 	set.StringVar(&o.registry, "registry", "", "prefix of the image names")
 	set.StringVar(&o.platforms, "platforms", "", "comma-separated image platforms")
@@ -96,7 +103,7 @@ func parseRelease(set *flag.FlagSet, args []string) (releaseOptions, error) {
 		}
 	}
 	if len(o.operators) == 0 {
-		return o, fmt.Errorf("unknown SYSTEM %q: use garage, nats or rook", *system)
+		return o, fmt.Errorf("unknown SYSTEM %q: use garage, nats, rook or backup", *system)
 	}
 	return o, nil
 }

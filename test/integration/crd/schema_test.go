@@ -31,6 +31,12 @@ const (
 	garageGrantFile = "garage.rajsingh.info_garagereferencegrants.yaml"
 )
 
+const (
+	scheduleFile = "backup.holdfast.dev_holdfastbackupschedules.yaml"
+	backupFile   = "backup.holdfast.dev_holdfastbackups.yaml"
+	restoreFile  = "backup.holdfast.dev_holdfastrestores.yaml"
+)
+
 // maxSize is the size limit in bytes of the last-applied annotation that kubectl apply writes.
 const maxSize = 262144
 
@@ -56,6 +62,11 @@ var embedded = map[string][]string{
 		poolPath+".selector.", ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
 		".spec.storage.data.selector.", ".status.readyMembership.nodeLocalPools[].selector.",
 		".spec.storage.data.paths[].volume.selector."),
+	scheduleFile: {
+		".spec.job.resources.", ".spec.job.tolerations[]", ".spec.job.imagePullSecrets[]",
+		".spec.sources.nats[].connectionSelector.", ".spec.sources.garage[].bucketSelector.",
+	},
+	restoreFile:     {".spec.job.resources.", ".spec.job.tolerations[]", ".spec.job.imagePullSecrets[]"},
 	garageGrantFile: {".spec.from[].namespaceSelector."},
 	nodeFile: append(podFields(".spec"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
 		".spec.storage.data.selector.",
@@ -82,7 +93,7 @@ var unboundedMaps = []string{
 	".spec.podAnnotations", ".spec.podLabels",
 	poolPath + ".podTemplate.nodeSelector", poolPath + ".podTemplate.podAnnotations", poolPath + ".podTemplate.podLabels",
 	".spec.secretTemplate.labels", ".spec.secretTemplate.annotations", ".spec.secretTemplate.additionalData",
-	".spec.monitoring.additionalLabels",
+	".spec.monitoring.additionalLabels", ".spec.job.podLabels", ".spec.job.podAnnotations", ".spec.job.nodeSelector",
 	".spec.publicEndpoint.loadBalancer.labels", ".spec.publicEndpoint.loadBalancer.annotations",
 	".spec.publicEndpoint.nodePort.labels", ".spec.publicEndpoint.nodePort.annotations",
 	".spec.gateway.nodeSelector", ".spec.gateway.podAnnotations", ".spec.gateway.podLabels",
@@ -107,6 +118,10 @@ var defaults = map[string]any{
 
 	"auth.nats.mikluko.io_natsaccounts.yaml .spec.jwtTTL":                    "48h",
 	"auth.nats.mikluko.io_natsusers.yaml .spec.credentials.secretKeyRef.key": "user.creds",
+
+	scheduleFile + " .status": map[string]any{"observedGeneration": float64(0)},
+	backupFile + " .status":   map[string]any{"observedGeneration": float64(0)},
+	restoreFile + " .status":  map[string]any{"observedGeneration": float64(0)},
 
 	bucketFile + " .spec.deletionPolicy": "Retain",
 	keyFile + " .spec.deletionPolicy":    "Delete",
@@ -152,6 +167,19 @@ var kinds = map[string]struct {
 	fields  int
 	columns []string
 }{
+	scheduleFile: {60, []string{
+		"Schedule .spec.schedule", "Last Verified .status.lastVerified.startedAt",
+		`Ready .status.conditions[?(@.type=="Ready")].status`,
+		`Reason .status.conditions[?(@.type=="Ready")].reason`, "Age .metadata.creationTimestamp",
+	}},
+	backupFile: {40, []string{
+		"Schedule .spec.scheduleName", "Phase .status.phase", "Run .status.run",
+		`Reason .status.conditions[?(@.type=="Ready")].reason`, "Age .metadata.creationTimestamp",
+	}},
+	restoreFile: {80, []string{
+		"Phase .status.phase", "Run .status.run",
+		`Reason .status.conditions[?(@.type=="Ready")].reason`, "Age .metadata.creationTimestamp",
+	}},
 	connectionFile: {12, []string{
 		`Ready .status.conditions[?(@.type=="Ready")].status`, `Reason .status.conditions[?(@.type=="Ready")].reason`,
 		"Age .metadata.creationTimestamp",

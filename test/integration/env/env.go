@@ -27,6 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	backup "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -159,7 +160,7 @@ func NewScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme),
 		natsv1beta1.AddToScheme(scheme), natsjetstream.AddToScheme(scheme), natsauth.AddToScheme(scheme),
-		v1beta2.AddToScheme(scheme), garagev1beta1.AddToScheme(scheme)); err != nil {
+		v1beta2.AddToScheme(scheme), garagev1beta1.AddToScheme(scheme), backup.AddToScheme(scheme)); err != nil {
 		panic(err) // the same kinds every time
 	}
 	return scheme

@@ -1,0 +1,390 @@
+package v1alpha1
+
+import (
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// The maximum lengths of the lists in a status.
+const (
+	MaxRuns        = 128
+	MaxItems       = 256
+	MaxConflicts   = 4096
+	MaxCredentials = 256
+)
+
+// ObjectReference names an object, optionally in another namespace.
+type ObjectReference struct {
+	// name is the name of the object.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	Name string `json:"name,omitempty"`
+	// namespace defaults to the namespace of the referring object.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Namespace string `json:"namespace,omitempty"`
+}
+
+// Selection chooses names by patterns, in which * matches any characters and ? matches one.
+type Selection struct {
+	// include lists the names to choose. Defaults to all.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=255
+	// +kubebuilder:validation:items:Pattern=`^[^\[\\]+$`
+	Include []string `json:"include,omitempty"`
+	// exclude lists the names to leave out. It overrides include.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=255
+	// +kubebuilder:validation:items:Pattern=`^[^\[\\]+$`
+	Exclude []string `json:"exclude,omitempty"`
+}
+
+// Destination is an S3 bucket or a PVC.
+// +kubebuilder:validation:XValidation:rule="has(self.s3) != has(self.persistentVolumeClaim)",message="exactly one of s3 and persistentVolumeClaim must be set"
+type Destination struct {
+	// s3 stores the backups in an existing bucket.
+	// +optional
+	S3 S3Destination `json:"s3,omitzero"`
+	// persistentVolumeClaim stores the backups on an existing PVC in this namespace.
+	// +optional
+	PersistentVolumeClaim VolumeDestination `json:"persistentVolumeClaim,omitzero"`
+	// prefix is a folder within the bucket or the volume. Each schedule has its own folder below it.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	// +kubebuilder:validation:Pattern=`^[-_0-9A-Za-z][-_.0-9A-Za-z]*(/[-_0-9A-Za-z][-_.0-9A-Za-z]*)*$`
+	Prefix string `json:"prefix,omitempty"`
+	// encryption encrypts the backups with rclone's crypt format. To change the password, also change the prefix.
+	// +optional
+	Encryption Encryption `json:"encryption,omitzero"`
+}
+
+// S3Destination is a bucket at any S3 endpoint.
+type S3Destination struct {
+	// endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:Pattern=`^https?://[^@/?#\s]+(/[^@?#\s]*)?$`
+	Endpoint string `json:"endpoint,omitempty"`
+	// region is the region that requests are signed for. Defaults to us-east-1. Garage's own default is garage.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	Region string `json:"region,omitempty"`
+	// bucket is the name of the bucket.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[0-9A-Za-z][-_.0-9A-Za-z]*$`
+	Bucket string `json:"bucket,omitempty"`
+	// credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+	// AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	CredentialsSecretName string `json:"credentialsSecretName,omitempty"`
+	// caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+	// public root certificates.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	CASecretName string `json:"caSecretName,omitempty"`
+	// virtualHosted puts the bucket's name in the host name instead of the path.
+	// +optional
+	VirtualHosted bool `json:"virtualHosted,omitempty"`
+}
+
+// VolumeDestination is a PVC.
+type VolumeDestination struct {
+	// claimName is the name of the PVC.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	ClaimName string `json:"claimName,omitempty"`
+}
+
+// Encryption selects the password of a destination. Backups cannot be restored without it.
+type Encryption struct {
+	// secretName names a Secret in this namespace with the key password.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	SecretName string `json:"secretName,omitempty"`
+}
+
+// JobTemplate configures the Jobs of a backup or a restore.
+type JobTemplate struct {
+	// timeoutMinutes ends a Job that takes longer, and limits the lifetime of its credentials. Defaults to 360.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=10080
+	TimeoutMinutes int32 `json:"timeoutMinutes,omitempty"`
+	// workers is the number of streams and buckets that a Job processes in parallel. Defaults to 4.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=64
+	Workers int32 `json:"workers,omitempty"`
+	// resources are those of the agent container. Defaults to requests of 100m CPU and 256Mi memory.
+	// +optional
+	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
+	// podLabels are added to the Pods, for example to match a NetworkPolicy.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	PodLabels map[string]string `json:"podLabels,omitempty"`
+	// podAnnotations are added to the Pods.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	PodAnnotations map[string]string `json:"podAnnotations,omitempty"`
+	// nodeSelector restricts the Kubernetes nodes that run the Pods.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	NodeSelector map[string]string `json:"nodeSelector,omitempty"`
+	// tolerations are those of the Pods.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
+	// imagePullSecrets name the Secrets in this namespace that can pull the agent's image.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
+	// assignedUID omits the user and group 65532 from the Pods, for a platform that assigns them, such as OpenShift.
+	// +optional
+	AssignedUID bool `json:"assignedUID,omitempty"`
+}
+
+// Phase is the step that a backup or a restore has reached.
+// +kubebuilder:validation:Enum=Pending;Inspecting;Running;Verifying;Pruning;Blocked;Completed;Failed
+type Phase string
+
+// The phases. Completed and Failed are final.
+const (
+	PhasePending    Phase = "Pending"
+	PhaseInspecting Phase = "Inspecting"
+	PhaseRunning    Phase = "Running"
+	PhaseVerifying  Phase = "Verifying"
+	PhasePruning    Phase = "Pruning"
+	PhaseBlocked    Phase = "Blocked"
+	PhaseCompleted  Phase = "Completed"
+	PhaseFailed     Phase = "Failed"
+)
+
+// IsFinal reports whether no further Job runs.
+func (p Phase) IsFinal() bool { return p == PhaseCompleted || p == PhaseFailed }
+
+// OperationStatus has the status fields that backups and restores share.
+type OperationStatus struct {
+	// conditions describe the current state.
+	// +optional
+	// +listType=map
+	// +listMapKey=type
+	// +kubebuilder:validation:MaxItems=8
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// observedGeneration is the generation that the status describes.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// phase is the current step. A backup is Completed only if it was verified.
+	// +optional
+	Phase Phase `json:"phase,omitempty"`
+	// run is the name of the run at the destination.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	Run string `json:"run,omitempty"`
+	// startedAt is when the operation started.
+	// +optional
+	StartedAt *metav1.Time `json:"startedAt,omitempty"`
+	// finishedAt is when it completed or failed.
+	// +optional
+	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
+	// progress is the latest report of the running Job.
+	// +optional
+	Progress Progress `json:"progress,omitzero"`
+	// total sums up the streams and buckets.
+	// +optional
+	Total Totals `json:"total,omitzero"`
+	// items lists up to 256 of them.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Items []Item `json:"items,omitempty"`
+	// runs lists the newest 128 runs at the destination, oldest first.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=128
+	Runs []Run `json:"runs,omitempty"`
+	// failure is why the operation failed.
+	// +optional
+	Failure Failure `json:"failure,omitzero"`
+	// job describes the current Job.
+	// +optional
+	Job JobStatus `json:"job,omitzero"`
+	// credentials lists the credentials that the current Job has, and those that are not yet revoked.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Credentials []Credential `json:"credentials,omitempty"`
+}
+
+// Progress is the state of a running Job.
+type Progress struct {
+	// done is the number of finished streams and buckets.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Done int64 `json:"done,omitempty"`
+	// total is the number of all streams and buckets.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Total int64 `json:"total,omitempty"`
+	// bytes is the amount of data transferred so far.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Bytes int64 `json:"bytes,omitempty"`
+}
+
+// Totals sum up streams and buckets.
+type Totals struct {
+	// items is the number of streams and buckets.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Items int64 `json:"items,omitempty"`
+	// entries is the number of their messages and objects.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Entries int64 `json:"entries,omitempty"`
+	// bytes is the size of their messages and objects.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Bytes int64 `json:"bytes,omitempty"`
+}
+
+// Item is one stream or bucket.
+type Item struct {
+	// kind is Stream or Bucket. Key-value buckets and object stores are streams.
+	// +required
+	// +kubebuilder:validation:Enum=Stream;Bucket
+	Kind string `json:"kind,omitempty"`
+	// source is the name of its source in the backup.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Source string `json:"source,omitempty"`
+	// name is its name.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Name string `json:"name,omitempty"`
+	// entries is the number of its messages or objects.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Entries int64 `json:"entries,omitempty"`
+	// bytes is their size.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Bytes int64 `json:"bytes,omitempty"`
+}
+
+// Run is one complete backup at the destination.
+type Run struct {
+	// name is the value for spec.run of a HoldfastRestore.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	Name string `json:"name,omitempty"`
+	// startedAt is when the backup began.
+	// +optional
+	StartedAt *metav1.Time `json:"startedAt,omitempty"`
+	// verified reports whether the run was read back and matched.
+	// +optional
+	Verified bool `json:"verified,omitempty"`
+	Totals   `json:",inline"`
+}
+
+// Failure is the cause of a failed operation.
+type Failure struct {
+	// reason is the reason of the Ready condition.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	Reason string `json:"reason,omitempty"`
+	// message is its message.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=2048
+	Message string `json:"message,omitempty"`
+}
+
+// JobStatus is the journal of an operation's Jobs.
+type JobStatus struct {
+	// serial counts the Jobs that have ended.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Serial int32 `json:"serial,omitempty"`
+	// name is the name of the current Job.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name,omitempty"`
+	// uid is set once that Job exists.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=36
+	UID string `json:"uid,omitempty"`
+	// interruptions counts the Jobs of this phase that ended without a result. The third fails the operation.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Interruptions int32 `json:"interruptions,omitempty"`
+}
+
+// CredentialType is how a Job logs in to a source.
+// +kubebuilder:validation:Enum=TemporaryKey;TemporaryUser;ConnectionLogin
+type CredentialType string
+
+const (
+	// TemporaryKey is an expiring Garage key for the selected buckets.
+	TemporaryKey CredentialType = "TemporaryKey"
+	// TemporaryUser is an expiring NatsUser with only the subjects that the Job needs.
+	TemporaryUser CredentialType = "TemporaryUser"
+	// ConnectionLogin is a copy of the NatsConnection's own login, which is neither restricted nor revoked.
+	ConnectionLogin CredentialType = "ConnectionLogin"
+)
+
+// Credential is the access of one Job to one source.
+type Credential struct {
+	// type is the kind of access.
+	// +required
+	Type CredentialType `json:"type,omitempty"`
+	// source names the GarageCluster or NatsConnection.
+	// +required
+	Source ObjectReference `json:"source,omitzero"`
+	// id is the ID of the Garage key, or the name of the NatsUser in the NatsConnection's namespace.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	ID string `json:"id,omitempty"`
+	// job is the name of the Job.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Job string `json:"job,omitempty"`
+	// expiresAt is when a temporary credential expires at the latest.
+	// +optional
+	ExpiresAt *metav1.Time `json:"expiresAt,omitempty"`
+}

@@ -1,0 +1,73 @@
+package v1alpha1
+
+// Labels, annotations and the finalizer.
+const (
+	// LabelOperation is on every Job and its Pod, with a value such as Backup or Verify.
+	LabelOperation = "backup.holdfast.dev/operation"
+	// LabelSchedule is the name of the schedule that created a HoldfastBackup.
+	LabelSchedule = "backup.holdfast.dev/schedule"
+	// AnnotationScheduleUID is the UID of that schedule. A copy of the HoldfastBackup in another cluster does not run.
+	AnnotationScheduleUID = "backup.holdfast.dev/schedule-uid"
+	// AnnotationOverwrite is set by the user on a HoldfastRestore, to its status.overwriteToken.
+	AnnotationOverwrite = "backup.holdfast.dev/overwrite"
+	// Finalizer blocks the deletion of a backup or a restore until its temporary credentials are revoked.
+	Finalizer = "backup.holdfast.dev/credentials"
+)
+
+// Condition types.
+const (
+	// ConditionReady is True for a schedule that can run, a verified backup, and a complete restore.
+	ConditionReady = "Ready"
+	// ConditionStalled is True while the user must act, and after a failure.
+	ConditionStalled = "Stalled"
+	// ConditionVerified reports whether a backup was read back and matched.
+	ConditionVerified = "Verified"
+	// ConditionPruned reports whether the retention rules were applied after a backup.
+	ConditionPruned = "Pruned"
+	// ConditionLastBackupSucceeded reports the outcome of a schedule's latest finished backup.
+	ConditionLastBackupSucceeded = "LastBackupSucceeded"
+	// ConditionDestinationExternal is False if a schedule's destination would be lost with this Kubernetes cluster.
+	ConditionDestinationExternal = "DestinationExternal"
+)
+
+// Reasons of a schedule.
+const (
+	ReasonScheduled       = "Scheduled"
+	ReasonOnDemand        = "OnDemand"
+	ReasonSuspended       = "Suspended"
+	ReasonExternal        = "External"
+	ReasonInSameCluster   = "InSameCluster"
+	ReasonInSourceCluster = "InSourceCluster"
+)
+
+// Reasons of an object that waits, or that is blocked before its Job starts.
+const (
+	ReasonInvalidSpec             = "InvalidSpec"
+	ReasonScheduleNotFound        = "ScheduleNotFound"
+	ReasonSourceNotReady          = "SourceNotReady"
+	ReasonDestinationNotReady     = "DestinationNotReady"
+	ReasonReferenceNotPermitted   = "ReferenceNotPermitted"
+	ReasonCredentialsNotShareable = "CredentialsNotShareable"
+	ReasonNothingSelected         = "NothingSelected"
+	ReasonQueued                  = "Queued"
+	ReasonJobPending              = "JobPending"
+	ReasonJobRunning              = "JobRunning"
+	ReasonRevocationPending       = "RevocationPending"
+	ReasonRunAmbiguous            = "RunAmbiguous"
+	ReasonWouldOverwrite          = "WouldOverwrite"
+	ReasonReconcileFailed         = "ReconcileFailed"
+)
+
+// Reasons of a finished backup or restore.
+const (
+	ReasonCompleted         = "Completed"
+	ReasonSkipped           = "Skipped"
+	ReasonSourceFailed      = "SourceFailed"
+	ReasonDestinationFailed = "DestinationFailed"
+	ReasonWrongKey          = "WrongKey"
+	ReasonCorrupt           = "Corrupt"
+	ReasonRunNotFound       = "RunNotFound"
+	ReasonInterrupted       = "Interrupted"
+	ReasonTimedOut          = "TimedOut"
+	ReasonJobFailed         = "JobFailed"
+)

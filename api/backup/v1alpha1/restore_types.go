@@ -1,0 +1,157 @@
+package v1alpha1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// HoldfastRestore restores streams and buckets from one run. It overwrites nothing until you acknowledge the conflicts
+// that it reports.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:path=holdfastrestores,singular=holdfastrestore,scope=Namespaced,shortName=hrs,categories=holdfast
+// +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
+// +kubebuilder:printcolumn:name="Run",type=string,JSONPath=`.status.run`
+// +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+type HoldfastRestore struct {
+	metav1.TypeMeta `json:",inline"`
+	// metadata is the standard object metadata.
+	// +optional
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// spec is the desired state. Immutable.
+	// +required
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec is immutable: create another HoldfastRestore"
+	Spec HoldfastRestoreSpec `json:"spec,omitzero"`
+	// status is the most recently observed state.
+	// +optional
+	// +kubebuilder:default={observedGeneration: 0}
+	Status HoldfastRestoreStatus `json:"status,omitzero"`
+}
+
+// HoldfastRestoreList is a list of HoldfastRestores.
+//
+// +kubebuilder:object:root=true
+type HoldfastRestoreList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []HoldfastRestore `json:"items"`
+}
+
+// HoldfastRestoreSpec is the desired state of a restore. Without nats and garage, every source in the run is restored
+// through the NatsConnection or GarageCluster of the same name in this namespace.
+// +kubebuilder:validation:XValidation:rule="has(self.scheduleName) != has(self.destination)",message="exactly one of scheduleName and destination must be set"
+// +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination)",message="path and destination must be set together"
+type HoldfastRestoreSpec struct {
+	// scheduleName names the HoldfastBackupSchedule in this namespace whose destination has the run.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	ScheduleName string `json:"scheduleName,omitempty"`
+	// destination is where the backups are stored, for a cluster that does not have the schedule.
+	// +optional
+	Destination Destination `json:"destination,omitzero"`
+	// path is the schedule's folder below the destination's prefix, as in its status.path: `<owner
+	// ID>/<namespace>/<schedule name>`.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	// +kubebuilder:validation:Pattern=`^[a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*$`
+	Path string `json:"path,omitempty"`
+	// run names the run. Defaults to the newest verified run, unless that has less than half the messages and objects
+	// of an earlier one.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	// +kubebuilder:validation:Pattern=`^[0-9A-Za-z][-0-9A-Za-z]*$`
+	Run string `json:"run,omitempty"`
+	// dryRun only lists the runs at the destination and the contents of the selected run in the status.
+	// +optional
+	DryRun bool `json:"dryRun,omitempty"`
+	// nats selects streams, and the accounts to restore them into.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	NATS []NATSTarget `json:"nats,omitempty"`
+	// garage selects buckets, and the clusters to restore them into.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	Garage []GarageTarget `json:"garage,omitempty"`
+	// job configures the Jobs. Defaults to that of the schedule, if scheduleName is set.
+	// +optional
+	Job JobTemplate `json:"job,omitzero"`
+}
+
+// NATSTarget restores streams of one source, with their consumers.
+type NATSTarget struct {
+	// connectionRef names the NatsConnection to restore through. One in another namespace needs a NatsReferenceGrant
+	// from the kind HoldfastRestore.
+	// +required
+	ConnectionRef ObjectReference `json:"connectionRef,omitzero"`
+	// source is the name of the NatsConnection that was backed up. Defaults to connectionRef.name.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	Source string `json:"source,omitempty"`
+	// streams selects streams by their names in the backup. Defaults to all.
+	// +optional
+	Streams Selection `json:"streams,omitzero"`
+	// rename restores selected streams under other names.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Rename []Rename `json:"rename,omitempty"`
+}
+
+// GarageTarget restores buckets of one source, with their settings.
+type GarageTarget struct {
+	// clusterRef names the GarageCluster to restore into. Another namespace needs the GarageReferenceGrant that a
+	// GarageKey needs, and can restore only into its own GarageBuckets.
+	// +required
+	ClusterRef ObjectReference `json:"clusterRef,omitzero"`
+	// source is the name of the GarageCluster that was backed up. Defaults to clusterRef.name.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	Source string `json:"source,omitempty"`
+	// buckets selects buckets by their names in the backup. Defaults to all.
+	// +optional
+	Buckets Selection `json:"buckets,omitzero"`
+	// rename restores selected buckets under other names.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Rename []Rename `json:"rename,omitempty"`
+}
+
+// Rename gives a restored stream or bucket another name.
+type Rename struct {
+	// from is the name in the backup.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	From string `json:"from,omitempty"`
+	// to is the name on the server.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	// +kubebuilder:validation:Pattern=`^[^*>/\\\s]+$`
+	To string `json:"to,omitempty"`
+}
+
+// HoldfastRestoreStatus is the observed state of a restore.
+type HoldfastRestoreStatus struct {
+	OperationStatus `json:",inline"`
+	// conflicts lists the streams and buckets on the servers whose data the restore would overwrite.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=4096
+	Conflicts []Item `json:"conflicts,omitempty"`
+	// overwriteToken acknowledges these conflicts as the value of the annotation backup.holdfast.dev/overwrite. It is
+	// valid for this object only, and not for a copy that is applied again.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=32
+	OverwriteToken string `json:"overwriteToken,omitempty"`
+}

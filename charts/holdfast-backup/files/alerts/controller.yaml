@@ -1,0 +1,27 @@
+# Prometheus alerting rules. The chart links each to its section of docs/runbooks.md.
+- alert: HoldfastBackupOverdue
+  expr: |
+    time() > max by (namespace, name) (holdfast_backup_overdue_timestamp_seconds)
+  for: 15m
+  labels: {severity: critical}
+  annotations:
+    summary: >-
+      Schedule {{ $labels.namespace }}/{{ $labels.name }} has had no verified backup for two of its intervals.
+- alert: HoldfastBackupFailed
+  expr: |
+    max by (namespace, name, reason) (holdfast_backup_condition{type="LastBackupSucceeded", status="False"})
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      The last backup of schedule {{ $labels.namespace }}/{{ $labels.name }} failed: {{ $labels.reason }}.
+- alert: HoldfastBackupBlocked
+  expr: |
+    max by (kind, namespace, name, reason) (holdfast_backup_condition{type="Ready", status="False",
+      reason=~"InvalidSpec|ScheduleNotFound|SourceNotReady|DestinationNotReady|ReferenceNotPermitted|CredentialsNotShareable|NothingSelected|JobPending|RevocationPending|RunAmbiguous|WouldOverwrite|ReconcileFailed"
+    })
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot proceed: {{ $labels.reason }}.

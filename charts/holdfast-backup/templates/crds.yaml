@@ -1,0 +1,1 @@
+{{- include "holdfast.crds" (dict "root" $) }}

@@ -1,0 +1,90 @@
+{{/*
+Templates shared by all charts. Edit them in charts/shared; `make generate` copies them into each chart.
+
+Each template takes a dict that describes one controller:
+  root      the chart's root scope ($)
+  values    the controller's section of the values
+  program   the name of the binary
+  suffix    appended to the release name to form object names
+  lease     appended to the release name to form the Lease name
+  args      additional flags
+  env       environment variables (optional)
+  webhook   the port of the webhook server (optional)
+  recreate  true if two replicas must never run at once, even during an update (optional)
+  revokes   true if the controller records credentials that it could not revoke (optional)
+  resolves  true if it also revokes them later, and deletes their records (optional)
+*/}}
+{{- define "holdfast.controller" -}}
+{{- range list "serviceaccount" "rbac" "services" "poddisruptionbudget" "networkpolicy" "deployment" "monitoring" "test" }}
+---
+{{ include (printf "holdfast.%s" .) $ }}
+{{- end }}
+{{- end -}}
+
+{{/*
+The base name of the controller's objects. With "-health" appended it must be a valid Service name: at most 63
+characters, starting with a letter, without dots. Other release names are sanitized and get a hash to stay distinct.
+*/}}
+{{- define "holdfast.name" -}}
+{{- $name := printf "%s-%s" .root.Release.Name .suffix -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,55}$" $name) -}}
+{{- $prefix := regexReplaceAll "^([0-9])" (replace "." "-" .root.Release.Name) "r${1}" -}}
+{{- $tail := printf "-%s-%s" (sha256sum .root.Release.Name | trunc 8) .suffix -}}
+{{- $name = print (trunc (sub 56 (len $tail) | int) $prefix) $tail -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
+{{- define "holdfast.selector" -}}
+app.kubernetes.io/name: {{ .program }}
+app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
+{{- end -}}
+
+{{- define "holdfast.labels" -}}
+{{ include "holdfast.selector" . }}
+app.kubernetes.io/version: {{ .root.Chart.AppVersion | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}
+app.kubernetes.io/part-of: holdfast
+app.kubernetes.io/managed-by: {{ .root.Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- end -}}
+
+{{- define "holdfast.metadata" -}}
+name: {{ include "holdfast.name" . }}
+namespace: {{ .root.Release.Namespace | quote }}
+labels: {{- include "holdfast.labels" . | nindent 2 }}
+{{- end -}}
+
+{{- define "holdfast.image" -}}
+{{- with .values.image -}}
+{{- $hint := "image.repository is required, because none is published. Run make deploy, or see docs/install.md." -}}
+{{ required $hint .repository }}:{{ .tag | default $.root.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
+{{- end -}}
+{{- end -}}
+
+{{/*
+The restricted Pod Security Standard, plus a read-only root file system. The user ID comes from the image, so that
+platforms such as OpenShift can assign their own.
+*/}}
+{{- define "holdfast.container-security" -}}
+allowPrivilegeEscalation: false
+readOnlyRootFilesystem: true
+capabilities:
+  drop: [ALL]
+{{- end -}}
+
+{{- define "holdfast.pod-security" -}}
+runAsNonRoot: true
+seccompProfile:
+  type: RuntimeDefault
+{{- end -}}
+
+{{/* The name of the leader election Lease. */}}
+{{- define "holdfast.lease" -}}
+{{ .root.Release.Name }}-{{ .lease }}
+{{- end -}}
+
+{{- define "holdfast.serviceaccount" -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "holdfast.metadata" . | nindent 2 }}
+{{- end -}}

@@ -1,0 +1,123 @@
+{{- define "holdfast.deployment" -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{- include "holdfast.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .values.replicas }}
+  {{- if .recreate }}
+  strategy: {type: Recreate}
+  {{- end }}
+  selector:
+    matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
+  template:
+    metadata:
+      {{- with .values.podLabels }}
+      labels: {{- merge (include "holdfast.labels" $ | fromYaml) . | toYaml | nindent 8 }}
+      {{- else }}
+      labels: {{- include "holdfast.labels" . | nindent 8 }}
+      {{- end }}
+      {{- with .values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      serviceAccountName: {{ include "holdfast.name" . }}
+      securityContext: {{- include "holdfast.pod-security" . | nindent 8 }}
+      {{- with .root.Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
+      {{- with .values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      affinity:
+        {{- with .values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "holdfast.selector" . | nindent 20 }}
+        {{- end }}
+      containers:
+        - name: controller
+          image: {{ include "holdfast.image" . | quote }}
+          imagePullPolicy: {{ .values.image.pullPolicy }}
+          args:
+            - --leader-election-id={{ include "holdfast.lease" . }}
+            {{- with .values.leaderElection }}
+            - --leader-elect-lease-duration={{ .leaseDuration }}
+            - --leader-elect-renew-deadline={{ .renewDeadline }}
+            - --leader-elect-retry-period={{ .retryPeriod }}
+            {{- end }}
+            - --max-concurrent-reconciles={{ .values.maxConcurrentReconciles | int64 }}
+            - --resync-period={{ .values.resyncPeriod }}
+            - --log-level={{ .values.logLevel }}
+            {{- with .root.Values.watchNamespaces }}
+            - --watch-namespaces={{ join "," . }}
+            {{- end }}
+            {{- with .root.Values.ownerID }}
+            - --owner-id={{ . }}
+            {{- end }}
+            {{- range concat .args (.values.extraArgs | default list) }}
+            - {{ . | quote }}
+            {{- end }}
+            {{- if .root.Values.metrics.certificateSecret }}
+            - --metrics-cert-dir=/etc/metrics
+            {{- end }}
+          {{- $env := .env | default list }}
+          {{- with include "holdfast.memory" . }}
+          {{- $env = append $env (dict "name" "GOMEMLIMIT" "value" .) }}
+          {{- end }}
+          {{- with $env }}
+          env: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          ports:
+            - {name: metrics, containerPort: 8080}
+            - {name: health, containerPort: 8081}
+            {{- with .webhook }}
+            - {name: webhook, containerPort: {{ . }}}
+            {{- end }}
+          startupProbe:
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 1
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 5
+          livenessProbe:
+            httpGet: {path: /healthz, port: health}
+            periodSeconds: 20
+          resources: {{- toYaml .values.resources | nindent 12 }}
+          securityContext: {{- include "holdfast.container-security" . | nindent 12 }}
+          {{- if .root.Values.metrics.certificateSecret }}
+          volumeMounts:
+            - {name: metrics, mountPath: /etc/metrics, readOnly: true}
+          {{- end }}
+      {{- with .root.Values.metrics.certificateSecret }}
+      volumes:
+        - name: metrics
+          secret:
+            secretName: {{ . | quote }}
+            items:
+              - {key: tls.crt, path: tls.crt}
+              - {key: tls.key, path: tls.key}
+      {{- end }}
+{{- end -}}
+
+{{/* GOMEMLIMIT: 90% of the memory limit, or empty unless the limit is an integer in Mi or Gi. */}}
+{{- define "holdfast.memory" -}}
+{{- $limit := dig "limits" "memory" "" (.values.resources | default dict) | toString -}}
+{{- if regexMatch "^[0-9]+Mi$" $limit -}}
+{{ div (mul (trimSuffix "Mi" $limit | atoi) 9) 10 }}MiB
+{{- else if regexMatch "^[0-9]+Gi$" $limit -}}
+{{ div (mul (trimSuffix "Gi" $limit | atoi) 9216) 10 }}MiB
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,104 @@
+# Namespaces to watch, which must exist. Empty means all. Include the namespaces of the sources.
+watchNamespaces: []
+
+# Name of this installation. It is part of each schedule's folder at the destination, so Kubernetes clusters that share
+# a destination need different IDs. Use the ownerID of the Garage chart, or restored buckets are not taken back.
+ownerID: default
+
+# Image pull Secrets in the release namespace, such as [{name: my-registry}]. The Jobs use spec.job.imagePullSecrets.
+imagePullSecrets: []
+
+crds:
+  # Install and upgrade the CRDs with the chart. Uninstalling keeps the CRDs and their resources.
+  install: true
+
+policies:
+  # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
+  # They limit the controller's writes to its own Secrets, Jobs and NatsUsers.
+  install: true
+
+# The program in the Jobs, which run in the namespace of each backup or restore.
+agent:
+  image:
+    # Required. No image is published; "make deploy" builds and pushes one.
+    repository: ""
+    # Defaults to the chart's appVersion.
+    tag: ""
+    # Optional digest (sha256:...) that pins the image.
+    digest: ""
+    pullPolicy: IfNotPresent
+
+# The controller Deployment.
+controller:
+  # One replica is the leader, and the others are on standby.
+  replicas: 2
+  image:
+    # Required. No image is published; "make deploy" builds and pushes one.
+    repository: ""
+    # Defaults to the chart's appVersion.
+    tag: ""
+    # Optional digest (sha256:...) that pins the image.
+    digest: ""
+    pullPolicy: IfNotPresent
+  leaderElection:
+    # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
+    leaseDuration: 15s
+    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    renewDeadline: 10s
+    # Time between attempts to acquire or renew the Lease.
+    retryPeriod: 2s
+  # Number of objects of each kind that are reconciled in parallel.
+  maxConcurrentReconciles: 8
+  # Time between checks of a schedule's sources and Secrets. At least 1s.
+  resyncPeriod: 1m
+  # One of debug, info, warn and error.
+  logLevel: info
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+  # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
+  affinity: {}
+  priorityClassName: ""
+  # Added to the controller's Pods and to the Pod of helm test.
+  podLabels: {}
+  podAnnotations: {}
+  # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
+  extraArgs: []
+
+metrics:
+  # Create a Service for the HTTPS metrics port. Clients need RBAC permission to get /metrics.
+  service: true
+  # TLS Secret in the release namespace for the metrics port. Defaults to a self-signed certificate.
+  certificateSecret: ""
+  serviceMonitor:
+    # Create a ServiceMonitor, and a ServiceAccount token that may read /metrics. Needs the Prometheus Operator.
+    # With certificateSecret, Prometheus verifies the name SERVICE.NAMESPACE.svc against that Secret's ca.crt.
+    enabled: false
+    # Labels that match the serviceMonitorSelector of your Prometheus, such as {release: prometheus}.
+    labels: {}
+    # Time between scrapes.
+    interval: 30s
+  prometheusRule:
+    # Create the alerting rules. Needs the Prometheus Operator.
+    enabled: false
+    # Labels that match the ruleSelector of your Prometheus.
+    labels: {}
+    # Names of alerts to omit.
+    disabled: []
+    # Address of docs/runbooks.md in your repository or documentation site. Each alert links to its section.
+    runbookURL: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks.md
+  dashboard:
+    # Create a ConfigMap with the Grafana dashboard.
+    enabled: false
+    # Labels by which Grafana's sidecar finds the ConfigMap.
+    labels: {grafana_dashboard: "1"}
+
+networkPolicy:
+  # Allow ingress to the controller Pods only on the metrics and health ports.
+  enabled: true
+  # NetworkPolicy peers that can reach the metrics port. Empty allows all.
+  metricsFrom: []
+  # NetworkPolicy egress rules. Empty allows all. They must allow the Kubernetes API server and Garage's Admin API.
+  egress: []

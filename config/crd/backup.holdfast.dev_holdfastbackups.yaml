@@ -1,0 +1,492 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: holdfastbackups.backup.holdfast.dev
+spec:
+  group: backup.holdfast.dev
+  names:
+    categories:
+    - holdfast
+    kind: HoldfastBackup
+    listKind: HoldfastBackupList
+    plural: holdfastbackups
+    shortNames:
+    - hb
+    singular: holdfastbackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.scheduleName
+      name: Schedule
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.run
+      name: Run
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          HoldfastBackup is one run of a schedule: the backup, its verification, and the pruning of older runs. Create one to
+          back up now. Deleting it cancels a running Job, and deletes nothing at the destination.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state. Immutable.
+            properties:
+              scheduleName:
+                description: scheduleName names the HoldfastBackupSchedule in this
+                  namespace that has the sources and the destination.
+                maxLength: 253
+                minLength: 1
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
+            required:
+            - scheduleName
+            type: object
+            x-kubernetes-validations:
+            - message: 'spec is immutable: create another HoldfastBackup'
+              rule: self == oldSelf
+          status:
+            default:
+              observedGeneration: 0
+            description: status is the most recently observed state.
+            properties:
+              conditions:
+                description: conditions describe the current state.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              credentials:
+                description: credentials lists the credentials that the current Job
+                  has, and those that are not yet revoked.
+                items:
+                  description: Credential is the access of one Job to one source.
+                  properties:
+                    expiresAt:
+                      description: expiresAt is when a temporary credential expires
+                        at the latest.
+                      format: date-time
+                      type: string
+                    id:
+                      description: id is the ID of the Garage key, or the name of
+                        the NatsUser in the NatsConnection's namespace.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    job:
+                      description: job is the name of the Job.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source names the GarageCluster or NatsConnection.
+                      properties:
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: namespace defaults to the namespace of the
+                            referring object.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type:
+                      description: type is the kind of access.
+                      enum:
+                      - TemporaryKey
+                      - TemporaryUser
+                      - ConnectionLogin
+                      type: string
+                  required:
+                  - job
+                  - source
+                  - type
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              destination:
+                description: destination is the schedule's destination when the backup
+                  started.
+                properties:
+                  encryption:
+                    description: encryption encrypts the backups with rclone's crypt
+                      format. To change the password, also change the prefix.
+                    properties:
+                      secretName:
+                        description: secretName names a Secret in this namespace with
+                          the key password.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - secretName
+                    type: object
+                  persistentVolumeClaim:
+                    description: persistentVolumeClaim stores the backups on an existing
+                      PVC in this namespace.
+                    properties:
+                      claimName:
+                        description: claimName is the name of the PVC.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                  prefix:
+                    description: prefix is a folder within the bucket or the volume.
+                      Each schedule has its own folder below it.
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[-_0-9A-Za-z][-_.0-9A-Za-z]*(/[-_0-9A-Za-z][-_.0-9A-Za-z]*)*$
+                    type: string
+                  s3:
+                    description: s3 stores the backups in an existing bucket.
+                    properties:
+                      bucket:
+                        description: bucket is the name of the bucket.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
+                        type: string
+                      caSecretName:
+                        description: |-
+                          caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                          public root certificates.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      credentialsSecretName:
+                        description: |-
+                          credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                          AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      endpoint:
+                        description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
+                        maxLength: 1024
+                        minLength: 1
+                        pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
+                        type: string
+                      region:
+                        description: region is the region that requests are signed
+                          for. Defaults to us-east-1. Garage's own default is garage.
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      virtualHosted:
+                        description: virtualHosted puts the bucket's name in the host
+                          name instead of the path.
+                        type: boolean
+                    required:
+                    - bucket
+                    - credentialsSecretName
+                    - endpoint
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: exactly one of s3 and persistentVolumeClaim must be set
+                  rule: has(self.s3) != has(self.persistentVolumeClaim)
+              failure:
+                description: failure is why the operation failed.
+                properties:
+                  message:
+                    description: message is its message.
+                    maxLength: 2048
+                    minLength: 1
+                    type: string
+                  reason:
+                    description: reason is the reason of the Ready condition.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                required:
+                - message
+                - reason
+                type: object
+              finishedAt:
+                description: finishedAt is when it completed or failed.
+                format: date-time
+                type: string
+              items:
+                description: items lists up to 256 of them.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              job:
+                description: job describes the current Job.
+                properties:
+                  interruptions:
+                    description: interruptions counts the Jobs of this phase that
+                      ended without a result. The third fails the operation.
+                    format: int32
+                    minimum: 0
+                    type: integer
+                  name:
+                    description: name is the name of the current Job.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  serial:
+                    description: serial counts the Jobs that have ended.
+                    format: int32
+                    minimum: 0
+                    type: integer
+                  uid:
+                    description: uid is set once that Job exists.
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                type: object
+              observedGeneration:
+                description: observedGeneration is the generation that the status
+                  describes.
+                format: int64
+                minimum: 0
+                type: integer
+              path:
+                description: path is the schedule's folder below the destination's
+                  prefix.
+                maxLength: 256
+                minLength: 1
+                type: string
+              phase:
+                description: phase is the current step. A backup is Completed only
+                  if it was verified.
+                enum:
+                - Pending
+                - Inspecting
+                - Running
+                - Verifying
+                - Pruning
+                - Blocked
+                - Completed
+                - Failed
+                type: string
+              progress:
+                description: progress is the latest report of the running Job.
+                properties:
+                  bytes:
+                    description: bytes is the amount of data transferred so far.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  done:
+                    description: done is the number of finished streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  total:
+                    description: total is the number of all streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+              run:
+                description: run is the name of the run at the destination.
+                maxLength: 64
+                minLength: 1
+                type: string
+              runs:
+                description: runs lists the newest 128 runs at the destination, oldest
+                  first.
+                items:
+                  description: Run is one complete backup at the destination.
+                  properties:
+                    bytes:
+                      description: bytes is the size of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    items:
+                      description: items is the number of streams and buckets.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is the value for spec.run of a HoldfastRestore.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    startedAt:
+                      description: startedAt is when the backup began.
+                      format: date-time
+                      type: string
+                    verified:
+                      description: verified reports whether the run was read back
+                        and matched.
+                      type: boolean
+                  required:
+                  - name
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: atomic
+              startedAt:
+                description: startedAt is when the operation started.
+                format: date-time
+                type: string
+              total:
+                description: total sums up the streams and buckets.
+                properties:
+                  bytes:
+                    description: bytes is the size of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  entries:
+                    description: entries is the number of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  items:
+                    description: items is the number of streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

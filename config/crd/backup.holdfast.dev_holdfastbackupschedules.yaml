@@ -1,0 +1,801 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: holdfastbackupschedules.backup.holdfast.dev
+spec:
+  group: backup.holdfast.dev
+  names:
+    categories:
+    - holdfast
+    kind: HoldfastBackupSchedule
+    listKind: HoldfastBackupScheduleList
+    plural: holdfastbackupschedules
+    shortNames:
+    - hbs
+    singular: holdfastbackupschedule
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.schedule
+      name: Schedule
+      type: string
+    - jsonPath: .status.lastVerified.startedAt
+      name: Last Verified
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          HoldfastBackupSchedule defines which streams and buckets are backed up, where to, when, and for how long the backups
+          are kept. Deleting it deletes nothing at the destination.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state.
+            properties:
+              destination:
+                description: destination is where the backups are stored.
+                properties:
+                  encryption:
+                    description: encryption encrypts the backups with rclone's crypt
+                      format. To change the password, also change the prefix.
+                    properties:
+                      secretName:
+                        description: secretName names a Secret in this namespace with
+                          the key password.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - secretName
+                    type: object
+                  persistentVolumeClaim:
+                    description: persistentVolumeClaim stores the backups on an existing
+                      PVC in this namespace.
+                    properties:
+                      claimName:
+                        description: claimName is the name of the PVC.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                  prefix:
+                    description: prefix is a folder within the bucket or the volume.
+                      Each schedule has its own folder below it.
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[-_0-9A-Za-z][-_.0-9A-Za-z]*(/[-_0-9A-Za-z][-_.0-9A-Za-z]*)*$
+                    type: string
+                  s3:
+                    description: s3 stores the backups in an existing bucket.
+                    properties:
+                      bucket:
+                        description: bucket is the name of the bucket.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
+                        type: string
+                      caSecretName:
+                        description: |-
+                          caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                          public root certificates.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      credentialsSecretName:
+                        description: |-
+                          credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                          AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      endpoint:
+                        description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
+                        maxLength: 1024
+                        minLength: 1
+                        pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
+                        type: string
+                      region:
+                        description: region is the region that requests are signed
+                          for. Defaults to us-east-1. Garage's own default is garage.
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      virtualHosted:
+                        description: virtualHosted puts the bucket's name in the host
+                          name instead of the path.
+                        type: boolean
+                    required:
+                    - bucket
+                    - credentialsSecretName
+                    - endpoint
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: exactly one of s3 and persistentVolumeClaim must be set
+                  rule: has(self.s3) != has(self.persistentVolumeClaim)
+              job:
+                description: job configures the Jobs.
+                properties:
+                  assignedUID:
+                    description: assignedUID omits the user and group 65532 from the
+                      Pods, for a platform that assigns them, such as OpenShift.
+                    type: boolean
+                  imagePullSecrets:
+                    description: imagePullSecrets name the Secrets in this namespace
+                      that can pull the agent's image.
+                    items:
+                      description: |-
+                        LocalObjectReference contains enough information to let you locate the
+                        referenced object inside the same namespace.
+                      properties:
+                        name:
+                          default: ""
+                          description: |-
+                            Name of the referent.
+                            This field is effectively required, but due to backwards compatibility is
+                            allowed to be empty. Instances of this type with an empty value here are
+                            almost certainly wrong.
+                            More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
+                          type: string
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: nodeSelector restricts the Kubernetes nodes that
+                      run the Pods.
+                    maxProperties: 64
+                    type: object
+                  podAnnotations:
+                    additionalProperties:
+                      type: string
+                    description: podAnnotations are added to the Pods.
+                    maxProperties: 64
+                    type: object
+                  podLabels:
+                    additionalProperties:
+                      type: string
+                    description: podLabels are added to the Pods, for example to match
+                      a NetworkPolicy.
+                    maxProperties: 64
+                    type: object
+                  resources:
+                    description: resources are those of the agent container. Defaults
+                      to requests of 100m CPU and 256Mi memory.
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims,
+                          that are used by this container.
+
+                          This field depends on the
+                          DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: |-
+                                Name must match the name of one entry in pod.spec.resourceClaims of
+                                the Pod where this field is used. It makes that resource available
+                                inside a container.
+                              type: string
+                            request:
+                              description: |-
+                                Request is the name chosen for a request in the referenced claim.
+                                If empty, everything from the claim is made available, otherwise
+                                only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          Limits describes the maximum amount of compute resources allowed.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          Requests describes the minimum amount of compute resources required.
+                          If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
+                          otherwise to an implementation-defined value. Requests cannot exceed Limits.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                    type: object
+                  timeoutMinutes:
+                    description: timeoutMinutes ends a Job that takes longer, and
+                      limits the lifetime of its credentials. Defaults to 360.
+                    format: int32
+                    maximum: 10080
+                    minimum: 1
+                    type: integer
+                  tolerations:
+                    description: tolerations are those of the Pods.
+                    items:
+                      description: |-
+                        The pod this Toleration is attached to tolerates any taint that matches
+                        the triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: |-
+                            Effect indicates the taint effect to match. Empty means match all taint effects.
+                            When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          type: string
+                        key:
+                          description: |-
+                            Key is the taint key that the toleration applies to. Empty means match all taint keys.
+                            If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          type: string
+                        operator:
+                          description: |-
+                            Operator represents a key's relationship to the value.
+                            Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal.
+                            Exists is equivalent to wildcard for value, so that a pod can
+                            tolerate all taints of a particular category.
+                            Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                          type: string
+                        tolerationSeconds:
+                          description: |-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default,
+                            it is not set, which means tolerate the taint forever (do not evict). Zero and
+                            negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: |-
+                            Value is the taint value the toleration matches to.
+                            If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  workers:
+                    description: workers is the number of streams and buckets that
+                      a Job processes in parallel. Defaults to 4.
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    type: integer
+                type: object
+              retention:
+                description: retention limits the runs at the destination. By default,
+                  all are kept.
+                properties:
+                  keepDays:
+                    description: keepDays keeps every run for this many days.
+                    format: int32
+                    maximum: 36500
+                    minimum: 1
+                    type: integer
+                  keepLast:
+                    description: keepLast is the number of verified runs to keep.
+                    format: int32
+                    maximum: 10000
+                    minimum: 1
+                    type: integer
+                type: object
+              schedule:
+                description: |-
+                  schedule is a cron expression with five fields, or a macro such as @daily. A run that is due during another one
+                  starts after it. Without a schedule, a backup runs only when you create a HoldfastBackup.
+                maxLength: 128
+                minLength: 1
+                type: string
+              sources:
+                description: sources selects the data. It is evaluated for each run,
+                  so new streams and buckets are included.
+                properties:
+                  garage:
+                    description: garage selects buckets with their settings.
+                    items:
+                      description: GarageSource selects buckets of one Garage cluster.
+                        In a backup, the source has the name of its GarageCluster.
+                      properties:
+                        bucketSelector:
+                          description: bucketSelector limits the source to the GarageBuckets
+                            in this namespace that have these labels.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        buckets:
+                          description: buckets selects buckets by their global alias.
+                            Defaults to all.
+                          properties:
+                            exclude:
+                              description: exclude lists the names to leave out. It
+                                overrides include.
+                              items:
+                                maxLength: 255
+                                minLength: 1
+                                pattern: ^[^\[\\]+$
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            include:
+                              description: include lists the names to choose. Defaults
+                                to all.
+                              items:
+                                maxLength: 255
+                                minLength: 1
+                                pattern: ^[^\[\\]+$
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
+                        clusterRef:
+                          description: |-
+                            clusterRef names a GarageCluster, which can be a management handle. In its own namespace, every bucket can be
+                            selected. Another namespace needs the GarageReferenceGrant that a GarageKey needs, and can select only its own
+                            GarageBuckets.
+                          properties:
+                            name:
+                              description: name is the name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                              type: string
+                            namespace:
+                              description: namespace defaults to the namespace of
+                                the referring object.
+                              maxLength: 63
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      required:
+                      - clusterRef
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  nats:
+                    description: nats selects streams with their consumers, key-value
+                      buckets and object stores.
+                    items:
+                      description: |-
+                        NATSSource selects the streams behind one or more NatsConnections. In a backup, each source has the name of its
+                        NatsConnection.
+                      properties:
+                        connectionRef:
+                          description: |-
+                            connectionRef names a NatsConnection. One in another namespace needs a NatsReferenceGrant from the kind
+                            HoldfastBackup.
+                          properties:
+                            name:
+                              description: name is the name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                              type: string
+                            namespace:
+                              description: namespace defaults to the namespace of
+                                the referring object.
+                              maxLength: 63
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        connectionSelector:
+                          description: connectionSelector selects NatsConnections
+                            in this namespace by label.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        streams:
+                          description: |-
+                            streams selects streams by their names on the server. The stream of a key-value bucket is `KV_<bucket>`, and that
+                            of an object store is `OBJ_<bucket>`. Defaults to all streams of the account.
+                          properties:
+                            exclude:
+                              description: exclude lists the names to leave out. It
+                                overrides include.
+                              items:
+                                maxLength: 255
+                                minLength: 1
+                                pattern: ^[^\[\\]+$
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            include:
+                              description: include lists the names to choose. Defaults
+                                to all.
+                              items:
+                                maxLength: 255
+                                minLength: 1
+                                pattern: ^[^\[\\]+$
+                                type: string
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
+                      type: object
+                      x-kubernetes-validations:
+                      - message: exactly one of connectionRef and connectionSelector
+                          must be set
+                        rule: has(self.connectionRef) != has(self.connectionSelector)
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+                x-kubernetes-validations:
+                - message: at least one source is required
+                  rule: has(self.nats) && size(self.nats) > 0 || has(self.garage)
+                    && size(self.garage) > 0
+              suspend:
+                description: suspend stops scheduled runs. It affects neither a running
+                  backup nor one that you create.
+                type: boolean
+              timeZone:
+                description: timeZone is the IANA name of the schedule's time zone,
+                  such as Europe/Berlin. Defaults to UTC.
+                maxLength: 64
+                minLength: 1
+                type: string
+              verification:
+                description: verification configures how each backup is read back.
+                properties:
+                  samplePercent:
+                    description: samplePercent is the share of each bucket's objects
+                      that is read back and compared by hash. Defaults to 100.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                type: object
+            required:
+            - destination
+            - sources
+            type: object
+            x-kubernetes-validations:
+            - message: timeZone requires schedule
+              rule: '!has(self.timeZone) || has(self.schedule)'
+          status:
+            default:
+              observedGeneration: 0
+            description: status is the most recently observed state.
+            properties:
+              conditions:
+                description: conditions describe the current state.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastScheduleTime:
+                description: lastScheduleTime is when the latest scheduled run was
+                  due.
+                format: date-time
+                type: string
+              lastVerified:
+                description: lastVerified is the newest verified run.
+                properties:
+                  bytes:
+                    description: bytes is the size of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  entries:
+                    description: entries is the number of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  items:
+                    description: items is the number of streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  name:
+                    description: name is the value for spec.run of a HoldfastRestore.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  startedAt:
+                    description: startedAt is when the backup began.
+                    format: date-time
+                    type: string
+                  verified:
+                    description: verified reports whether the run was read back and
+                      matched.
+                    type: boolean
+                required:
+                - name
+                type: object
+              nextScheduleTime:
+                description: nextScheduleTime is when the next run is due.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: observedGeneration is the generation that the status
+                  describes.
+                format: int64
+                minimum: 0
+                type: integer
+              path:
+                description: path is the schedule's folder below the destination's
+                  prefix. A restore in another cluster needs it.
+                maxLength: 256
+                minLength: 1
+                type: string
+              runs:
+                description: runs lists the newest 128 runs that the latest backup
+                  found at the destination, oldest first.
+                items:
+                  description: Run is one complete backup at the destination.
+                  properties:
+                    bytes:
+                      description: bytes is the size of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    items:
+                      description: items is the number of streams and buckets.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is the value for spec.run of a HoldfastRestore.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    startedAt:
+                      description: startedAt is when the backup began.
+                      format: date-time
+                      type: string
+                    verified:
+                      description: verified reports whether the run was read back
+                        and matched.
+                      type: boolean
+                  required:
+                  - name
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: atomic
+              sources:
+                description: sources lists up to 256 NatsConnections and GarageClusters
+                  that the schedule covers.
+                items:
+                  description: SourceReference names a NatsConnection or a GarageCluster.
+                  properties:
+                    kind:
+                      description: kind is the kind of the object.
+                      enum:
+                      - NatsConnection
+                      - GarageCluster
+                      type: string
+                    name:
+                      description: name is the name of the object.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                    namespace:
+                      description: namespace defaults to the namespace of the referring
+                        object.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: the name has at most 52 characters
+          rule: size(self.metadata.name) <= 52
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,904 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: holdfastrestores.backup.holdfast.dev
+spec:
+  group: backup.holdfast.dev
+  names:
+    categories:
+    - holdfast
+    kind: HoldfastRestore
+    listKind: HoldfastRestoreList
+    plural: holdfastrestores
+    shortNames:
+    - hrs
+    singular: holdfastrestore
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.run
+      name: Run
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          HoldfastRestore restores streams and buckets from one run. It overwrites nothing until you acknowledge the conflicts
+          that it reports.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state. Immutable.
+            properties:
+              destination:
+                description: destination is where the backups are stored, for a cluster
+                  that does not have the schedule.
+                properties:
+                  encryption:
+                    description: encryption encrypts the backups with rclone's crypt
+                      format. To change the password, also change the prefix.
+                    properties:
+                      secretName:
+                        description: secretName names a Secret in this namespace with
+                          the key password.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - secretName
+                    type: object
+                  persistentVolumeClaim:
+                    description: persistentVolumeClaim stores the backups on an existing
+                      PVC in this namespace.
+                    properties:
+                      claimName:
+                        description: claimName is the name of the PVC.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                  prefix:
+                    description: prefix is a folder within the bucket or the volume.
+                      Each schedule has its own folder below it.
+                    maxLength: 256
+                    minLength: 1
+                    pattern: ^[-_0-9A-Za-z][-_.0-9A-Za-z]*(/[-_0-9A-Za-z][-_.0-9A-Za-z]*)*$
+                    type: string
+                  s3:
+                    description: s3 stores the backups in an existing bucket.
+                    properties:
+                      bucket:
+                        description: bucket is the name of the bucket.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
+                        type: string
+                      caSecretName:
+                        description: |-
+                          caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                          public root certificates.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      credentialsSecretName:
+                        description: |-
+                          credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                          AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                      endpoint:
+                        description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
+                        maxLength: 1024
+                        minLength: 1
+                        pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
+                        type: string
+                      region:
+                        description: region is the region that requests are signed
+                          for. Defaults to us-east-1. Garage's own default is garage.
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      virtualHosted:
+                        description: virtualHosted puts the bucket's name in the host
+                          name instead of the path.
+                        type: boolean
+                    required:
+                    - bucket
+                    - credentialsSecretName
+                    - endpoint
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: exactly one of s3 and persistentVolumeClaim must be set
+                  rule: has(self.s3) != has(self.persistentVolumeClaim)
+              dryRun:
+                description: dryRun only lists the runs at the destination and the
+                  contents of the selected run in the status.
+                type: boolean
+              garage:
+                description: garage selects buckets, and the clusters to restore them
+                  into.
+                items:
+                  description: GarageTarget restores buckets of one source, with their
+                    settings.
+                  properties:
+                    buckets:
+                      description: buckets selects buckets by their names in the backup.
+                        Defaults to all.
+                      properties:
+                        exclude:
+                          description: exclude lists the names to leave out. It overrides
+                            include.
+                          items:
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[^\[\\]+$
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        include:
+                          description: include lists the names to choose. Defaults
+                            to all.
+                          items:
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[^\[\\]+$
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                    clusterRef:
+                      description: |-
+                        clusterRef names the GarageCluster to restore into. Another namespace needs the GarageReferenceGrant that a
+                        GarageKey needs, and can restore only into its own GarageBuckets.
+                      properties:
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: namespace defaults to the namespace of the
+                            referring object.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    rename:
+                      description: rename restores selected buckets under other names.
+                      items:
+                        description: Rename gives a restored stream or bucket another
+                          name.
+                        properties:
+                          from:
+                            description: from is the name in the backup.
+                            maxLength: 255
+                            minLength: 1
+                            type: string
+                          to:
+                            description: to is the name on the server.
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[^*>/\\\s]+$
+                            type: string
+                        required:
+                        - from
+                        - to
+                        type: object
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    source:
+                      description: source is the name of the GarageCluster that was
+                        backed up. Defaults to clusterRef.name.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - clusterRef
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+              job:
+                description: job configures the Jobs. Defaults to that of the schedule,
+                  if scheduleName is set.
+                properties:
+                  assignedUID:
+                    description: assignedUID omits the user and group 65532 from the
+                      Pods, for a platform that assigns them, such as OpenShift.
+                    type: boolean
+                  imagePullSecrets:
+                    description: imagePullSecrets name the Secrets in this namespace
+                      that can pull the agent's image.
+                    items:
+                      description: |-
+                        LocalObjectReference contains enough information to let you locate the
+                        referenced object inside the same namespace.
+                      properties:
+                        name:
+                          default: ""
+                          description: |-
+                            Name of the referent.
+                            This field is effectively required, but due to backwards compatibility is
+                            allowed to be empty. Instances of this type with an empty value here are
+                            almost certainly wrong.
+                            More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
+                          type: string
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: nodeSelector restricts the Kubernetes nodes that
+                      run the Pods.
+                    maxProperties: 64
+                    type: object
+                  podAnnotations:
+                    additionalProperties:
+                      type: string
+                    description: podAnnotations are added to the Pods.
+                    maxProperties: 64
+                    type: object
+                  podLabels:
+                    additionalProperties:
+                      type: string
+                    description: podLabels are added to the Pods, for example to match
+                      a NetworkPolicy.
+                    maxProperties: 64
+                    type: object
+                  resources:
+                    description: resources are those of the agent container. Defaults
+                      to requests of 100m CPU and 256Mi memory.
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims,
+                          that are used by this container.
+
+                          This field depends on the
+                          DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: |-
+                                Name must match the name of one entry in pod.spec.resourceClaims of
+                                the Pod where this field is used. It makes that resource available
+                                inside a container.
+                              type: string
+                            request:
+                              description: |-
+                                Request is the name chosen for a request in the referenced claim.
+                                If empty, everything from the claim is made available, otherwise
+                                only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          Limits describes the maximum amount of compute resources allowed.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          Requests describes the minimum amount of compute resources required.
+                          If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
+                          otherwise to an implementation-defined value. Requests cannot exceed Limits.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                    type: object
+                  timeoutMinutes:
+                    description: timeoutMinutes ends a Job that takes longer, and
+                      limits the lifetime of its credentials. Defaults to 360.
+                    format: int32
+                    maximum: 10080
+                    minimum: 1
+                    type: integer
+                  tolerations:
+                    description: tolerations are those of the Pods.
+                    items:
+                      description: |-
+                        The pod this Toleration is attached to tolerates any taint that matches
+                        the triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: |-
+                            Effect indicates the taint effect to match. Empty means match all taint effects.
+                            When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          type: string
+                        key:
+                          description: |-
+                            Key is the taint key that the toleration applies to. Empty means match all taint keys.
+                            If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          type: string
+                        operator:
+                          description: |-
+                            Operator represents a key's relationship to the value.
+                            Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal.
+                            Exists is equivalent to wildcard for value, so that a pod can
+                            tolerate all taints of a particular category.
+                            Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                          type: string
+                        tolerationSeconds:
+                          description: |-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default,
+                            it is not set, which means tolerate the taint forever (do not evict). Zero and
+                            negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: |-
+                            Value is the taint value the toleration matches to.
+                            If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  workers:
+                    description: workers is the number of streams and buckets that
+                      a Job processes in parallel. Defaults to 4.
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    type: integer
+                type: object
+              nats:
+                description: nats selects streams, and the accounts to restore them
+                  into.
+                items:
+                  description: NATSTarget restores streams of one source, with their
+                    consumers.
+                  properties:
+                    connectionRef:
+                      description: |-
+                        connectionRef names the NatsConnection to restore through. One in another namespace needs a NatsReferenceGrant
+                        from the kind HoldfastRestore.
+                      properties:
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: namespace defaults to the namespace of the
+                            referring object.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    rename:
+                      description: rename restores selected streams under other names.
+                      items:
+                        description: Rename gives a restored stream or bucket another
+                          name.
+                        properties:
+                          from:
+                            description: from is the name in the backup.
+                            maxLength: 255
+                            minLength: 1
+                            type: string
+                          to:
+                            description: to is the name on the server.
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[^*>/\\\s]+$
+                            type: string
+                        required:
+                        - from
+                        - to
+                        type: object
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    source:
+                      description: source is the name of the NatsConnection that was
+                        backed up. Defaults to connectionRef.name.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                    streams:
+                      description: streams selects streams by their names in the backup.
+                        Defaults to all.
+                      properties:
+                        exclude:
+                          description: exclude lists the names to leave out. It overrides
+                            include.
+                          items:
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[^\[\\]+$
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        include:
+                          description: include lists the names to choose. Defaults
+                            to all.
+                          items:
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[^\[\\]+$
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                  required:
+                  - connectionRef
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+              path:
+                description: |-
+                  path is the schedule's folder below the destination's prefix, as in its status.path: `<owner
+                  ID>/<namespace>/<schedule name>`.
+                maxLength: 256
+                minLength: 1
+                pattern: ^[a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*$
+                type: string
+              run:
+                description: |-
+                  run names the run. Defaults to the newest verified run, unless that has less than half the messages and objects
+                  of an earlier one.
+                maxLength: 64
+                minLength: 1
+                pattern: ^[0-9A-Za-z][-0-9A-Za-z]*$
+                type: string
+              scheduleName:
+                description: scheduleName names the HoldfastBackupSchedule in this
+                  namespace whose destination has the run.
+                maxLength: 253
+                minLength: 1
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
+            type: object
+            x-kubernetes-validations:
+            - message: 'spec is immutable: create another HoldfastRestore'
+              rule: self == oldSelf
+            - message: exactly one of scheduleName and destination must be set
+              rule: has(self.scheduleName) != has(self.destination)
+            - message: path and destination must be set together
+              rule: has(self.path) == has(self.destination)
+          status:
+            default:
+              observedGeneration: 0
+            description: status is the most recently observed state.
+            properties:
+              conditions:
+                description: conditions describe the current state.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              conflicts:
+                description: conflicts lists the streams and buckets on the servers
+                  whose data the restore would overwrite.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 4096
+                type: array
+                x-kubernetes-list-type: atomic
+              credentials:
+                description: credentials lists the credentials that the current Job
+                  has, and those that are not yet revoked.
+                items:
+                  description: Credential is the access of one Job to one source.
+                  properties:
+                    expiresAt:
+                      description: expiresAt is when a temporary credential expires
+                        at the latest.
+                      format: date-time
+                      type: string
+                    id:
+                      description: id is the ID of the Garage key, or the name of
+                        the NatsUser in the NatsConnection's namespace.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    job:
+                      description: job is the name of the Job.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source names the GarageCluster or NatsConnection.
+                      properties:
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: namespace defaults to the namespace of the
+                            referring object.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type:
+                      description: type is the kind of access.
+                      enum:
+                      - TemporaryKey
+                      - TemporaryUser
+                      - ConnectionLogin
+                      type: string
+                  required:
+                  - job
+                  - source
+                  - type
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              failure:
+                description: failure is why the operation failed.
+                properties:
+                  message:
+                    description: message is its message.
+                    maxLength: 2048
+                    minLength: 1
+                    type: string
+                  reason:
+                    description: reason is the reason of the Ready condition.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                required:
+                - message
+                - reason
+                type: object
+              finishedAt:
+                description: finishedAt is when it completed or failed.
+                format: date-time
+                type: string
+              items:
+                description: items lists up to 256 of them.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              job:
+                description: job describes the current Job.
+                properties:
+                  interruptions:
+                    description: interruptions counts the Jobs of this phase that
+                      ended without a result. The third fails the operation.
+                    format: int32
+                    minimum: 0
+                    type: integer
+                  name:
+                    description: name is the name of the current Job.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  serial:
+                    description: serial counts the Jobs that have ended.
+                    format: int32
+                    minimum: 0
+                    type: integer
+                  uid:
+                    description: uid is set once that Job exists.
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                type: object
+              observedGeneration:
+                description: observedGeneration is the generation that the status
+                  describes.
+                format: int64
+                minimum: 0
+                type: integer
+              overwriteToken:
+                description: |-
+                  overwriteToken acknowledges these conflicts as the value of the annotation backup.holdfast.dev/overwrite. It is
+                  valid for this object only, and not for a copy that is applied again.
+                maxLength: 32
+                minLength: 1
+                type: string
+              phase:
+                description: phase is the current step. A backup is Completed only
+                  if it was verified.
+                enum:
+                - Pending
+                - Inspecting
+                - Running
+                - Verifying
+                - Pruning
+                - Blocked
+                - Completed
+                - Failed
+                type: string
+              progress:
+                description: progress is the latest report of the running Job.
+                properties:
+                  bytes:
+                    description: bytes is the amount of data transferred so far.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  done:
+                    description: done is the number of finished streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  total:
+                    description: total is the number of all streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+              run:
+                description: run is the name of the run at the destination.
+                maxLength: 64
+                minLength: 1
+                type: string
+              runs:
+                description: runs lists the newest 128 runs at the destination, oldest
+                  first.
+                items:
+                  description: Run is one complete backup at the destination.
+                  properties:
+                    bytes:
+                      description: bytes is the size of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    items:
+                      description: items is the number of streams and buckets.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is the value for spec.run of a HoldfastRestore.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    startedAt:
+                      description: startedAt is when the backup began.
+                      format: date-time
+                      type: string
+                    verified:
+                      description: verified reports whether the run was read back
+                        and matched.
+                      type: boolean
+                  required:
+                  - name
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: atomic
+              startedAt:
+                description: startedAt is when the operation started.
+                format: date-time
+                type: string
+              total:
+                description: total sums up the streams and buckets.
+                properties:
+                  bytes:
+                    description: bytes is the size of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  entries:
+                    description: entries is the number of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  items:
+                    description: items is the number of streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
