@@ -22,6 +22,8 @@ type servers struct {
 	nats, garage []server
 	// natsTools selects the nats command, cert-manager and older NATS servers, which only the full tier needs.
 	natsTools bool
+	// rclone selects stock rclone, with which the full tier restores a backup.
+	rclone bool
 }
 
 // selectServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
@@ -29,6 +31,7 @@ type servers struct {
 func selectServers(full bool, system string) servers {
 	needs := func(users ...string) bool { return full && (system == "" || slices.Contains(users, system)) }
 	s := servers{nats: natsServers(toolbox.NATSServers), natsTools: needs("nats", "backup", sharedSystem)}
+	s.rclone = needs("backup")
 	for _, version := range toolbox.GarageServers {
 		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
 	}
@@ -100,6 +103,9 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 		env = append(env, "HOLDFAST_NATS_CLI="+program("natscli", "nats"),
 			"HOLDFAST_OLDER_NATS_SERVERS="+list(natsServers(toolbox.OlderNATSServers), "nats-server"),
 			"HOLDFAST_CERT_MANAGER="+program("cert-manager", "cert-manager"))
+	}
+	if s.rclone {
+		env = append(env, "HOLDFAST_RCLONE="+program("rclone", "rclone"))
 	}
 	if err != nil {
 		return nil, err

@@ -169,6 +169,7 @@ func developerTools() []Tool {
 		{Name: "mkdocs", Conda: conda("mkdocs-material=9.7.6", "mkdocs=1.6.1")},
 		// Debian's build lacks Kubernetes service discovery.
 		{Name: "prometheus", Conda: conda("prometheus=2.34.0")},
+		{Name: "rclone", Conda: conda("rclone=1.73.3")},
 	}
 }
 

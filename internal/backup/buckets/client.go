@@ -1,0 +1,162 @@
+// Package buckets backs up, verifies and restores the objects of S3 buckets.
+//
+// It uses the AWS SDK for the buckets themselves. rclone hides multipart ETags, skips keys that end in a slash and adds
+// metadata, so it could neither notice every change nor restore a bucket exactly.
+package buckets
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"net/http"
+	"net/url"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/rclone/rclone/fs/fshttp"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// A Client reads and writes the buckets of one cluster.
+type Client struct{ s3 *s3.Client }
+
+// NewClient returns a client. It makes no request.
+func NewClient(ctx context.Context, config task.S3) *Client {
+	return &Client{s3.New(s3.Options{
+		BaseEndpoint: &config.Endpoint, Region: config.Region, UsePathStyle: !config.VirtualHosted,
+		Credentials: credentials.NewStaticCredentialsProvider(config.AccessKeyID, config.SecretAccessKey, ""),
+		Retryer:     aws.NopRetryer{}, // whole transfers are retried
+		// This transport times out when a connection stalls, however long the transfer takes.
+		HTTPClient: fshttp.NewClientCustom(ctx, func(transport *http.Transport) {
+			transport.DisableCompression = true
+			if config.CA != nil {
+				transport.TLSClientConfig.RootCAs = x509.NewCertPool()
+				transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(config.CA)
+			}
+		}),
+		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
+		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
+	})}
+}
+
+// list yields the key, size, ETag and modification time of each object, in the order of the keys.
+func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[repository.Object, error] {
+	return func(yield func(repository.Object, error) bool) {
+		pages := s3.NewListObjectsV2Paginator(c.s3,
+			&s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
+		for previous := ""; pages.HasMorePages(); {
+			objects, err := nextPage(ctx, pages, previous)
+			if err != nil {
+				yield(repository.Object{}, failure.New(task.SourceFailed, "listing the bucket: %w", err))
+				return
+			}
+			for _, object := range objects {
+				if previous = object.Key; !yield(object, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator, previous string) ([]repository.Object, error) {
+	var page *s3.ListObjectsV2Output
+	err := failure.Retry(ctx, func() (err error) {
+		page, err = pages.NextPage(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	objects := make([]repository.Object, len(page.Contents))
+	for i, listed := range page.Contents {
+		key, err := url.QueryUnescape(aws.ToString(listed.Key))
+		if err != nil || key <= previous {
+			return nil, fmt.Errorf("the key %q is malformed or out of order", aws.ToString(listed.Key))
+		}
+		previous = key
+		objects[i] = repository.Object{
+			Key: key, Digest: repository.Digest{Size: aws.ToInt64(listed.Size)}, ETag: aws.ToString(listed.ETag),
+			Modified: aws.ToTime(listed.LastModified),
+		}
+	}
+	return objects, nil
+}
+
+// get opens an object, and returns its size, ETag and headers. The body is nil if the object does not exist.
+func (c *Client) get(ctx context.Context, bucket, key string) (repository.Object, io.ReadCloser, error) {
+	out, err := c.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	if _, deleted := errors.AsType[*types.NoSuchKey](err); deleted {
+		return repository.Object{}, nil, nil
+	}
+	if err != nil {
+		return repository.Object{}, nil, failure.Wrap(task.SourceFailed, err)
+	}
+	headers := map[string]string{
+		"cache-control": aws.ToString(out.CacheControl), "content-disposition": aws.ToString(out.ContentDisposition),
+		"content-encoding": aws.ToString(out.ContentEncoding), "content-language": aws.ToString(out.ContentLanguage),
+		"content-type": aws.ToString(out.ContentType), "expires": aws.ToString(out.ExpiresString),
+		"x-amz-website-redirect-location": aws.ToString(out.WebsiteRedirectLocation),
+	}
+	maps.DeleteFunc(headers, func(_, value string) bool { return value == "" })
+	return repository.Object{
+		Key: key, Digest: repository.Digest{Size: aws.ToInt64(out.ContentLength)}, ETag: aws.ToString(out.ETag),
+		Headers: headers, Metadata: out.Metadata,
+	}, out.Body, nil
+}
+
+// A cursor looks up ascending keys in a sorted sequence of objects.
+type cursor struct {
+	next    func() (repository.Object, error, bool)
+	stop    func()
+	current repository.Object
+}
+
+func newCursor(objects iter.Seq2[repository.Object, error]) *cursor {
+	next, stop := iter.Pull2(objects)
+	return &cursor{next: next, stop: stop}
+}
+
+func (c *cursor) find(key string) (object repository.Object, found bool, err error) {
+	for c.current.Key < key {
+		object, err, more := c.next()
+		if err != nil || !more {
+			return object, false, err
+		}
+		c.current = object
+	}
+	return c.current, c.current.Key == key, nil
+}
+
+// Slots limits the transfers of all buckets together, and with them the agent's memory.
+type Slots chan struct{}
+
+// NewSlots returns the slots of one agent.
+func NewSlots() Slots { return make(Slots, repository.Transfers) }
+
+// start runs a transfer in the group, as soon as a slot is free.
+func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, transfer func() error) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case s <- struct{}{}:
+	}
+	group.Go(func() error {
+		defer func() { <-s }()
+		if err := transfer(); err != nil {
+			return fmt.Errorf("object %q: %w", key, err)
+		}
+		return nil
+	})
+	return nil
+}

@@ -1,0 +1,212 @@
+package buckets
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// A Restore restores one bucket of a run. It never deletes an object.
+type Restore struct {
+	Client     *Client
+	Repository *repository.Repository
+	Slots      Slots
+	Run        string
+	Item       repository.Item
+	Target     task.Target
+	// Resume is task.Task.Resume.
+	Resume bool
+}
+
+// Conflict returns the target with its current size if the restore needs an acknowledgement that it lacks, or nil.
+func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
+	if r.Target.Overwrite {
+		return nil, nil
+	}
+	if r.Resume {
+		err := r.each(ctx, func(ctx context.Context, object repository.Object, existing *repository.Object) error {
+			_, err := r.needsUpload(ctx, object, existing)
+			return err
+		})
+		if failure.Reason(err) != task.WouldOverwrite {
+			return nil, err
+		}
+	}
+	current := task.Item{Kind: task.Bucket, Source: r.Item.Source, Name: r.Target.As}
+	for object, err := range r.Client.list(ctx, r.Target.As) {
+		if err != nil {
+			return nil, err
+		}
+		current.Entries++
+		current.Bytes += object.Size
+	}
+	if current.Entries == 0 {
+		return nil, nil
+	}
+	return &current, nil
+}
+
+// Apply uploads the objects that are missing or, with an acknowledgement, different.
+func (r Restore) Apply(ctx context.Context) error {
+	return r.each(ctx, func(ctx context.Context, object repository.Object, existing *repository.Object) error {
+		if needed, err := r.needsUpload(ctx, object, existing); err != nil || !needed {
+			return err
+		}
+		return r.upload(ctx, object)
+	})
+}
+
+// each visits the objects of the backup in parallel, with retries. existing is the target's object of that key, if any.
+func (r Restore) each(
+	ctx context.Context, visit func(ctx context.Context, object repository.Object, existing *repository.Object) error,
+) error {
+	index, err := r.Repository.Index(ctx, r.Run, r.Item)
+	if err != nil {
+		return err
+	}
+	defer index.Close()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		target := newCursor(r.Client.list(ctx, r.Target.As))
+		defer target.stop()
+		for object, indexErr := range index.Objects() {
+			listed, found, err := target.find(object.Key)
+			existing := &listed
+			if !found {
+				existing = nil
+			}
+			if err = cmp.Or(indexErr, err); err == nil {
+				err = r.Slots.start(ctx, group, object.Key, func() error {
+					return failure.Retry(ctx, func() error { return visit(ctx, object, existing) })
+				})
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return group.Wait()
+}
+
+// needsUpload reports whether the target lacks the object. It fails if the upload would overwrite without permission.
+func (r Restore) needsUpload(ctx context.Context, object repository.Object, existing *repository.Object) (bool, error) {
+	if existing == nil {
+		return true, nil
+	}
+	if existing.Size == object.Size {
+		if existing.ETag == object.ETag && !r.Target.Overwrite {
+			return false, nil
+		}
+		if same, err := r.isRestored(ctx, object); err != nil || same {
+			return false, err
+		}
+	}
+	if !r.Target.Overwrite {
+		return false, failure.New(task.WouldOverwrite, "it exists with other content")
+	}
+	return true, nil
+}
+
+// isRestored compares the target's object by content, because an ETag also depends on how the object was uploaded.
+func (r Restore) isRestored(ctx context.Context, object repository.Object) (bool, error) {
+	current, body, err := r.Client.get(ctx, r.Target.As, object.Key)
+	if body == nil {
+		return false, err
+	}
+	defer body.Close()
+	digester := repository.NewDigester(body)
+	if _, err := io.Copy(io.Discard, digester); err != nil {
+		return false, failure.Wrap(task.SourceFailed, err)
+	}
+	sameHeaders := maps.Equal(current.Headers, object.Headers) && maps.Equal(current.Metadata, object.Metadata)
+	return digester.Digest() == object.Digest && (sameHeaders || !r.Target.Overwrite), nil
+}
+
+const (
+	partSize = 8 << 20
+	maxParts = 10_000
+)
+
+// upload writes one object. The object becomes visible only after its hash has been checked.
+func (r Restore) upload(ctx context.Context, object repository.Object) error {
+	body, err := r.Repository.Open(ctx, r.Item.ObjectPath(object), object.Digest)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if object.Size > partSize {
+		return failure.Wrap(task.SourceFailed, r.uploadParts(ctx, object, body))
+	}
+	content := bytes.NewBuffer(make([]byte, 0, object.Size+bytes.MinRead))
+	if _, err := content.ReadFrom(body); err != nil {
+		return err
+	}
+	_, err = r.Client.s3.PutObject(ctx, &s3.PutObjectInput{
+		Bucket: &r.Target.As, Key: &object.Key, Body: bytes.NewReader(content.Bytes()), Metadata: object.Metadata,
+	}, withHeaders(object))
+	return failure.Wrap(task.SourceFailed, err)
+}
+
+func (r Restore) uploadParts(ctx context.Context, object repository.Object, body io.Reader) (err error) {
+	client, bucket, key := r.Client.s3, &r.Target.As, &object.Key
+	upload, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
+		Bucket: bucket, Key: key, Metadata: object.Metadata,
+	}, withHeaders(object))
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+			defer cancel()
+			_, _ = client.AbortMultipartUpload(ctx, // the first error is the one to report
+				&s3.AbortMultipartUploadInput{Bucket: bucket, Key: key, UploadId: upload.UploadId})
+		}
+	}()
+	var parts []types.CompletedPart
+	size := max(partSize, object.Size/maxParts+1)
+	content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	for number := int32(1); ; number++ {
+		content.Reset()
+		if _, err := io.CopyN(content, body, size); err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if content.Len() == 0 {
+			break
+		}
+		part, err := client.UploadPart(ctx, &s3.UploadPartInput{
+			Bucket: bucket, Key: key, UploadId: upload.UploadId, PartNumber: &number, Body: bytes.NewReader(content.Bytes()),
+		})
+		if err != nil {
+			return err
+		}
+		parts = append(parts, types.CompletedPart{ETag: part.ETag, PartNumber: new(number)})
+	}
+	_, err = client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
+		Bucket: bucket, Key: key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+	})
+	return err
+}
+
+// withHeaders sends the object's headers as they were received. The SDK's fields would parse some of them.
+func withHeaders(object repository.Object) func(*s3.Options) {
+	return func(options *s3.Options) {
+		for name, value := range object.Headers {
+			options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue(name, value))
+		}
+	}
+}

@@ -1,0 +1,78 @@
+// Package failure classifies the errors of the backup agent, and retries those that can be transient.
+package failure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"syscall"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+type classifiedError struct {
+	error
+	reason task.Reason
+}
+
+func (e classifiedError) Unwrap() error { return e.error }
+
+// New returns an error with a reason.
+func New(reason task.Reason, format string, args ...any) error {
+	return classifiedError{fmt.Errorf(format, args...), reason}
+}
+
+// Wrap gives err a reason, unless it is nil or already has one.
+func Wrap(reason task.Reason, err error) error {
+	if err == nil || Reason(err) != "" {
+		return err
+	}
+	return classifiedError{err, reason}
+}
+
+// Reason returns the reason of err, or "" if it has none.
+func Reason(err error) task.Reason {
+	classified, _ := errors.AsType[classifiedError](err)
+	return classified.reason
+}
+
+// Status returns the HTTP status of the response that caused err, or 0. JetStream errors use the same codes.
+func Status(err error) int {
+	var response interface{ HTTPStatusCode() int }
+	if errors.As(err, &response) {
+		return response.HTTPStatusCode()
+	}
+	return 0
+}
+
+// Retry calls attempt until it succeeds or fails permanently, at most five times within about 20 seconds.
+func Retry(ctx context.Context, attempt func() error) error {
+	err := attempt()
+	for _, delay := range []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second, 15 * time.Second} {
+		if err == nil || ctx.Err() != nil || isPermanent(err) {
+			break
+		}
+		slog.Warn("Retrying", "error", err, "delay", delay)
+		select {
+		case <-ctx.Done():
+		case <-time.After(delay):
+			err = attempt()
+		}
+	}
+	return err
+}
+
+func isPermanent(err error) bool {
+	switch Reason(err) {
+	case task.Corrupt, task.RunNotFound, task.WouldOverwrite:
+		return true
+	default:
+		status := Status(err)
+		return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) ||
+			errors.Is(err, syscall.EACCES) ||
+			status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests
+	}
+}

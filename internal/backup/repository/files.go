@@ -1,0 +1,294 @@
+package repository
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"net/http"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/rclone/rclone/backend/crypt"
+	"github.com/rclone/rclone/fs"
+	"github.com/rclone/rclone/fs/object"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// A Digest identifies the content of a file before encryption.
+type Digest struct {
+	Size   int64  `json:"size"`
+	SHA256 string `json:"sha256"`
+}
+
+// A Digester computes the Digest of what is read through it.
+type Digester struct {
+	from io.Reader
+	hash hash.Hash
+	size int64
+	// err is the reader's error, other than io.EOF. An HTTP client may still be reading after its request has failed.
+	err atomic.Pointer[error]
+}
+
+// NewDigester returns a Digester that reads from a reader.
+func NewDigester(from io.Reader) *Digester { return &Digester{from: from, hash: sha256.New()} }
+
+// Read implements io.Reader.
+func (d *Digester) Read(p []byte) (int, error) {
+	n, err := d.from.Read(p)
+	d.hash.Write(p[:n])
+	d.size += int64(n)
+	if err != nil && !errors.Is(err, io.EOF) {
+		d.err.Store(new(err))
+	}
+	return n, err
+}
+
+// Digest returns the digest of the bytes read so far.
+func (d *Digester) Digest() Digest {
+	return Digest{Size: d.size, SHA256: hex.EncodeToString(d.hash.Sum(nil))}
+}
+
+// Put writes size bytes to a file, in one attempt. An error of the reader is reported as task.SourceFailed.
+func (r *Repository) Put(ctx context.Context, name string, size int64, from io.Reader) (Digest, error) {
+	digester := NewDigester(from)
+	body, storedSize, err := io.Reader(digester), size, error(nil)
+	if r.cipher != nil {
+		storedSize = r.cipher.EncryptedSize(size)
+		body, err = r.cipher.EncryptData(body)
+	}
+	if err == nil {
+		_, err = r.files.Put(ctx, body, object.NewStaticObjectInfo(r.stored(name), time.Now(), storedSize, true, nil, nil))
+	}
+	switch sourceErr := digester.err.Load(); {
+	case sourceErr != nil:
+		return Digest{}, failure.Wrap(task.SourceFailed, *sourceErr)
+	case err != nil:
+		return Digest{}, destinationError("writing", name, err)
+	case digester.size != size:
+		return Digest{}, failure.Wrap(task.SourceFailed, io.ErrUnexpectedEOF)
+	}
+	r.transferred.Add(size)
+	return digester.Digest(), nil
+}
+
+func destinationError(action, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return failure.Wrap(task.DestinationFailed, fmt.Errorf("%s %s at the destination: %w", action, name, err))
+}
+
+// PutFile uploads a local file, with retries.
+func (r *Repository) PutFile(ctx context.Context, name string, file *os.File) (Digest, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return Digest{}, err
+	}
+	return r.putAll(ctx, name, file, info.Size())
+}
+
+// PutBytes writes a small file, with retries.
+func (r *Repository) PutBytes(ctx context.Context, name string, data []byte) (Digest, error) {
+	return r.putAll(ctx, name, bytes.NewReader(data), int64(len(data)))
+}
+
+func (r *Repository) putAll(ctx context.Context, name string, from io.ReaderAt, size int64) (digest Digest, err error) {
+	err = failure.Retry(ctx, func() error {
+		digest, err = r.Put(ctx, name, size, io.NewSectionReader(from, 0, size))
+		return err
+	})
+	return digest, err
+}
+
+// publish writes a file atomically, and only after everything written before is durable. S3 needs no help with that.
+func (r *Repository) publish(ctx context.Context, name string, data []byte) error {
+	if r.volume == "" {
+		_, err := r.PutBytes(ctx, name, data)
+		return err
+	}
+	if _, err := r.PutBytes(ctx, name+".partial", data); err != nil {
+		return err
+	}
+	err := r.sync()
+	if err == nil {
+		err = os.Rename(path.Join(r.files.Root(), r.stored(name+".partial")), path.Join(r.files.Root(), r.stored(name)))
+	}
+	return cmp.Or(destinationError("writing", name, err), r.sync())
+}
+
+// sync makes earlier writes and removals durable.
+func (r *Repository) sync() error {
+	if r.volume == "" {
+		return nil
+	}
+	return destinationError("flushing", "the volume", syncVolume(r.volume))
+}
+
+var errMissing = errors.New("the file is missing")
+
+// open opens a file in one attempt. A missing file is task.Corrupt and errMissing.
+func (r *Repository) open(ctx context.Context, name string) (io.ReadCloser, error) {
+	var body io.ReadCloser
+	file, err := r.files.NewObject(ctx, r.stored(name))
+	if err == nil {
+		body, err = file.Open(ctx)
+	}
+	if err == nil && r.cipher != nil {
+		body, err = r.cipher.DecryptData(body)
+	}
+	return body, readError(name, err)
+}
+
+func readError(name string, err error) error {
+	is := func(target error) bool { return errors.Is(err, target) }
+	if isNotFound(err) {
+		err = failure.Wrap(task.Corrupt, errMissing)
+	} else if slices.ContainsFunc([]error{
+		crypt.ErrorEncryptedBadBlock, crypt.ErrorEncryptedBadMagic, crypt.ErrorEncryptedFileBadHeader,
+		crypt.ErrorEncryptedFileTooShort,
+	}, is) {
+		// The key is right, or the file's name would not have been found.
+		err = failure.New(task.Corrupt, "the file is damaged and cannot be decrypted")
+	}
+	return destinationError("reading", name, err)
+}
+
+func isNotFound(err error) bool {
+	var coded interface{ ErrorCode() string }
+	if errors.As(err, &coded) && coded.ErrorCode() == "NoSuchBucket" {
+		return false
+	}
+	return errors.Is(err, fs.ErrorObjectNotFound) || errors.Is(err, os.ErrNotExist) ||
+		failure.Status(err) == http.StatusNotFound
+}
+
+// Open opens a file, in one attempt. If its content is not as expected, the reader fails with task.Corrupt instead of
+// returning io.EOF.
+func (r *Repository) Open(ctx context.Context, name string, expected Digest) (io.ReadCloser, error) {
+	body, err := r.open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return &checkedFile{Closer: body, digester: NewDigester(body), repository: r, name: name, expected: expected}, nil
+}
+
+type checkedFile struct {
+	io.Closer
+	digester   *Digester
+	repository *Repository
+	name       string
+	expected   Digest
+}
+
+func (f *checkedFile) Read(p []byte) (int, error) {
+	n, err := f.digester.Read(p)
+	f.repository.transferred.Add(int64(n))
+	switch size := f.digester.size; {
+	case size > f.expected.Size:
+		err = failure.New(task.Corrupt, "the file has more than its %d bytes", f.expected.Size)
+	case !errors.Is(err, io.EOF):
+	case size < f.expected.Size:
+		err = failure.New(task.Corrupt, "the file is truncated to %d of %d bytes", size, f.expected.Size)
+	case f.digester.Digest() != f.expected:
+		err = failure.New(task.Corrupt, "the file does not match its SHA-256 hash")
+	default:
+		return n, io.EOF
+	}
+	return n, readError(f.name, err)
+}
+
+// Fetch downloads a file into a TempFile and checks it, with retries. The result is positioned at its start.
+func (r *Repository) Fetch(ctx context.Context, name string, expected Digest) (*os.File, error) {
+	file, err := r.TempFile()
+	if err != nil {
+		return nil, err
+	}
+	err = failure.Retry(ctx, func() error {
+		body, err := r.Open(ctx, name, expected)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		_, err = io.Copy(io.NewOffsetWriter(file, 0), body)
+		return err
+	})
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// maxSmallFile bounds the memory for a manifest.
+const maxSmallFile = 64 << 20
+
+// read returns a small file, with retries.
+func (r *Repository) read(ctx context.Context, name string) (data []byte, err error) {
+	err = failure.Retry(ctx, func() error {
+		body, err := r.open(ctx, name)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		data, err = io.ReadAll(io.LimitReader(body, maxSmallFile))
+		return readError(name, err)
+	})
+	return data, err
+}
+
+// remove deletes a file if it exists, with retries.
+func (r *Repository) remove(ctx context.Context, name string) error {
+	return failure.Retry(ctx, func() error {
+		file, err := r.files.NewObject(ctx, r.stored(name))
+		if err == nil {
+			err = file.Remove(ctx)
+		}
+		if isNotFound(err) {
+			return nil
+		}
+		return destinationError("removing", name, err)
+	})
+}
+
+// list returns the sorted names of the files and folders in a folder, with retries.
+func (r *Repository) list(ctx context.Context, folder string) (names []string, err error) {
+	var stored []string
+	err = failure.Retry(ctx, func() error {
+		stored, err = r.listStored(ctx, r.stored(folder))
+		return destinationError("listing", folder, err)
+	})
+	for _, name := range stored {
+		if name, ours := r.plain(name); ours {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func (r *Repository) listStored(ctx context.Context, folder string) ([]string, error) {
+	entries, err := r.files.List(ctx, folder)
+	if errors.Is(err, fs.ErrorDirNotFound) {
+		if r.volume != "" {
+			return nil, nil
+		}
+		bucket, _, _ := strings.Cut(r.files.Root(), "/")
+		return nil, fmt.Errorf("the bucket %s does not exist", bucket) // S3 has no other reason for this error
+	}
+	names := make([]string, len(entries))
+	for i, entry := range entries {
+		names[i] = path.Base(entry.Remote())
+	}
+	return names, err
+}

@@ -1,0 +1,189 @@
+// Package repository stores backup runs in an S3 bucket or a directory, through rclone's backends and cipher.
+// docs/reference/backup-format.md describes the layout.
+//
+// A run exists once its manifest does. A backup writes the manifest last, and a prune removes it first. Files are
+// never rewritten after that, so no failure can harm an earlier run.
+//
+// S3 services have no common locks. Concurrent operations instead each write first and then look for the other, so
+// that at least one of them notices:
+//
+//   - A backup writes its manifest, then checks that its start marker and its base run still exist. A prune removes
+//     markers and manifests, then lists the runs again to find the files that are in use.
+//   - A restore writes a pin, then reads the manifest. A prune removes manifests, then reads the pins again.
+package repository
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/rclone/rclone/backend/crypt"
+	_ "github.com/rclone/rclone/backend/local" // registers the backend
+	_ "github.com/rclone/rclone/backend/s3"    // registers the backend
+	"github.com/rclone/rclone/fs"
+	"github.com/rclone/rclone/fs/config/configmap"
+	"github.com/rclone/rclone/fs/config/obscure"
+	"github.com/rclone/rclone/lib/encoder"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// Transfers is the number of objects that one agent transfers at a time. Each can buffer 10 MiB.
+const Transfers = 8
+
+// A Repository is the folder of one schedule. Its methods take paths as they are before encryption.
+type Repository struct {
+	files fs.Fs
+	// cipher is nil without encryption.
+	cipher *crypt.Cipher
+	// volume is the mount point of a PVC, or "" for S3.
+	volume      string
+	scratch     string
+	transferred atomic.Int64
+}
+
+// Open connects to a destination and checks the encryption key against what it contains. It writes nothing there.
+func Open(ctx context.Context, destination task.Destination, scratch string) (*Repository, error) {
+	r := &Repository{volume: destination.Directory, scratch: scratch}
+	var err error
+	if destination.S3 != nil {
+		r.files, err = openS3(ctx, destination, scratch)
+	} else if _, err = os.Stat(r.volume); err == nil {
+		r.files, err = openBackend(ctx, "local", filepath.Join(r.volume, destination.Path),
+			configmap.Simple{"no_preallocate": "true", "no_check_updated": "true"})
+	}
+	if err == nil && destination.Password != "" {
+		r.cipher, err = newCipher(destination.Password)
+	}
+	if err == nil {
+		err = r.checkKey(ctx)
+	}
+	if err != nil {
+		return nil, failure.Wrap(task.DestinationFailed, fmt.Errorf("opening the destination: %w", err))
+	}
+	return r, nil
+}
+
+func openS3(ctx context.Context, destination task.Destination, scratch string) (fs.Fs, error) {
+	ctx, config := fs.AddConfig(ctx)
+	config.LowLevelRetries, config.Transfers = 2, Transfers
+	s3 := destination.S3
+	if s3.CA != nil {
+		if !x509.NewCertPool().AppendCertsFromPEM(s3.CA) { // rclone would exit
+			return nil, errors.New("its CA bundle has no certificate in PEM format")
+		}
+		config.CaCert = []string{filepath.Join(scratch, "destination-ca.pem")}
+		if err := os.WriteFile(config.CaCert[0], s3.CA, 0o600); err != nil {
+			return nil, err
+		}
+	}
+	return openBackend(ctx, "s3", path.Join(destination.Bucket, destination.Path), configmap.Simple{
+		"provider": "Other", "endpoint": s3.Endpoint, "region": s3.Region,
+		"access_key_id": s3.AccessKeyID, "secret_access_key": s3.SecretAccessKey,
+		"force_path_style": strconv.FormatBool(!s3.VirtualHosted), "upload_concurrency": "2",
+		// One request per object is enough, because verification reads the data back.
+		"no_check_bucket": "true", "no_head": "true", "no_head_object": "true",
+	})
+}
+
+func openBackend(ctx context.Context, name, root string, settings configmap.Simple) (fs.Fs, error) {
+	backend := fs.MustFind(name)
+	return backend.NewFs(ctx, name, root, fs.ConfigMap(backend.Prefix, backend.Options, "", settings))
+}
+
+// newCipher uses the defaults of the crypt backend, so that stock rclone needs only the password.
+func newCipher(password string) (*crypt.Cipher, error) {
+	obscured, err := obscure.Obscure(password)
+	if err != nil {
+		return nil, err
+	}
+	backend := fs.MustFind("crypt")
+	return crypt.NewCipher(fs.ConfigMap(backend.Prefix, backend.Options, "", configmap.Simple{"password": obscured}))
+}
+
+// encryptedRuns matches the name that runsFolder has under any key.
+var encryptedRuns = regexp.MustCompile(`^[0-9a-v]{26}$`)
+
+// checkKey fails if the folder has runs, but none under this key. They would otherwise look like an empty repository.
+func (r *Repository) checkKey(ctx context.Context) error {
+	names, err := r.listStored(ctx, "")
+	switch {
+	case err != nil || slices.Contains(names, r.stored(runsFolder)):
+		return err
+	case slices.Contains(names, runsFolder):
+		return failure.New(task.WrongKey, "its backups are not encrypted. Remove the key, or use another path")
+	case !slices.ContainsFunc(names, encryptedRuns.MatchString):
+		return nil
+	case r.cipher == nil:
+		return failure.New(task.WrongKey, "its backups are encrypted. Set their key, or use another path")
+	}
+	return failure.New(task.WrongKey, "its backups are encrypted with another key. Set that key, or use another path")
+}
+
+// stored returns the path of a file or folder at the destination.
+func (r *Repository) stored(name string) string {
+	if r.cipher == nil {
+		return name
+	}
+	return r.cipher.EncryptFileName(name)
+}
+
+// plain is the inverse of stored. It returns false for a name that was not written with this key.
+func (r *Repository) plain(stored string) (string, bool) {
+	if r.cipher == nil {
+		return stored, true
+	}
+	name, err := r.cipher.DecryptFileName(stored)
+	return name, err == nil
+}
+
+const (
+	// maxSegment is the longest file name whose encrypted form fits in 255 bytes.
+	maxSegment = 143
+	// maxPath is the longest S3 key.
+	maxPath = 1024
+)
+
+// CanStore reports whether S3, a file system and rclone all accept the path unchanged.
+func (r *Repository) CanStore(name string) bool {
+	for segment := range strings.SplitSeq(name, "/") {
+		if !isPortable(segment) {
+			return false
+		}
+	}
+	// An upper bound on the encrypted length saves encrypting most paths twice.
+	room := maxPath - len(r.files.Root()) - 1
+	return 2*len(name)+28*(1+strings.Count(name, "/")) <= room || len(r.stored(name)) <= room
+}
+
+func isPortable(segment string) bool {
+	return segment != "" && len(segment) <= maxSegment && utf8.ValidString(segment) &&
+		!strings.ContainsFunc(segment, unicode.IsControl) && encoder.Standard.Encode(segment) == segment
+}
+
+// Transferred returns the number of bytes written to the destination or read from it.
+func (r *Repository) Transferred() int64 { return r.transferred.Load() }
+
+// ScratchDir returns the directory for temporary data.
+func (r *Repository) ScratchDir() string { return r.scratch }
+
+// TempFile returns a file in the scratch directory that disappears when it is closed.
+func (r *Repository) TempFile() (*os.File, error) {
+	file, err := os.CreateTemp(r.scratch, "")
+	if err != nil {
+		return nil, err
+	}
+	return file, os.Remove(file.Name())
+}

@@ -1,0 +1,18 @@
+package repository
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// syncVolume waits until everything written to the file system of dir is on disk. One call costs far less than an
+// fsync for each object.
+func syncVolume(dir string) error {
+	file, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return unix.Syncfs(int(file.Fd()))
+}

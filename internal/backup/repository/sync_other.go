@@ -1,0 +1,7 @@
+//go:build !linux
+
+package repository
+
+import "errors"
+
+func syncVolume(string) error { return errors.ErrUnsupported }

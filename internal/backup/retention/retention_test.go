@@ -1,0 +1,109 @@
+package retention
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+const day = 24 * time.Hour
+
+var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// daily returns one run per word, named a, b, c and so on. The last started now. A word has the sizes of the items,
+// separated by commas, with "-" for an absent one. The suffix "?" marks an unverified run, and "!" a pinned one.
+func daily(words string) (runs []Run) {
+	all := strings.Fields(words)
+	for i, word := range all {
+		run := Run{
+			Name: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day),
+			Verified: !strings.Contains(word, "?"), Pinned: strings.Contains(word, "!"), Entries: map[string]int64{},
+		}
+		for item, size := range strings.Split(strings.TrimRight(word, "?!"), ",") {
+			if entries, err := strconv.ParseInt(size, 10, 64); err == nil {
+				run.Entries[fmt.Sprint(item)] = entries
+			}
+		}
+		runs = append(runs, run)
+	}
+	return runs
+}
+
+func TestExpired(t *testing.T) {
+	last := func(count int) task.Retention { return task.Retention{KeepLast: count} }
+	for name, c := range map[string]struct {
+		runs    string
+		policy  task.Retention
+		expired string
+	}{
+		"no runs":                            {"", last(1), ""},
+		"no policy":                          {"5 5 5", task.Retention{}, ""},
+		"by count":                           {"5 5 5 5", last(2), "ab"},
+		"by a count of one":                  {"5 5 5", last(1), "ab"},
+		"fewer runs than the count":          {"5 5", last(3), ""},
+		"by age, inclusive":                  {"5 5 5 5", task.Retention{KeepFor: 2 * day}, "a"},
+		"age keeps unverified runs":          {"5? 5? 5", task.Retention{KeepFor: day}, "a"},
+		"count keeps more than age":          {"5 5 5 5", task.Retention{KeepLast: 3, KeepFor: day}, "a"},
+		"age keeps more than count":          {"5 5 5 5", task.Retention{KeepLast: 1, KeepFor: 2 * day}, "a"},
+		"last verified run, however old":     {"5 5 5? 5? 5?", task.Retention{KeepFor: time.Hour}, "a"},
+		"unverified runs do not count":       {"5 5 5? 5? 5", last(2), "acd"},
+		"nothing is verified":                {"5? 5? 5?", last(1), ""},
+		"pinned":                             {"5! 5?! 5 5", last(1), "c"},
+		"always empty":                       {"0 0 0", last(1), "ab"},
+		"emptied":                            {"5 5 5 0 0 0", last(2), "ad"},
+		"emptied, by age":                    {"5 5 0 0 0", task.Retention{KeepFor: day}, "ac"},
+		"emptied of one entry":               {"1 0 0", last(1), "b"},
+		"vanished":                           {"5 5 - - -", last(1), "acd"},
+		"one of two items emptied":           {"5,9 5,9 0,9 0,9", last(1), "ac"},
+		"items emptied at different times":   {"5,9 0,9 0,0 0,0", last(1), "c"},
+		"written to after a loss":            {"900 900 900 0 3 7", last(2), "ad"},
+		"shrunk by exactly the factor":       {"100 10 10", last(1), "ab"},
+		"shrunk by more than the factor":     {"101 10 10", last(1), "b"},
+		"emptied in two steps":               {"900 900 900 9 9 9 0 0", last(2), "ad"},
+		"grown back":                         {"900 0 0 90 90", last(1), "abcd"},
+		"restored, and then smaller":         {"900 0 900 500", last(1), "abc"},
+		"shrunk slowly":                      {"900 300 100 30", last(1), "abc"},
+		"an unverified run is no good run":   {"5 5? 0 0", last(1), "bc"},
+		"an unverified run is no recovery":   {"5 0 0 5?", last(1), "b"},
+		"an older loss does not add runs":    {"5 0 5 0 0", last(1), "abd"},
+		"a small run between two large ones": {"900 900 20 900 5 5", last(2), "ac"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runs := daily(c.runs)
+			for range 2 { // in either order
+				if diff := cmp.Diff(c.expired, strings.Join(Expired(runs, c.policy, now), "")); diff != "" {
+					t.Errorf("expired runs (-want +got):\n%s", diff)
+				}
+				slices.Reverse(runs)
+			}
+		})
+	}
+}
+
+// Each prune sees only what the previous one left.
+func TestGoodRunsOutlastAnyNumberOfPrunes(t *testing.T) {
+	var kept []Run
+	for _, run := range daily("900 900 900 0 0 1 2 3 0 0 0 4 5 6") {
+		kept = append(kept, run)
+		expired := Expired(kept, task.Retention{KeepLast: 2}, run.Started)
+		kept = slices.DeleteFunc(kept, func(run Run) bool { return slices.Contains(expired, run.Name) })
+	}
+	if kept[0].Entries["0"] != 900 || len(kept) > 4 {
+		t.Errorf("kept %v, want a run from before the loss, and at most four", kept)
+	}
+}
+
+func TestCountAloneIgnoresAge(t *testing.T) {
+	runs := daily("5 5")
+	runs[0].Started = now
+	if expired := Expired(runs, task.Retention{KeepLast: 1}, now); !slices.Equal(expired, []string{"a"}) {
+		t.Errorf("expired %v, want a", expired)
+	}
+}

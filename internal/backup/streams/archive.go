@@ -1,0 +1,275 @@
+package streams
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/nats-io/jsm.go"
+	"github.com/nats-io/jsm.go/backup"
+	"github.com/nats-io/nats.go"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// An archive is the snapshot of a stream in a local file.
+type archive struct {
+	description
+	file *os.File
+	// legacy is true for the format of servers before 2.15, a tar file of the stream's directory.
+	legacy bool
+	// messages is the number of messages in a snapshot that was just taken, unless it is legacy.
+	messages uint64
+}
+
+func (a *archive) close() { a.file.Close() }
+
+func (a *archive) open() io.Reader { return io.NewSectionReader(a.file, 0, 1<<62) }
+
+func (a *archive) fileName() string {
+	if a.legacy {
+		return jsm.SnapshotLegacyDataFile
+	}
+	return jsm.SnapshotDataFile
+}
+
+func isLegacy(item repository.Item) bool {
+	_, legacy := item.Files[jsm.SnapshotLegacyDataFile]
+	return legacy
+}
+
+// fetch downloads a stream of a run, and checks the hashes of its files.
+func fetch(ctx context.Context, repo *repository.Repository, run string, item repository.Item) (*archive, error) {
+	meta, err := repo.Fetch(ctx, item.Path(run, jsm.SnapshotMetaFile), item.Files[jsm.SnapshotMetaFile])
+	if err != nil {
+		return nil, err
+	}
+	defer meta.Close()
+	a := &archive{legacy: isLegacy(item)}
+	if err := json.NewDecoder(meta).Decode(&a.description); err != nil {
+		return nil, err
+	}
+	a.file, err = repo.Fetch(ctx, item.Path(run, a.fileName()), item.Files[a.fileName()])
+	return a, err
+}
+
+// walk visits the entries of an archive up to its end marker.
+func walk(from io.Reader, visit func(backup.Item) error) error {
+	for decoder := backup.NewDecoder(from); ; {
+		entry, err := decoder.Next()
+		if _, isEnd := entry.(backup.End); err != nil || isEnd {
+			return err
+		}
+		if err := visit(entry); err != nil {
+			return err
+		}
+	}
+}
+
+// snapshot takes a snapshot of a stream and its consumers.
+func (c *Client) snapshot(ctx context.Context, repo *repository.Repository, stream string) (*archive, error) {
+	file, err := repo.TempFile()
+	if err != nil {
+		return nil, err
+	}
+	a := &archive{file: file}
+	a.description, err = c.receive(ctx, stream, func(chunks io.Reader) error {
+		spool := bufio.NewWriterSize(file, 1<<20)
+		chunks = io.TeeReader(chunks, spool)
+		err := walk(chunks, func(entry backup.Item) error {
+			if _, is := entry.(*backup.Message); is {
+				a.messages++
+			}
+			return nil
+		})
+		if a.legacy = errors.Is(err, backup.ErrNotV2Backup); err == nil || a.legacy {
+			_, err = io.Copy(io.Discard, chunks)
+		}
+		return cmp.Or(spool.Flush(), failure.Wrap(task.SourceFailed, err))
+	})
+	if err != nil {
+		a.close()
+		return nil, err
+	}
+	return a, nil
+}
+
+// receive requests a snapshot, and passes its data to read.
+func (c *Client) receive(ctx context.Context, stream string, read func(io.Reader) error) (d description, err error) {
+	subscription, err := c.conn.SubscribeSync(c.conn.NewInbox())
+	if err != nil {
+		return d, failure.Wrap(task.SourceFailed, err)
+	}
+	defer func() { _ = subscription.Unsubscribe() }() // fails only on a closed connection
+	if err := c.call(ctx, "STREAM.SNAPSHOT."+stream, object{"deliver_subject": subscription.Subject}, &d); err != nil {
+		return d, err
+	}
+	return d, read(&chunkReader{next: func() (*nats.Msg, error) {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		return subscription.NextMsgWithContext(ctx)
+	}})
+}
+
+// A chunkReader reads a snapshot. It acknowledges a chunk only when it takes it, so the server's window bounds memory.
+type chunkReader struct {
+	next func() (*nats.Msg, error)
+	rest []byte
+	err  error
+}
+
+func (r *chunkReader) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 && r.err == nil {
+		r.rest, r.err = r.take()
+	}
+	if len(r.rest) == 0 {
+		return 0, r.err
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+func (r *chunkReader) take() ([]byte, error) {
+	chunk, err := r.next()
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("waiting for snapshot data: %w", err)
+	case len(chunk.Data) > 0 && chunk.Reply != "":
+		return chunk.Data, chunk.Respond(nil)
+	case len(chunk.Data) > 0:
+		return chunk.Data, nil
+	}
+	if status := chunk.Header.Get("Status"); status != "" && status != "204" {
+		return nil, fmt.Errorf("the server ended the snapshot: %s %s", status, chunk.Header.Get("Description"))
+	}
+	return nil, io.EOF
+}
+
+// send restores a stream from an archive, with the given configuration and changes.
+func (c *Client) send(ctx context.Context, a *archive, config object, changes edits) error {
+	var started struct {
+		Subject string `json:"deliver_subject"`
+	}
+	request := description{Config: config, State: a.State}
+	if err := c.call(ctx, "STREAM.RESTORE."+config.text("name"), request, &started); err != nil {
+		return err
+	}
+	data, pipe := io.Pipe()
+	defer data.Close()
+	go func() { pipe.CloseWithError(a.rewrite(pipe, changes)) }()
+	chunk := make([]byte, min(256<<10, max(c.conn.MaxPayload()/2, 512)))
+	for {
+		n, err := io.ReadFull(data, chunk)
+		if n == 0 && errors.Is(err, io.EOF) {
+			// An older server unpacks the stream only now.
+			return c.request(ctx, started.Subject, nil, nil, requestTimeout+time.Duration(a.State.Bytes>>20)*time.Second)
+		}
+		if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+			return err
+		}
+		if err := c.request(ctx, started.Subject, chunk[:n], nil, requestTimeout); err != nil {
+			return err
+		}
+	}
+}
+
+// edits are changes to an archive. Each may be nil. A legacy archive supports only consumer.
+type edits struct {
+	state    func(*backup.State)
+	consumer func(config object)
+	message  func(*backup.Message) error
+	// extra adds messages at the end.
+	extra func(write func(*backup.Message) error) error
+}
+
+// rewrite writes the archive with changes.
+func (a *archive) rewrite(to io.Writer, changes edits) error {
+	if a.legacy {
+		return a.rewriteLegacy(to, changes.consumer)
+	}
+	encoder := backup.NewEncoder(to)
+	err := walk(a.open(), func(entry backup.Item) error { return changes.write(encoder, entry) })
+	if err == nil && changes.extra != nil {
+		err = changes.extra(encoder.WriteMessage)
+	}
+	if err == nil {
+		err = encoder.WriteEnd()
+	}
+	return cmp.Or(err, encoder.Close())
+}
+
+func (e edits) write(encoder *backup.Encoder, entry backup.Item) (err error) {
+	switch entry := entry.(type) {
+	case *backup.State:
+		if e.state != nil {
+			e.state(entry)
+		}
+		return encoder.WriteState(entry.Ts, entry.State)
+	case *backup.Consumer:
+		if e.consumer != nil {
+			entry.Data, err = editJSON(entry.Data, func(consumer object) { e.consumer(consumer.child("config")) })
+		}
+		return cmp.Or(err, encoder.WriteConsumer(entry.Name, entry.Ts, entry.Data))
+	case *backup.Message:
+		if e.message != nil {
+			err = e.message(entry)
+		}
+		return cmp.Or(err, encoder.WriteMessage(entry))
+	}
+	return nil
+}
+
+func editJSON(data []byte, edit func(object)) ([]byte, error) {
+	var decoded object
+	if err := json.Unmarshal(data, &decoded); err != nil {
+		return nil, err
+	}
+	edit(decoded)
+	return json.Marshal(decoded)
+}
+
+// rewriteLegacy leaves the checksums of edited consumers stale, which is good enough only for a throwaway server.
+func (a *archive) rewriteLegacy(to io.Writer, edit func(object)) error {
+	if edit == nil {
+		_, err := io.Copy(to, a.open())
+		return err
+	}
+	compressor := s2.NewWriter(to)
+	defer compressor.Close()
+	reader, writer := tar.NewReader(s2.NewReader(a.open())), tar.NewWriter(compressor)
+	for {
+		header, err := reader.Next()
+		if errors.Is(err, io.EOF) {
+			return cmp.Or(writer.Close(), compressor.Close())
+		}
+		content := io.Reader(reader)
+		if err == nil && strings.HasPrefix(header.Name, "obs/") && path.Base(header.Name) == "meta.inf" {
+			data, readErr := io.ReadAll(reader)
+			data, err = editJSON(data, edit)
+			content, header.Size, err = bytes.NewReader(data), int64(len(data)), cmp.Or(readErr, err)
+		}
+		if err == nil {
+			err = writer.WriteHeader(header)
+		}
+		if err == nil {
+			_, err = io.CopyN(writer, content, header.Size)
+		}
+		if err != nil {
+			return fmt.Errorf("reading the archive: %v", err) //nolint:errorlint // io.EOF would end the transfer normally
+		}
+	}
+}

@@ -1,0 +1,292 @@
+package streams
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/jsm.go"
+	"github.com/nats-io/jsm.go/api"
+	"github.com/nats-io/jsm.go/backup"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// Backup writes a stream to a run, and returns the item with its totals. It returns nil if the stream was deleted.
+func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repository.Item) (*repository.Item, error) {
+	var a *archive
+	err := failure.Retry(ctx, func() error {
+		// A cluster does not answer a snapshot request for a stream that does not exist.
+		current, err := c.describe(ctx, item.Name)
+		if err == nil && current != nil {
+			a, err = c.completeSnapshot(ctx, draft.Repository, item.Name)
+		}
+		return err
+	})
+	if hasCode(err, codeStreamNotFound) {
+		return nil, nil
+	}
+	if a == nil {
+		return nil, err
+	}
+	defer a.close()
+	item.Entries, item.Bytes, item.Files = int64(a.State.Msgs), int64(a.State.Bytes), map[string]repository.Digest{}
+	meta, err := json.MarshalIndent(a.description, "", "  ")
+	if err == nil {
+		item.Files[jsm.SnapshotMetaFile], err = draft.PutBytes(ctx, item.Path(draft.Run, jsm.SnapshotMetaFile), meta)
+	}
+	if err == nil {
+		item.Files[a.fileName()], err = draft.PutFile(ctx, item.Path(draft.Run, a.fileName()), a.file)
+	}
+	return &item, err
+}
+
+// completeSnapshot returns a snapshot that has every key.
+//
+// The server fixes the last sequence and then reads the live stream. If a key is overwritten before the server reaches
+// it, the old message is gone and the new one is out of range. The snapshot is then completed with the current values.
+func (c *Client) completeSnapshot(ctx context.Context, repo *repository.Repository, stream string) (*archive, error) {
+	a, err := c.snapshot(ctx, repo, stream)
+	if err != nil {
+		return nil, err
+	}
+	var completed *archive
+	switch {
+	case a.legacy && replacesMessages(a.Config):
+		completed, err = c.completeLegacy(ctx, repo, a)
+	case a.legacy:
+	case a.messages < a.State.Msgs && replacesMessages(a.Config):
+		completed, err = c.complete(ctx, repo, a)
+		fallthrough
+	default:
+		a.State.Msgs = a.messages
+	}
+	if err == nil && completed == nil {
+		return a, nil
+	}
+	a.close()
+	return completed, err
+}
+
+// replacesMessages reports whether a new message can remove an older one on the same subject.
+func replacesMessages(config object) bool {
+	return config.number("max_msgs_per_subject") > 0 || config["allow_rollup_hdrs"] == true
+}
+
+// completeLegacy returns nil if the archive is complete. A completed archive is in the current format.
+func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository, a *archive) (*archive, error) {
+	current, err := c.describe(ctx, a.Config.text("name"))
+	if err != nil || current == nil || current.State.LastSeq == a.State.LastSeq {
+		return nil, err
+	}
+	converted, err := convert(ctx, repo, a)
+	if err != nil {
+		return nil, err
+	}
+	defer converted.close()
+	return c.complete(ctx, repo, converted)
+}
+
+// complete returns the archive with newer messages added, or nil if it lacks none.
+func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *archive) (*archive, error) {
+	spool, err := repo.TempFile()
+	if err != nil {
+		return nil, err
+	}
+	defer spool.Close()
+	t := &tail{client: c, stream: a.Config.text("name"), after: a.State.LastSeq, spool: spool, found: map[uint64]spooled{}}
+	if err := t.collect(ctx, a); err != nil || len(t.found) == 0 {
+		return nil, err
+	}
+	slog.Info("Adding messages that replaced others during the snapshot", "stream", t.stream, "messages", len(t.found))
+	sequences := slices.Sorted(maps.Keys(t.found))
+	completed := &archive{description: a.description}
+	state := &completed.State
+	state.Msgs, state.Bytes = a.messages+uint64(len(sequences)), state.Bytes+uint64(t.size)
+	state.FirstSeq, state.LastSeq = max(state.FirstSeq, 1), sequences[len(sequences)-1]
+	state.LastTime = t.found[state.LastSeq].time
+	if completed.file, err = repo.TempFile(); err != nil {
+		return nil, err
+	}
+	out := bufio.NewWriter(completed.file)
+	err = a.rewrite(out, edits{
+		state: func(entry *backup.State) {
+			state.Consumers = entry.State.Consumers
+			entry.State = *state
+		},
+		extra: func(write func(*backup.Message) error) (err error) {
+			for _, sequence := range sequences {
+				err = cmp.Or(err, write(t.message(sequence)))
+			}
+			return err
+		},
+	})
+	if err = cmp.Or(err, out.Flush()); err != nil {
+		completed.close()
+		return nil, err
+	}
+	return completed, nil
+}
+
+// A tail collects messages that follow a snapshot, in a local file.
+type tail struct {
+	client *Client
+	stream string
+	// after is the snapshot's last sequence.
+	after uint64
+
+	mutex sync.Mutex
+	spool *os.File
+	size  int64
+	found map[uint64]spooled
+}
+
+type spooled struct {
+	subject                 string
+	time                    time.Time
+	offset, header, payload int64
+}
+
+func (t *tail) add(message *api.StoredMsg) error {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	t.found[message.Sequence] = spooled{
+		message.Subject, message.Time, t.size, int64(len(message.Header)), int64(len(message.Data)),
+	}
+	n, err := t.spool.Write(slices.Concat(message.Header, message.Data))
+	t.size += int64(n)
+	return err
+}
+
+func (t *tail) message(sequence uint64) *backup.Message {
+	m := t.found[sequence]
+	return &backup.Message{
+		Subject: m.subject, Seq: sequence, Ts: m.time.UnixNano(), HdrSize: m.header, PayloadSize: m.payload,
+		Body: io.NewSectionReader(t.spool, m.offset, m.header+m.payload),
+	}
+}
+
+// collect fetches the last message of each subject whose last message the archive may lack. Asking by subject ends in
+// bounded time, which following the stream would not if clients write faster than the agent reads.
+func (t *tail) collect(ctx context.Context, a *archive) error {
+	isCurrent, err := currentSubjects(a)
+	if err != nil {
+		return err
+	}
+	bucket, isObjectStore := strings.CutPrefix(t.stream, "OBJ_")
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(16)
+	err = eachSorted(ctx, func(offset int) ([]string, int, error) {
+		var page struct {
+			Total int             `json:"total"`
+			State api.StreamState `json:"state"`
+		}
+		err := t.client.call(ctx, "STREAM.INFO."+t.stream, object{"subjects_filter": ">", "offset": offset}, &page)
+		return slices.Collect(maps.Keys(page.State.Subjects)), page.Total, err
+	}, func(subject string) error {
+		switch {
+		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".M."):
+			group.Go(func() error { return t.addObject(ctx, bucket, subject) })
+		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".C."), isCurrent(subject):
+		default:
+			group.Go(func() error { return t.addLast(ctx, subject) })
+		}
+		return ctx.Err()
+	})
+	return cmp.Or(group.Wait(), err)
+}
+
+// currentSubjects returns a test for subjects whose last message in the archive was their current one at some time
+// during the snapshot. That is certain only if the stream keeps one message per subject.
+func currentSubjects(a *archive) (func(subject string) bool, error) {
+	var hashes []uint64
+	var err error
+	seed := maphash.MakeSeed()
+	if a.Config.number("max_msgs_per_subject") == 1 {
+		err = walk(a.open(), func(entry backup.Item) error {
+			if message, is := entry.(*backup.Message); is {
+				hashes = append(hashes, maphash.String(seed, message.Subject))
+			}
+			return nil
+		})
+	}
+	slices.Sort(hashes)
+	return func(subject string) bool {
+		_, found := slices.BinarySearch(hashes, maphash.String(seed, subject))
+		return found
+	}, err
+}
+
+// get returns nil if there is no such message, or if it is within the snapshot's range.
+func (t *tail) get(ctx context.Context, request object) (*api.StoredMsg, error) {
+	var response struct {
+		Message *api.StoredMsg `json:"message"`
+	}
+	err := failure.Retry(ctx, func() error { return t.client.call(ctx, "STREAM.MSG.GET."+t.stream, request, &response) })
+	if hasCode(err, codeNoMessage) || response.Message != nil && response.Message.Sequence <= t.after {
+		return nil, nil
+	}
+	return response.Message, err
+}
+
+func (t *tail) addLast(ctx context.Context, subject string) error {
+	message, err := t.get(ctx, object{"last_by_subj": subject})
+	if message == nil {
+		return err
+	}
+	return t.add(message)
+}
+
+// addObject adds the current version of an object: its chunks, and then the message that describes it. A client removes
+// the chunks of a version only after it has replaced that message, so they are complete if the message is still there.
+func (t *tail) addObject(ctx context.Context, bucket, subject string) error {
+	const attempts = 100
+	meta, err := t.get(ctx, object{"last_by_subj": subject})
+	for range attempts {
+		if meta == nil {
+			return err
+		}
+		var info object
+		_ = json.Unmarshal(meta.Data, &info) // a message that is no description has no chunks
+		var chunks []uint64
+		if chunks, err = t.addChunks(ctx, "$O."+bucket+".C."+info.text("nuid"), meta.Sequence); err != nil {
+			return err
+		}
+		read := meta
+		if meta, err = t.get(ctx, object{"last_by_subj": subject}); meta != nil && meta.Sequence == read.Sequence {
+			return t.add(meta)
+		}
+		t.mutex.Lock()
+		for _, sequence := range chunks {
+			delete(t.found, sequence)
+		}
+		t.mutex.Unlock()
+	}
+	return failure.Wrap(task.SourceFailed, fmt.Errorf("the object %s was replaced %d times while it was read. "+
+		"Run the backup when it changes less often, or exclude this object store", subject, attempts))
+}
+
+func (t *tail) addChunks(ctx context.Context, subject string, before uint64) (added []uint64, err error) {
+	for next := t.after + 1; next < before && err == nil; {
+		var chunk *api.StoredMsg
+		if chunk, err = t.get(ctx, object{"seq": next, "next_by_subj": subject}); chunk == nil {
+			break
+		}
+		added, next, err = append(added, chunk.Sequence), chunk.Sequence+1, t.add(chunk)
+	}
+	return added, err
+}

@@ -1,0 +1,245 @@
+// Package streams backs up, verifies and restores JetStream streams, which include key-value buckets and object stores.
+//
+// jsm.go reads and writes the archives. The transfers are implemented here, because jsm.go's own buffer a snapshot
+// without limit, drop configuration fields that they do not know, and refuse memory streams and new names. The server
+// ends a transfer after five seconds of silence, so an archive always passes through a local file.
+package streams
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/jsm.go/api"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+const (
+	requestTimeout = 30 * time.Second
+
+	codeNoPeers        = 10005
+	codeNoMessage      = 10037
+	codeStreamNotFound = 10059
+	codeNameInUse      = 10130
+)
+
+// A Client is a connection to one account.
+type Client struct {
+	conn   *nats.Conn
+	prefix string
+}
+
+// Dial connects to an account.
+func Dial(ctx context.Context, config task.Connection) (*Client, error) {
+	c := &Client{prefix: "$JS.API."}
+	if config.JetStreamDomain != "" {
+		c.prefix = "$JS." + config.JetStreamDomain + ".API."
+	}
+	options, err := dialOptions(config)
+	if err == nil {
+		err = failure.Retry(ctx, func() (err error) {
+			c.conn, err = nats.Connect(strings.Join(config.Servers, ","), options...)
+			return err
+		})
+	}
+	return c, failure.Wrap(task.SourceFailed, err)
+}
+
+func dialOptions(config task.Connection) ([]nats.Option, error) {
+	options := []nats.Option{
+		nats.Name("holdfast-backup"), nats.CustomInboxPrefix(task.InboxPrefix), nats.Timeout(10 * time.Second),
+		nats.UserInfo(config.Username, config.Password), nats.Token(config.Token),
+	}
+	if config.Credentials != nil {
+		options = append(options, nats.UserCredentialBytes(config.Credentials))
+	}
+	if config.Seed != nil {
+		pair, err := nkeys.ParseDecoratedUserNKey(config.Seed)
+		if err != nil {
+			return nil, err
+		}
+		public, _ := pair.PublicKey() // a parsed seed has one
+		options = append(options, nats.Nkey(public, pair.Sign))
+	}
+	if !config.TLS {
+		return options, nil
+	}
+	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	if config.CA != nil {
+		secure.RootCAs = x509.NewCertPool()
+		secure.RootCAs.AppendCertsFromPEM(config.CA)
+	}
+	if config.Certificate != nil {
+		certificate, err := tls.X509KeyPair(config.Certificate, config.PrivateKey)
+		if err != nil {
+			return nil, err
+		}
+		secure.Certificates = []tls.Certificate{certificate}
+	}
+	if config.HandshakeFirst {
+		options = append(options, nats.TLSHandshakeFirst())
+	}
+	return append(options, nats.Secure(secure)), nil
+}
+
+// Close closes the connection.
+func (c *Client) Close() { c.conn.Close() }
+
+// readsArchives reports whether the server has the archive format of nats-server 2.15.
+func (c *Client) readsArchives() bool {
+	var major, minor int
+	_, err := fmt.Sscanf(c.conn.ConnectedServerVersion(), "%d.%d", &major, &minor)
+	return err != nil || major > 2 || minor >= 15
+}
+
+// An apiError is an error response of the JetStream API.
+type apiError struct {
+	Status      int    `json:"code"`
+	Code        int    `json:"err_code"`
+	Description string `json:"description"`
+}
+
+func (e *apiError) Error() string { return e.Description }
+
+// HTTPStatusCode tells failure.Retry whether the error is permanent.
+func (e *apiError) HTTPStatusCode() int { return e.Status }
+
+func hasCode(err error, code int) bool {
+	refused, is := errors.AsType[*apiError](err)
+	return is && refused.Code == code
+}
+
+// call makes one request of the JetStream API. The request and the response may be nil.
+func (c *Client) call(ctx context.Context, operation string, request, response any) (err error) {
+	var body []byte
+	if request != nil {
+		if body, err = json.Marshal(request); err != nil {
+			return err
+		}
+	}
+	return c.request(ctx, c.prefix+operation, body, response, requestTimeout)
+}
+
+func (c *Client) request(ctx context.Context, subject string, body []byte, response any, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err := c.conn.RequestWithContext(ctx, subject, body)
+	if err != nil {
+		// A denied request only times out. The connection has the reason.
+		return failure.New(task.SourceFailed, "request to %s: %w", subject, cmp.Or(c.conn.LastError(), err))
+	}
+	if len(reply.Data) == 0 {
+		return nil
+	}
+	var status struct {
+		Error *apiError `json:"error"`
+	}
+	if err = json.Unmarshal(reply.Data, &status); status.Error != nil {
+		err = status.Error
+	}
+	if err == nil && response != nil {
+		err = json.Unmarshal(reply.Data, response)
+	}
+	return failure.Wrap(task.SourceFailed, err)
+}
+
+// A description is a stream's configuration and state. It is also the content of backup.json.
+type description struct {
+	Config object          `json:"config"`
+	State  api.StreamState `json:"state"`
+}
+
+// describe returns nil if the stream does not exist.
+func (c *Client) describe(ctx context.Context, stream string) (*description, error) {
+	var found description
+	err := failure.Retry(ctx, func() error { return c.call(ctx, "STREAM.INFO."+stream, nil, &found) })
+	if hasCode(err, codeStreamNotFound) {
+		return nil, nil
+	}
+	return &found, err
+}
+
+// Names returns the names of the account's streams, including those that are offline.
+func (c *Client) Names(ctx context.Context) (names []string, err error) {
+	err = eachSorted(ctx, func(offset int) ([]string, int, error) {
+		var page api.JSApiStreamNamesResponse
+		err := c.call(ctx, "STREAM.NAMES", object{"offset": offset}, &page)
+		return page.Streams, page.Total, err
+	}, func(name string) error {
+		names = append(names, name)
+		return nil
+	})
+	return names, err
+}
+
+// eachSorted visits a sorted list that the server pages by offset. A removal between two requests shifts the list, so
+// each page must overlap what was visited, or an entry that existed throughout could be skipped.
+func eachSorted(ctx context.Context, fetch func(offset int) ([]string, int, error), visit func(string) error) error {
+	last := ""
+	for offset, pages := 0, 0; pages < 100_000; pages++ {
+		var page []string
+		var total int
+		if err := failure.Retry(ctx, func() (err error) {
+			page, total, err = fetch(offset)
+			return err
+		}); err != nil {
+			return err
+		}
+		slices.Sort(page)
+		if offset > 0 && (len(page) == 0 || page[0] > last) {
+			offset /= 2
+			continue
+		}
+		for _, entry := range page {
+			if entry > last {
+				if err := visit(entry); err != nil {
+					return err
+				}
+				last = entry
+			}
+		}
+		if offset+len(page) >= total {
+			return nil
+		}
+		offset += len(page) - len(page)/10
+	}
+	return failure.New(task.SourceFailed, "the server's list does not end")
+}
+
+// An object is a JSON object whose unknown fields are preserved.
+type object map[string]any
+
+// UnmarshalJSON keeps 64-bit integers exact.
+func (o *object) UnmarshalJSON(data []byte) error {
+	decoder := json.NewDecoder(strings.NewReader(string(data)))
+	decoder.UseNumber()
+	*o = nil
+	return decoder.Decode((*map[string]any)(o))
+}
+
+func (o object) text(field string) string {
+	value, _ := o[field].(string)
+	return value
+}
+
+func (o object) number(field string) int64 {
+	value, _ := o[field].(json.Number)
+	number, _ := value.Int64()
+	return number
+}
+
+func (o object) child(field string) object {
+	value, _ := o[field].(map[string]any)
+	return value
+}

@@ -1,0 +1,295 @@
+package streams
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"maps"
+	"strings"
+
+	"github.com/nats-io/jsm.go/backup"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// Keys in the metadata of streams and consumers.
+const (
+	// restoringKey has the ID of the restore that is writing the stream. A standalone server keeps a partial stream.
+	restoringKey = "backup.holdfast.dev/restoring"
+	// restoredKey replaces restoringKey when the stream is complete.
+	restoredKey = "backup.holdfast.dev/restored"
+
+	// The JetStream controller's marker. The identity outlives a resource, and the owner is its UID.
+	markerPrefix = "jetstream.nats.mikluko.io/"
+	ownerKey     = markerPrefix + "owner"
+	identityKey  = markerPrefix + "identity"
+)
+
+// A Restore restores one stream of a run.
+type Restore struct {
+	Client     *Client
+	Repository *repository.Repository
+	Manifest   *repository.Manifest
+	Item       repository.Item
+	Target     task.Target
+	// ID is task.Task.RestoreID.
+	ID string
+}
+
+func (r Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
+
+func (r Restore) hasMark(current *description, key string) bool {
+	return current != nil && r.ID != "" && current.Config.child("metadata").text(key) == r.ID
+}
+
+// Conflict returns the target with its current size if the restore needs an acknowledgement that it lacks, or nil.
+func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
+	if !r.Client.readsArchives() && (!isLegacy(r.Item) || r.isRenamed()) {
+		return nil, failure.New(task.SourceFailed, "nats-server %s can neither read the archives of 2.15 nor restore "+
+			"under another name. Restore into 2.15 or later", r.Client.conn.ConnectedServerVersion())
+	}
+	current, err := r.Client.describe(ctx, r.Target.As)
+	if err != nil || r.hasMark(current, restoredKey) || r.mayReplace(current) {
+		return nil, err
+	}
+	return &task.Item{
+		Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As,
+		Entries: int64(current.State.Msgs), Bytes: int64(current.State.Bytes),
+	}, nil
+}
+
+// mayReplace allows an acknowledged target, an empty one, and a partial restore to which no client has written.
+func (r Restore) mayReplace(current *description) bool {
+	return current == nil || r.Target.Overwrite || current.State.Msgs == 0 ||
+		r.hasMark(current, restoringKey) && !current.State.LastTime.After(r.Manifest.Finished)
+}
+
+// Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
+func (r Restore) Apply(ctx context.Context) error {
+	current, err := r.Client.describe(ctx, r.Target.As)
+	if err != nil || r.hasMark(current, restoredKey) {
+		return err
+	}
+	a, err := fetch(ctx, r.Repository, r.Manifest.Run, r.Item)
+	if err != nil {
+		return err
+	}
+	defer a.close()
+	if a.legacy && r.Client.readsArchives() {
+		if a, err = convert(ctx, r.Repository, a); err != nil {
+			return err
+		}
+		defer a.close()
+	}
+	config := r.config(a.Config, current)
+	if err := r.checkMessageSizes(a); err != nil {
+		return err
+	}
+	if err := failure.Retry(ctx, func() error { return r.replace(ctx, a, config) }); err != nil {
+		return err
+	}
+	return failure.Retry(ctx, func() error { return r.finish(ctx, a.Config) })
+}
+
+// checkMessageSizes finds a refusal that the server would report only after the target is gone.
+func (r Restore) checkMessageSizes(a *archive) error {
+	if a.legacy {
+		return nil
+	}
+	return walk(a.open(), func(entry backup.Item) error {
+		if m, is := entry.(*backup.Message); is && m.HdrSize+m.PayloadSize > r.Client.conn.MaxPayload() {
+			return failure.New(task.SourceFailed, "message %d has %d bytes. Raise max_payload, which is %d",
+				m.Seq, m.HdrSize+m.PayloadSize, r.Client.conn.MaxPayload())
+		}
+		return nil
+	})
+}
+
+// config returns the configuration with which the stream is written.
+func (r Restore) config(archived object, current *description) object {
+	config := maps.Clone(archived)
+	config["name"] = r.Target.As
+	config["max_msg_size"] = -1 // the stream may have messages from before its limit was lowered
+	metadata := r.withoutOwner(config)
+	delete(metadata, restoredKey)
+	metadata[restoringKey] = r.ID
+	if r.isRenamed() {
+		delete(config, "republish")
+		r.moveSubjects(config, "subjects")
+	}
+	if current == nil {
+		return config
+	}
+	// The existing stream shows what suits this cluster, and which resource manages the name.
+	config["num_replicas"], config["placement"] = current.Config["num_replicas"], current.Config["placement"]
+	if marked := current.Config.child("metadata"); marked.text(identityKey) != "" {
+		maps.DeleteFunc(metadata, isMarker)
+		for key, value := range marked {
+			if isMarker(key, value) {
+				metadata[key] = value
+			}
+		}
+	}
+	return config
+}
+
+func isMarker(key string, _ any) bool { return strings.HasPrefix(key, markerPrefix) }
+
+// withoutOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then take
+// the object back, whatever its UID. A copy under another name belongs to no resource.
+func (r Restore) withoutOwner(config object) map[string]any {
+	metadata := map[string]any{}
+	maps.Copy(metadata, config.child("metadata"))
+	delete(metadata, ownerKey)
+	if r.isRenamed() {
+		maps.DeleteFunc(metadata, isMarker)
+	}
+	config["metadata"] = metadata
+	return metadata
+}
+
+// replace deletes the target and sends the archive. It adapts the configuration if the server refuses it.
+func (r Restore) replace(ctx context.Context, a *archive, config object) (err error) {
+	for range 8 {
+		if err = r.deleteTarget(ctx); err != nil {
+			return err
+		}
+		err = r.Client.send(ctx, a, config, r.edits(a, config))
+		// The stream's resource may have created it again in between.
+		if err == nil || !hasCode(err, codeNameInUse) && !r.adapt(config, err) {
+			break
+		}
+		slog.Info("Restoring again", "stream", r.Target.As, "error", err)
+	}
+	return err
+}
+
+func (r Restore) deleteTarget(ctx context.Context) error {
+	current, err := r.Client.describe(ctx, r.Target.As)
+	if err != nil || current == nil {
+		return err
+	}
+	if !r.mayReplace(current) {
+		return failure.New(task.WouldOverwrite, "%s has received messages since the restore began", r.Target.As)
+	}
+	slog.Info("Deleting the existing stream", "stream", r.Target.As, "messages", current.State.Msgs)
+	if err := r.Client.call(ctx, "STREAM.DELETE."+r.Target.As, nil, nil); !hasCode(err, codeStreamNotFound) {
+		return err
+	}
+	return nil
+}
+
+// adapt changes what ties a configuration to its original cluster, and reports whether that addresses the error. The
+// server wraps some of these errors, so that only their text is left.
+func (r Restore) adapt(config object, err error) bool {
+	switch text := err.Error(); {
+	case strings.Contains(text, "not supported in non-clustered mode") && config["num_replicas"] != 1:
+		config["num_replicas"] = 1
+	case hasCode(err, codeNoPeers) && config["placement"] != nil:
+		delete(config, "placement")
+	case strings.Contains(text, "subjects overlap") && r.isRenamed() && config["subjects"] != nil:
+		delete(config, "subjects") // the original still has them
+		delete(config, "subject_transform")
+	default:
+		return false
+	}
+	return true
+}
+
+func (r Restore) edits(a *archive, config object) edits {
+	if a.legacy {
+		return edits{}
+	}
+	changes := edits{consumer: func(consumer object) {
+		r.withoutOwner(consumer)
+		if config["num_replicas"] != a.Config["num_replicas"] {
+			inheritReplicas(consumer)
+		}
+		r.moveSubjects(consumer, "filter_subject", "filter_subjects")
+		if r.isRenamed() && consumer.text("deliver_subject") != "" {
+			consumer["pause_until"] = "2200-01-01T00:00:00Z" // its subscribers belong to the original
+		}
+	}}
+	if from, to := r.prefixes(); from != to {
+		changes.message = r.moveMessage
+	}
+	return changes
+}
+
+// prefixes returns how the subjects of a key-value bucket or object store begin, before and after a change of name.
+func (r Restore) prefixes() (from, to string) {
+	for stream, subject := range map[string]string{"KV_": "$KV.", "OBJ_": "$O."} {
+		before, was := strings.CutPrefix(r.Item.Name, stream)
+		if after, is := strings.CutPrefix(r.Target.As, stream); was && is {
+			return subject + before + ".", subject + after + "."
+		}
+	}
+	return "", ""
+}
+
+func (r Restore) move(subject string) string {
+	from, to := r.prefixes()
+	if rest, found := strings.CutPrefix(subject, from); found {
+		return to + rest
+	}
+	return subject
+}
+
+// moveSubjects applies move to fields that have a subject or a list of them.
+func (r Restore) moveSubjects(config object, fields ...string) {
+	for _, field := range fields {
+		switch value := config[field].(type) {
+		case string:
+			config[field] = r.move(value)
+		case []any:
+			moved := make([]string, len(value))
+			for i, subject := range value {
+				text, _ := subject.(string)
+				moved[i] = r.move(text)
+			}
+			config[field] = moved
+		}
+	}
+}
+
+// moveMessage renames the bucket in a message's subject, and in the description of an object.
+func (r Restore) moveMessage(message *backup.Message) error {
+	message.Subject = r.move(message.Subject)
+	bucket := strings.TrimPrefix(r.Target.As, "OBJ_")
+	if !strings.HasPrefix(message.Subject, "$O."+bucket+".M.") {
+		return nil
+	}
+	body, err := io.ReadAll(message.Body)
+	if err != nil {
+		return err
+	}
+	if payload, invalid := editJSON(body[message.HdrSize:], func(info object) {
+		for _, named := range []object{info, info.child("options").child("link")} {
+			if "OBJ_"+named.text("bucket") == r.Item.Name {
+				named["bucket"] = bucket
+			}
+		}
+	}); invalid == nil {
+		body, message.PayloadSize = append(body[:message.HdrSize], payload...), int64(len(payload))
+	}
+	message.Body = bytes.NewReader(body)
+	return nil
+}
+
+// finish marks the stream as complete.
+func (r Restore) finish(ctx context.Context, archived object) error {
+	var current description
+	if err := r.Client.call(ctx, "STREAM.INFO."+r.Target.As, nil, &current); err != nil {
+		return err
+	}
+	metadata := map[string]any{restoredKey: r.ID}
+	maps.Copy(metadata, current.Config.child("metadata"))
+	delete(metadata, restoringKey)
+	current.Config["metadata"] = metadata
+	current.Config["max_msg_size"] = cmp.Or(archived.number("max_msg_size"), -1)
+	return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, current.Config, nil)
+}

@@ -1,0 +1,2 @@
+// Package backup tests the backup agent against real NATS and Garage servers, without Kubernetes.
+package backup

@@ -1,0 +1,301 @@
+//go:build integration
+
+package backup
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/rclone/rclone/backend/crypt"
+	"github.com/rclone/rclone/fs/config/configmap"
+	"github.com/rclone/rclone/fs/config/obscure"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func flip(data []byte) []byte {
+	data[len(data)*2/3] ^= 1
+	return data
+}
+
+func truncate(data []byte) []byte { return data[:len(data)*2/3] }
+
+// pathOf returns the path of a file of a run in a directory.
+func pathOf(s schedule, run int, file string) string {
+	name := "runs/" + runName(run) + "/" + file
+	if s.Password != "" {
+		name = must(crypt.NewCipher(configmap.Simple{
+			"password": obscure.MustObscure(s.Password), "filename_encryption": "standard", "filename_encoding": "base32",
+			"directory_name_encryption": "true", "suffix": ".bin",
+		})).EncryptFileName(name)
+	}
+	return filepath.Join(s.Directory, s.Path, name)
+}
+
+// damage changes a file of a run, or removes it if change is nil.
+func damage(t *testing.T, s schedule, run int, file string, change func([]byte) []byte) (repair func()) {
+	t.Helper()
+	path := pathOf(s, run, file)
+	original := must(os.ReadFile(path))
+	check(os.Remove(path))
+	if change != nil {
+		check(os.WriteFile(path, change(slices.Clone(original)), 0o600))
+	}
+	return func() { check(os.WriteFile(path, original, 0o600)) }
+}
+
+func TestDamageToAnyFileFailsVerification(t *testing.T) {
+	t.Parallel()
+	source, account := startGarage(t).bucket("source"), startNATS(t, "", 1)[0]
+	fillOrders(account, 1)
+	for _, password := range tier.Scale([]string{""}, []string{"", "secret"}) {
+		s := schedule{Destination: directory(t, password), garage: source.asSource(), nats: account.asSource()}
+		source.put("key", "the first content")
+		s.backUpAndVerify(t, 1)
+		source.put("key", "the second content")
+		s.backUpAndVerify(t, 2)
+		for _, file := range []string{
+			"manifest.json", "streams/app/ORDERS/backup.json", "streams/app/ORDERS/stream.arc.s2",
+			"buckets/main/source/index.jsonl.gz", "buckets/main/source/files.txt", "buckets/main/source/objects/key",
+		} {
+			for _, change := range []func([]byte) []byte{flip, truncate, nil} {
+				if change == nil && file == "manifest.json" {
+					continue // then the run does not exist
+				}
+				repair := damage(t, s, 2, file, change)
+				fail(t, s.task(task.Verify, 2), task.Corrupt, file)
+				equal(t, "the newest verified run", succeed(t, s.task(task.Inspect, 0)).Run, runName(1))
+				repair()
+			}
+		}
+		succeed(t, s.task(task.Verify, 1))
+	}
+}
+
+func TestCorruptObjectIsNotInherited(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	source.put("bad", "content")
+	source.put("good", "content")
+	s := schedule{Destination: directory(t, "secret"), garage: source.asSource()}
+	s.backUpAndVerify(t, 1)
+	damage(t, s, 1, "buckets/main/source/objects/bad", flip)
+	succeed(t, s.task(task.Backup, 2))
+	fail(t, s.task(task.Verify, 2), task.Corrupt, "cannot be decrypted")
+	equal(t, "downloads", g.count(http.MethodGet, "/source/", func() { s.backUpAndVerify(t, 3) }), 1)
+
+	damage(t, s, 3, "buckets/main/source/index.jsonl.gz", truncate)
+	equal(t, "downloads without an index", g.count(http.MethodGet, "/source/", func() { s.backUpAndVerify(t, 4) }), 2)
+}
+
+func TestWrongKeyIsRefusedBeforeAnyWrite(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ written, given, message string }{
+		{"secret", "other", "another key"}, {"secret", "", "are encrypted"}, {"", "secret", "not encrypted"},
+	} {
+		s := schedule{Destination: directory(t, c.written)}
+		succeed(t, s.task(task.Backup, 1))
+		wrong := s
+		wrong.Password = c.given
+		for _, operation := range []task.Operation{task.Backup, task.Verify, task.Prune, task.Inspect, task.Restore} {
+			fail(t, wrong.task(operation, 2), task.WrongKey, c.message)
+		}
+		equal(t, "folders", len(must(os.ReadDir(filepath.Join(s.Directory, s.Path)))), 1)
+	}
+}
+
+func TestFailingDestinationHarmsNoEarlierRun(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, backups := g.bucket("source"), g.bucket("backups")
+	source.put("old", "content")
+	s := schedule{Destination: backups.asDestination(""), garage: source.asSource()}
+	volume := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	s.backUpAndVerify(t, 1)
+	volume.backUpAndVerify(t, 1)
+	files := backups.contents()
+
+	source.put("new", string(random(200_000)))
+	id := g.admin(http.MethodGet, "GetBucketInfo?globalAlias=backups", "")["id"]
+	g.admin(http.MethodPost, fmt.Sprint("UpdateBucket?id=", id), `{"quotas":{"maxSize":100000,"maxObjects":null}}`)
+	fail(t, s.task(task.Backup, 2), task.DestinationFailed, "quota")
+	equal(t, "files after the bucket was full", backups.contents(), files)
+
+	full := pathOf(volume, 2, "buckets/main/source/objects/new")
+	check(os.MkdirAll(filepath.Dir(full), 0o700))
+	check(os.Symlink("/dev/full", full))
+	fail(t, volume.task(task.Backup, 2), task.DestinationFailed, "no space left")
+	equal(t, "runs on the volume", volume.runs(t), []string{runName(1)})
+	succeed(t, volume.task(task.Verify, 1))
+
+	s.Bucket = "missing"
+	fail(t, s.task(task.Inspect, 0), task.DestinationFailed, "does not exist")
+	s.S3.Endpoint = "http://" + ports.Address(t)
+	fail(t, s.task(task.Backup, 3), task.DestinationFailed, "connection refused")
+}
+
+func TestKilledBackupNeverLooksComplete(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, backups := g.bucket("source"), g.bucket("backups")
+	source.put("old", "content")
+	s := schedule{Destination: backups.asDestination(""), garage: source.asSource()}
+	s.backUpAndVerify(t, 1)
+	source.put("new", "content")
+	// The writes are the start marker, the object, the index, the file list and the manifest.
+	for write := range int64(5) {
+		run := 2 + int(write)
+		cmd, started := command(t, s.task(task.Backup, run)), make(chan struct{})
+		var writes atomic.Int64
+		g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+			if <-started; r.Method == http.MethodPut && writes.Add(1) > write {
+				_ = cmd.Process.Kill()
+			} else {
+				forward()
+			}
+		}, func() {
+			check(cmd.Start())
+			close(started)
+			equal(t, "exit", fmt.Sprint(cmd.Wait()), "signal: killed")
+		})
+		equal(t, "runs", s.runs(t), []string{runName(1)})
+		fail(t, s.task(task.Verify, run), task.RunNotFound, runName(run))
+	}
+	s.backUpAndVerify(t, 7)
+	succeed(t, s.task(task.Prune, 0))
+	for _, key := range backups.keys() {
+		if !strings.Contains(key, runName(1)) && !strings.Contains(key, runName(7)) {
+			t.Errorf("the prune left %s", key)
+		}
+	}
+	succeed(t, s.task(task.Verify, 1))
+}
+
+// threeRuns writes runs of which the last needs one object from each.
+func threeRuns(t *testing.T, g *garage) (s schedule, source, backups *bucket) {
+	t.Helper()
+	source, backups = g.bucket("source"), g.bucket("backups")
+	s = schedule{Destination: backups.asDestination(""), garage: source.asSource()}
+	for run := 1; run <= 3; run++ {
+		source.put(fmt.Sprint("since-", run), "content")
+		source.put("replaced", fmt.Sprint(run))
+		s.backUpAndVerify(t, run)
+	}
+	return s, source, backups
+}
+
+func (s schedule) keepLast(count int) task.Task {
+	prune := s.task(task.Prune, 0)
+	prune.Retention.KeepLast = count
+	return prune
+}
+
+// A crash after one write is a crash before the next. Every later request fails, as if the agent were dead.
+func TestPruneSurvivesACrashAtEachWrite(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	s, _, backups := threeRuns(t, g)
+	files := map[string][]byte{}
+	for _, key := range backups.keys() {
+		files[key] = backups.get(key)
+	}
+	succeed(t, s.keepLast(1))
+	want := backups.keys()
+	writes := len(files) - len(want)
+	equal(t, "files that a prune removes", writes, 10)
+	for allowed := range int64(writes) {
+		for key, content := range files {
+			if !slices.Contains(want, key) {
+				backups.put(key, string(content))
+			}
+		}
+		var mutex sync.Mutex
+		var seen int64
+		g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+			mutex.Lock() // so that the allowed writes have taken effect at the crash
+			defer mutex.Unlock()
+			if r.Method != http.MethodGet {
+				seen++
+			}
+			if seen > allowed {
+				w.WriteHeader(http.StatusForbidden)
+			} else {
+				forward()
+			}
+		}, func() { fail(t, s.keepLast(1), task.DestinationFailed, "403") })
+		left := s.runs(t)
+		equal(t, "the newest run", left[len(left)-1], runName(3))
+		for run := 4 - len(left); run <= 3; run++ { // whatever looks complete is complete
+			succeed(t, s.task(task.Verify, run))
+		}
+		succeed(t, s.keepLast(1))
+		equal(t, fmt.Sprint("files after a crash at write ", allowed+1), backups.keys(), want)
+	}
+}
+
+// at runs interlude once, before the first request with a method whose path contains a text.
+func (g *garage) at(method, text string, interlude, action func()) {
+	var done atomic.Bool
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if r.Method == method && strings.Contains(r.URL.Path, text) && done.CompareAndSwap(false, true) {
+			interlude()
+		}
+		forward()
+	}, action)
+}
+
+func TestPruneDuringOtherOperations(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	s, source, _ := threeRuns(t, g)
+	var pruned task.Result
+	prune := func() { pruned = attempt(t, s.keepLast(1)) }
+
+	target := g.bucket("target")
+	g.at(http.MethodGet, "index.jsonl.gz", prune, func() { succeed(t, s.restoreBucket(1, "source", target)) })
+	equal(t, "runs pruned during a restore of the first", pruned.Removed, []string{runName(2)})
+	equal(t, "restored content", target.contents()["replaced"].Content, "1")
+
+	g.at(http.MethodPut, "manifest.json", prune, func() { s.backUpAndVerify(t, 4) })
+	equal(t, "runs pruned during a backup", pruned.Removed, []string{runName(1)})
+
+	// Another cluster completes a run and prunes the objects that this backup has inherited.
+	g.at(http.MethodPut, "manifest.json", func() {
+		source.put("replaced", "again")
+		attempt(t, s.task(task.Backup, 5))
+		attempt(t, s.task(task.Verify, 5))
+		prune()
+	}, func() { fail(t, s.task(task.Backup, 6), task.DestinationFailed, "were pruned") })
+	equal(t, "runs", s.runs(t), []string{runName(5)})
+}
+
+func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
+	t.Parallel()
+	source := startGarage(t).bucket("source")
+	source.put("key", "content")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	s.backUpAndVerify(t, 1)
+	s.backUpAndVerify(t, 2)
+	for _, file := range []string{"manifest.json", "buckets/main/source/index.jsonl.gz"} {
+		repair := damage(t, s, 2, file, flip)
+		fail(t, s.keepLast(1), task.Corrupt, "discard it by deleting")
+		repair()
+	}
+	succeed(t, s.task(task.Verify, 2))
+
+	source.put("key", "other")
+	s.backUpAndVerify(t, 3)
+	damage(t, s, 2, "manifest.json", nil)
+	succeed(t, s.keepLast(1))
+	equal(t, "folders", len(must(os.ReadDir(filepath.Join(s.Directory, s.Path, "runs")))), 1)
+}

@@ -1,0 +1,282 @@
+//go:build integration
+
+package backup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// fillOrders creates the stream ORDERS with ten messages, a gap, and a consumer that has acknowledged three.
+func fillOrders(a *account, replicas int) {
+	ctx := context.Background()
+	marker := map[string]string{v1beta1.MetadataOwner: "uid", v1beta1.MetadataIdentity: "shop/orders"}
+	stream := must(realnats.CreateStream(ctx, a, jetstream.StreamConfig{
+		Name: "ORDERS", Subjects: []string{"orders.>"}, Replicas: replicas, Metadata: marker, MaxMsgs: 1000,
+	}))
+	for i := range 10 {
+		header := nats.Header{"Order": {fmt.Sprint(i)}}
+		must(a.PublishMsg(ctx, &nats.Msg{Subject: "orders.new", Header: header, Data: random(99)}))
+	}
+	check(stream.DeleteMsg(ctx, 7))
+	consumer := must(stream.CreateConsumer(ctx,
+		jetstream.ConsumerConfig{Durable: "billing", Replicas: replicas, Metadata: marker}))
+	for range 3 {
+		check(must(consumer.Next()).DoubleAck(ctx))
+	}
+}
+
+func expectOrders(t *testing.T, source, target *account) {
+	t.Helper()
+	equal(t, "messages", target.messages("ORDERS"), source.messages("ORDERS"))
+	equal(t, "max_msgs", target.info("ORDERS").Config.MaxMsgs, 1000)
+	var consumer jetstream.Consumer
+	gomega.NewWithT(t).Eventually(func() (err error) { // a cluster assigns consumers after the restore
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		consumer, err = target.Consumer(ctx, "ORDERS", "billing")
+		return err
+	}, time.Minute, 20*time.Millisecond).Should(gomega.Succeed())
+	equal(t, "the consumer's next message", must(must(consumer.Next()).Metadata()).Sequence.Stream, 4)
+}
+
+func TestStreamsOfEveryKindAreRestored(t *testing.T) {
+	t.Parallel()
+	accounts, ctx := startNATS(t, "", 1), t.Context()
+	source, target := accounts[0], accounts[1]
+	fillOrders(source, 1)
+	must(must(source.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "config"})).PutString(ctx, "color", "red"))
+	file := random(300_000)
+	must(must(source.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files"})).PutBytes(ctx, "a b", file))
+	longName := strings.Repeat("N", 200)
+	others := []jetstream.StreamConfig{
+		{Name: "MEMORY", Storage: jetstream.MemoryStorage}, {Name: "QUEUE", Retention: jetstream.WorkQueuePolicy},
+		{Name: "SEALED"}, {Name: "SHRUNK"}, {Name: longName}, {Name: "SKIPPED"},
+	}
+	for _, config := range others {
+		must(source.CreateStream(ctx, config))
+		must(source.Publish(ctx, config.Name, random(50)))
+	}
+	must(source.UpdateStream(ctx, jetstream.StreamConfig{Name: "SEALED", Sealed: true}))
+	must(source.UpdateStream(ctx, jetstream.StreamConfig{Name: "SHRUNK", MaxMsgSize: 10}))
+	must(source.CreateStream(ctx, jetstream.StreamConfig{Name: "EMPTY"}))
+	must(source.CreateStream(ctx, jetstream.StreamConfig{Name: "MIRROR", Mirror: &jetstream.StreamSource{Name: "MEMORY"}}))
+	must(source.CreatePushConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{Durable: "push", DeliverSubject: "deliver"}))
+	s := schedule{Destination: directory(t, "secret"), nats: source.asSource()}
+	s.nats[0].Select.Exclude = []string{"SKIP*"}
+	equal(t, "items", len(s.backUpAndVerify(t, 1).Items), 10)
+
+	plain := []string{"MEMORY", "QUEUE", "SEALED", "SHRUNK", longName, "EMPTY", "KV_config", "OBJ_files"}
+	succeed(t, s.restoreStreams(1, target, append(plain, "ORDERS", "MIRROR")...))
+	expectOrders(t, source, target)
+	for _, name := range plain {
+		equal(t, "messages of "+name, target.messages(name), source.messages(name))
+		got, want := target.info(name).Config, source.info(name).Config
+		got.Metadata, want.Metadata = nil, nil
+		equal(t, "configuration of "+name, got, want)
+	}
+	for _, metadata := range []map[string]string{
+		target.info("ORDERS").Config.Metadata, must(target.Consumer(ctx, "ORDERS", "billing")).CachedInfo().Config.Metadata,
+	} {
+		equal(t, "marker", metadata[v1beta1.MetadataOwner]+metadata[v1beta1.MetadataIdentity], "shop/orders")
+	}
+
+	// Copies beside their originals.
+	succeed(t, s.restoreStreams(1, source, "ORDERS>COPY", "KV_config>KV_copy", "OBJ_files>OBJ_copy"))
+	equal(t, "messages of the copy", source.messages("COPY"), source.messages("ORDERS"))
+	equal(t, "the copy's marker", source.info("COPY").Config.Metadata[v1beta1.MetadataIdentity], "")
+	equal(t, "paused", must(source.PushConsumer(ctx, "COPY", "push")).CachedInfo().Paused, true)
+	copied := must(source.KeyValue(ctx, "copy"))
+	equal(t, "value", string(must(copied.Get(ctx, "color")).Value()), "red")
+	must(copied.PutString(ctx, "color", "blue"))
+	store := must(source.ObjectStore(ctx, "copy"))
+	equal(t, "object", abridge(must(store.GetBytes(ctx, "a b"))), abridge(file))
+	equal(t, "the object's bucket", must(store.GetInfo(ctx, "a b")).Bucket, "copy")
+}
+
+func TestStreamIsOverwrittenOnlyWithAcknowledgement(t *testing.T) {
+	t.Parallel()
+	accounts, ctx := startNATS(t, "", 1), t.Context()
+	source, target := accounts[0], accounts[1]
+	fillOrders(source, 1)
+	must(source.CreateStream(ctx, jetstream.StreamConfig{Name: "OTHER"}))
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+
+	// An empty stream is replaced, and its resource keeps it.
+	marker := map[string]string{v1beta1.MetadataOwner: "new", v1beta1.MetadataIdentity: "other/orders"}
+	must(target.CreateStream(ctx, jetstream.StreamConfig{Name: "ORDERS", Metadata: marker}))
+	first := s.restoreStreams(1, target, "ORDERS")
+	succeed(t, first)
+	equal(t, "owner", target.info("ORDERS").Config.Metadata[v1beta1.MetadataOwner], "new")
+	must(target.Publish(ctx, "orders.new", []byte("newer")))
+	newer := target.messages("ORDERS")
+	first.NATS[0].Streams[0].Overwrite = true
+	succeed(t, first)
+	equal(t, "messages after the same restore ran again", target.messages("ORDERS"), newer)
+
+	second := s.restoreStreams(1, target, "OTHER", "ORDERS")
+	equal(t, "conflicting messages", fail(t, second, task.WouldOverwrite, "ORDERS").Conflicts[0].Entries, 10)
+	if _, err := target.Stream(ctx, "OTHER"); err == nil {
+		t.Fatal("a blocked restore wrote another stream")
+	}
+	second.NATS[0].Streams[1].Overwrite = true
+	repair := damage(t, s, 1, "streams/app/ORDERS/stream.arc.s2", flip)
+	fail(t, second, task.Corrupt, "ORDERS")
+	equal(t, "messages after a restore from a corrupt archive", target.messages("ORDERS"), newer)
+	repair()
+	succeed(t, second)
+	expectOrders(t, source, target)
+}
+
+func TestKilledStreamRestoreResumes(t *testing.T) {
+	tier.FullOnly(t) // the server needs five seconds to notice
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	source, target := accounts[0], accounts[1]
+	must(source.CreateStream(t.Context(), jetstream.StreamConfig{Name: "BIG"}))
+	source.publish(500, func(int) (string, []byte) { return "BIG", random(10_000) })
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	kill := make(chan *os.Process, 1)
+	restore := s.restoreStreams(1, target.pausing(t, true, 3<<20, func() { check((<-kill).Kill()) }), "BIG")
+	cmd := command(t, restore)
+	check(cmd.Start())
+	kill <- cmd.Process
+	if cmd.Wait() == nil {
+		t.Fatal("the agent was not killed")
+	}
+	if partial := target.info("BIG").State.Msgs; partial == 0 || partial == 500 {
+		t.Fatalf("the killed restore left %d messages, want a part", partial)
+	}
+	fail(t, s.restoreStreams(1, target, "BIG"), task.WouldOverwrite, "BIG")
+	succeed(t, restore)
+	equal(t, "messages", target.messages("BIG"), source.messages("BIG"))
+}
+
+// busyKeys backs up and restores a bucket of 20,000 keys that are overwritten meanwhile. The snapshot is also held
+// before it reaches the last keys until those are replaced, so that a plain snapshot is certain to lose them.
+func busyKeys(t *testing.T, source, target *account, history int) {
+	t.Helper()
+	const keys = 20_000
+	must(source.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "busy", History: uint8(history)}))
+	write := func(first, count int, value string) {
+		source.publish(count, func(i int) (string, []byte) {
+			return fmt.Sprint("$KV.busy.", first+i), append([]byte(value), random(900)...)
+		})
+	}
+	write(keys-300, 300, "stale")
+	write(0, keys, "start")
+	var writer sync.WaitGroup
+	writing, stop := context.WithCancel(t.Context())
+	writer.Go(func() {
+		for i := 0; writing.Err() == nil; i++ {
+			write(i*7919%(keys-300), 1, "later")
+		}
+	})
+	s := schedule{Destination: directory(t, ""), nats: source.pausing(t, false, 256<<10, func() {
+		for range history {
+			write(keys-300, 300, "later")
+		}
+	}).asSource()}
+	result := attempt(t, s.task(task.Backup, 1))
+	stop()
+	writer.Wait()
+	equal(t, "failure", result.Failure, nil)
+	succeed(t, s.task(task.Verify, 1))
+	succeed(t, s.restoreStreams(1, target, "KV_busy"))
+	equal(t, "restored keys", target.info("KV_busy").State.NumSubjects, keys)
+	restored := must(target.KeyValue(t.Context(), "busy"))
+	for key := keys - 300; key < keys; key++ {
+		if bytes.HasPrefix(must(restored.Get(t.Context(), fmt.Sprint(key))).Value(), []byte("stale")) {
+			t.Fatalf("key %d has a value that was replaced before the backup began", key)
+		}
+	}
+}
+
+func TestBusyKeyValueBucketKeepsEveryKey(t *testing.T) {
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	busyKeys(t, accounts[0], accounts[1], 1)
+}
+
+func TestBusyKeyValueBucketWithHistoryHasNoStaleValue(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	busyKeys(t, accounts[0], accounts[1], 3)
+}
+
+func TestObjectReplacedDuringTheSnapshotIsWhole(t *testing.T) {
+	t.Parallel()
+	accounts, ctx := startNATS(t, "", 1), t.Context()
+	store := must(accounts[0].CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files"}))
+	must(store.PutBytes(ctx, "first", random(20<<20)))
+	must(store.PutBytes(ctx, "last", random(500_000)))
+	replacement := random(400_000)
+	s := schedule{Destination: directory(t, ""), nats: accounts[0].pausing(t, false, 256<<10, func() {
+		must(store.PutBytes(ctx, "last", replacement))
+	}).asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	succeed(t, s.restoreStreams(1, accounts[1], "OBJ_files"))
+	must(must(accounts[1].ObjectStore(ctx, "files")).GetBytes(ctx, "last")) // which checks the object's digest
+}
+
+func TestReplicatedStreamIsRestoredIntoAClusterAndASingleServer(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	cluster, single := startNATS(t, "", 3), startNATS(t, "", 1)[0]
+	fillOrders(cluster[0], 3)
+	s := schedule{Destination: directory(t, ""), nats: cluster[0].asSource()}
+	s.backUpAndVerify(t, 1)
+	must(realnats.CreateStream(t.Context(), cluster[2], jetstream.StreamConfig{Name: "ORDERS", Replicas: 3}))
+	for target, replicas := range map[*account]int{cluster[1]: 3, cluster[2]: 3, single: 1} {
+		succeed(t, s.restoreStreams(1, target, "ORDERS"))
+		expectOrders(t, cluster[0], target)
+		equal(t, "replicas", target.info("ORDERS").Config.Replicas, replicas)
+	}
+	succeed(t, s.restoreStreams(1, cluster[0], "ORDERS>COPY"))
+	equal(t, "messages of the copy", cluster[0].messages("COPY"), cluster[0].messages("ORDERS"))
+	busyKeys(t, cluster[1], cluster[2], 1)
+}
+
+func TestOlderServers(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_OLDER_NATS_SERVERS"), ",") {
+		version, program, found := strings.Cut(entry, "=")
+		if !found {
+			t.Fatal("HOLDFAST_OLDER_NATS_SERVERS is not set")
+		}
+		t.Run(version, func(t *testing.T) {
+			older, current := startNATS(t, program, 1), startNATS(t, "", 1)
+			fillOrders(older[0], 1)
+			s := schedule{Destination: directory(t, ""), nats: older[0].asSource()}
+			s.backUpAndVerify(t, 1)
+			for _, target := range []*account{older[1], current[0]} {
+				succeed(t, s.restoreStreams(1, target, "ORDERS"))
+				expectOrders(t, older[0], target)
+			}
+			succeed(t, s.restoreStreams(1, current[1], "ORDERS>COPY"))
+			s.nats = current[0].asSource()
+			succeed(t, s.task(task.Backup, 2))
+			fail(t, s.restoreStreams(2, older[2], "ORDERS"), task.SourceFailed, "Restore into 2.15")
+			busyKeys(t, older[2], current[2], 1)
+		})
+	}
+}
