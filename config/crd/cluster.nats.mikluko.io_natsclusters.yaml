@@ -1227,6 +1227,34 @@ spec:
                     - spec
                     type: object
                 type: object
+              lameDuck:
+                description: |-
+                  lameDuck sets how fast a stopping server disconnects its clients, which determines the duration of a rollout or
+                  an eviction. Changing it restarts the servers one at a time, and that restart still uses the previous times.
+                properties:
+                  durationSeconds:
+                    description: |-
+                      durationSeconds is the longest time for the grace period and the disconnections together, from 30 to 300. A server
+                      with few clients stops sooner. Defaults to 120. The Pod's terminationGracePeriodSeconds is 180 more, and
+                      podTemplate can lower it to 30 more.
+                    format: int32
+                    maximum: 300
+                    minimum: 30
+                    type: integer
+                  gracePeriodSeconds:
+                    description: |-
+                      gracePeriodSeconds is the time between notifying the clients and disconnecting the first one. It must be at least
+                      1 and less than durationSeconds. Defaults to 10.
+                    format: int32
+                    maximum: 299
+                    minimum: 1
+                    type: integer
+                type: object
+                x-kubernetes-validations:
+                - message: gracePeriodSeconds must be less than durationSeconds, which
+                    defaults to 120
+                  rule: '!has(self.gracePeriodSeconds) || self.gracePeriodSeconds
+                    < (has(self.durationSeconds) ? self.durationSeconds : 120)'
               leafRemotes:
                 description: |-
                   leafRemotes connects every server to hubs as a leaf node. Adding the first remote or removing the last restarts

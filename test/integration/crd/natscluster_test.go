@@ -289,6 +289,19 @@ func TestNATSCreate(t *testing.T) {
 		"jetstream limit no quantity": {
 			jetstreamLimits(fields{"maxFileStore": "a lot"}), "spec.jetstream.limits.maxFileStore",
 		},
+		"lame duck at its limits": {changes: lameDuck(fields{"durationSeconds": int64(30), "gracePeriodSeconds": int64(29)})},
+		"lame duck too short": {
+			lameDuck(fields{"durationSeconds": int64(29)}), "spec.lameDuck.durationSeconds: Invalid value: 29",
+		},
+		"lame duck without a grace period": {
+			lameDuck(fields{"gracePeriodSeconds": int64(0)}), "spec.lameDuck.gracePeriodSeconds: Invalid value: 0",
+		},
+		"lame duck only a grace period": {
+			lameDuck(fields{"durationSeconds": int64(30), "gracePeriodSeconds": int64(30)}), "must be less than durationSeconds",
+		},
+		"lame duck grace period above the default": {
+			lameDuck(fields{"gracePeriodSeconds": int64(120)}), "must be less than durationSeconds",
+		},
 		"auth empty":               {fields{"auth": map[string]any{}}, "spec.auth.trustRef: Required value"},
 		"auth without a trust":     {auth(fields{"trustRef": nil, "resolver": "Full"}), "spec.auth.trustRef: Required value"},
 		"auth":                     {changes: auth(nil)},
@@ -511,3 +524,5 @@ func testManifests(t *testing.T, files map[string][]*unstructured.Unstructured) 
 		})
 	}
 }
+
+func lameDuck(times fields) fields { return fields{"lameDuck": map[string]any(times)} }

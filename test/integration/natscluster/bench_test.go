@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -21,8 +22,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
 )
 
-// freezeTime is longer than the failover time that publishers should see.
-const freezeTime = 20 * time.Second
+const (
+	// freezeTime is longer than the failover time that publishers should see.
+	freezeTime = 20 * time.Second
+	// rolloutTimeout allows three servers their full lame duck duration.
+	rolloutTimeout = 8 * time.Minute
+)
 
 var trio = []string{"demo-0", "demo-1", "demo-2"}
 
@@ -50,6 +55,53 @@ func BenchmarkUnderLoad(b *testing.B) {
 			thaw()
 		})
 	})
+}
+
+// BenchmarkManyClients restarts three servers with 200 clients besides the ledger, once with the default lame duck
+// times and once with short ones.
+func BenchmarkManyClients(b *testing.B) {
+	for name, times := range map[string]v1beta1.LameDuck{
+		"default": {}, "short": {DurationSeconds: 30, GracePeriodSeconds: 5},
+	} {
+		b.Run(name, func(b *testing.B) {
+			l := start(b)
+			l.SetDefaultEventuallyTimeout(rolloutTimeout)
+			cluster := withJetStream("demo", 3)
+			cluster.Spec.LameDuck = times
+			l.create(cluster)
+			l.untilSteady("demo")
+			l.untilMeshed(trio...)
+			clients := l.connectClients(200)
+			ledger := l.startLedger(ledgerproc.Build(b), name)
+			var rolled benchutil.Rolled
+			gaps := ledger.During("restart", func() { rolled = l.restart("5Gi") })
+			ledger.Finish()
+			for _, client := range clients {
+				l.Expect(client.Flush()).To(gomega.Succeed())
+			}
+			var stopping []float64
+			for _, server := range rolled.Servers {
+				stopping = append(stopping, server.Exited.Sub(server.Signalled).Seconds())
+			}
+			b.ReportMetric(rolled.Ended.Sub(rolled.Begun).Seconds()/float64(len(trio)), "s/server")
+			benchutil.Report(b, "lame-duck-s", stopping)
+			b.ReportMetric(gaps.P99Millis, "gap-p99-ms")
+			b.ReportMetric(gaps.LongestMillis, "gap-longest-ms")
+		})
+	}
+}
+
+// connectClients returns idle clients that reconnect to a random server.
+func (l *lab) connectClients(count int) []*nats.Conn {
+	l.Helper()
+	clients := make([]*nats.Conn, count)
+	for i := range clients {
+		client, err := nats.Connect(l.clientURL(trio...), nats.MaxReconnects(-1), nats.Timeout(10*time.Second))
+		l.Expect(err).NotTo(gomega.HaveOccurred())
+		l.Cleanup(client.Close)
+		clients[i] = client
+	}
+	return clients
 }
 
 // measureRestarts compares the duration of a rollout with the servers' own restart time. Each round uses new clients,
@@ -123,7 +175,7 @@ func (l *lab) restart(memory string) benchutil.Rolled {
 
 // whenCurrent waits until a server started after the mark passes /healthz, and returns that time.
 func (l *lab) whenCurrent(from mark, server string) time.Time {
-	ctx, cancel := context.WithTimeout(l.Context(), wait)
+	ctx, cancel := context.WithTimeout(l.Context(), rolloutTimeout)
 	defer cancel()
 	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()

@@ -128,6 +128,11 @@ type NatsClusterSpec struct {
 	// +optional
 	Rollout Rollout `json:"rollout,omitzero"`
 
+	// lameDuck sets how fast a stopping server disconnects its clients, which determines the duration of a rollout or
+	// an eviction. Changing it restarts the servers one at a time, and that restart still uses the previous times.
+	// +optional
+	LameDuck LameDuck `json:"lameDuck,omitzero"`
+
 	// auth enables JWT authentication: only users of accounts signed by the trusted NATS operator can connect. By
 	// default, clients connect without authentication and share one account. It cannot be added or removed after
 	// creation.
@@ -207,6 +212,25 @@ type Rollout struct {
 	// to false. Mutable.
 	// +optional
 	Paused *bool `json:"paused,omitempty"`
+}
+
+// LameDuck configures lame duck mode, in which a server transfers its leaders, waits for the grace period, and then
+// disconnects its clients one by one.
+// +kubebuilder:validation:XValidation:rule="!has(self.gracePeriodSeconds) || self.gracePeriodSeconds < (has(self.durationSeconds) ? self.durationSeconds : 120)",message="gracePeriodSeconds must be less than durationSeconds, which defaults to 120"
+type LameDuck struct {
+	// durationSeconds is the longest time for the grace period and the disconnections together, from 30 to 300. A server
+	// with few clients stops sooner. Defaults to 120. The Pod's terminationGracePeriodSeconds is 180 more, and
+	// podTemplate can lower it to 30 more.
+	// +optional
+	// +kubebuilder:validation:Minimum=30
+	// +kubebuilder:validation:Maximum=300
+	DurationSeconds int32 `json:"durationSeconds,omitempty"`
+	// gracePeriodSeconds is the time between notifying the clients and disconnecting the first one. It must be at least
+	// 1 and less than durationSeconds. Defaults to 10.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=299
+	GracePeriodSeconds int32 `json:"gracePeriodSeconds,omitempty"`
 }
 
 // Auth configures the trusted NATS operator and the controller's credentials.

@@ -79,8 +79,8 @@ func configFor(p plan, ordinal int) config {
 		Listen:              fmt.Sprintf("0.0.0.0:%d", PortClient),
 		HTTP:                PortMonitor,
 		PIDFile:             filePID,
-		LameDuckDuration:    "2m",
-		LameDuckGracePeriod: "10s",
+		LameDuckDuration:    formatSeconds(lameDuckDuration(p.cluster.Spec.LameDuck)),
+		LameDuckGracePeriod: formatSeconds(lameDuckGracePeriod(p.cluster.Spec.LameDuck)),
 		SystemAccount:       p.systemAccount(),
 		ServerTags:          tags(p.cluster.Spec.ServerTags),
 	}

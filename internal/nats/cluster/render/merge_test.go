@@ -219,3 +219,22 @@ func TestGenericEphemeralVolumeReplacesEmptyDir(t *testing.T) {
 		}
 	}
 }
+
+func TestTerminationGracePeriodFollowsLameDuck(t *testing.T) {
+	for _, test := range []struct {
+		duration int32
+		patch    string
+		want     int64 // 0 if the patch is rejected
+	}{
+		{30, `{}`, 210},
+		{300, `{}`, 480},
+		{30, `{"terminationGracePeriodSeconds":60}`, 60},
+		{30, `{"terminationGracePeriodSeconds":59}`, 0},
+		{300, `{"terminationGracePeriodSeconds":300}`, 0},
+	} {
+		pod, err := patched(func(s *v1beta1.NatsClusterSpec) { s.LameDuck.DurationSeconds = test.duration }, test.patch)
+		if got := ptr.Deref(pod.TerminationGracePeriodSeconds, 0); got != test.want || (err != nil) != (test.want == 0) {
+			t.Errorf("%+v: got %d, %v", test, got, err)
+		}
+	}
+}

@@ -10,13 +10,10 @@ import (
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 )
 
-// minGracePeriod, in seconds, covers two minutes of lame duck mode and the shutdown.
-const minGracePeriod = 150
-
 // checkMerged rejects podTemplate changes to the configuration, version, shutdown hook and derived limits, and to
 // fields that a StatefulSet overwrites or forbids.
 func checkMerged(base, merged corev1.PodSpec) error {
-	for _, rule := range slices.Concat(podRules(merged), containerRules(base, merged), volumeRules(base, merged)) {
+	for _, rule := range slices.Concat(podRules(base, merged), containerRules(base, merged), volumeRules(base, merged)) {
 		if rule.broken {
 			return &UnsupportedError{Path: pathPodSpec + "." + rule.field, Message: rule.message}
 		}
@@ -31,9 +28,9 @@ type rule struct {
 	message string
 }
 
-func podRules(merged corev1.PodSpec) []rule {
+func podRules(base, merged corev1.PodSpec) []rule {
 	const byStatefulSet = "is set by the StatefulSet and used for server discovery; remove it"
-	grace := merged.TerminationGracePeriodSeconds
+	grace, lameDuck := merged.TerminationGracePeriodSeconds, *base.TerminationGracePeriodSeconds-shutdownTime
 	return []rule{
 		{"restartPolicy", merged.RestartPolicy != "" && merged.RestartPolicy != corev1.RestartPolicyAlways, "must be Always"},
 		{"hostname", merged.Hostname != "", byStatefulSet},
@@ -41,9 +38,9 @@ func podRules(merged corev1.PodSpec) []rule {
 		{"activeDeadlineSeconds", merged.ActiveDeadlineSeconds != nil, "would terminate the servers; remove it"},
 		{"ephemeralContainers", len(merged.EphemeralContainers) > 0, "cannot be part of a template; remove it"},
 		{
-			"terminationGracePeriodSeconds", grace == nil || *grace < minGracePeriod,
-			fmt.Sprintf("must be at least %d: a server has two minutes to move its clients, and then shuts down",
-				minGracePeriod),
+			"terminationGracePeriodSeconds", grace == nil || *grace < lameDuck+minShutdownTime,
+			fmt.Sprintf("must be at least %d: a server has %d seconds to move its clients, and then shuts down; "+
+				"raise it, or lower spec.lameDuck.durationSeconds", lameDuck+minShutdownTime, lameDuck),
 		},
 		{
 			"dnsPolicy", !resolvesServices(merged),

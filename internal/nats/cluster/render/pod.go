@@ -24,17 +24,13 @@ const (
 	volumeRoutesTLS = "routes-tls"
 )
 
-const (
-	natsUser = 1000 // UID, GID and fsGroup
-	// gracePeriod, in seconds, covers two minutes of lame duck mode and the shutdown with a wide margin.
-	gracePeriod = 300
-)
+const natsUser = 1000 // UID, GID and fsGroup
 
 // podSpec returns a server's Pod spec before podTemplate is applied. It meets the restricted Pod Security Standard.
 func podSpec(p plan, server string) corev1.PodSpec {
 	spec := corev1.PodSpec{
 		AutomountServiceAccountToken:  new(false),
-		TerminationGracePeriodSeconds: ptr.To[int64](gracePeriod),
+		TerminationGracePeriodSeconds: new(int64(lameDuckDuration(p.cluster.Spec.LameDuck) + shutdownTime)),
 		SecurityContext:               podspec.Unprivileged(natsUser),
 		Affinity:                      podspec.PreferSeparateNodes(selectServers(p.cluster.Name)),
 		Containers:                    []corev1.Container{natsContainer(p)},

@@ -106,6 +106,8 @@ func changeOne(t *rapid.T, in *render.Input) {
 		"tags":      func() { spec.ServerTags = map[string]string{"another": ""} },
 		"limit":     func() { spec.JetStream.Limits.MaxFileStore = new(resource.MustParse("1Gi")) },
 		"sync":      func() { spec.JetStream.SyncInterval = "always" },
+		"duration":  func() { spec.LameDuck.DurationSeconds = 30 },
+		"grace":     func() { spec.LameDuck.GracePeriodSeconds = 1 },
 		"emptyDir":  func() { spec.JetStream.VolumeClaimTemplate = nil },
 		"jetstream": func() { spec.JetStream = nil },
 		"exporter":  func() { spec.Exporter = v1beta1.Exporter{Image: v1beta1.ExporterImage{Tag: "another"}} },
@@ -243,4 +245,15 @@ func checkPod(t *testing.T, pod corev1.PodSpec) {
 	if *pod.TerminationGracePeriodSeconds < 150 {
 		t.Errorf("a grace period of %d seconds", *pod.TerminationGracePeriodSeconds)
 	}
+}
+
+func TestExplicitLameDuckDefaultsKeepTheRevision(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		implicit := drawInput(t)
+		explicit := copyOf(implicit)
+		explicit.Cluster.Spec.LameDuck = v1beta1.LameDuck{DurationSeconds: 120, GracePeriodSeconds: 10}
+		if a, b := drawn(t, implicit).Revision, drawn(t, explicit).Revision; a != b {
+			t.Errorf("the revision changed from %s to %s", a, b)
+		}
+	})
 }

@@ -413,7 +413,7 @@ func advice(r Report) string {
 	if server == "" {
 		server = r.Rollout.Next.Server
 	}
-	return fmt.Sprintf("No action is needed: a server can take two minutes to move its clients. "+
+	return fmt.Sprintf("No action is needed: a server moves its clients before it stops (see spec.lameDuck). "+
 		"If this lasts ten minutes, run: kubectl describe pod %s-0 -n %s",
 		server, r.Cluster.Namespace)
 }

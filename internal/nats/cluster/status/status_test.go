@@ -142,7 +142,7 @@ func recorded(r *Report) {
 }
 
 func waitAdvice(server string) string {
-	return "No action is needed: a server can take two minutes to move its clients. " +
+	return "No action is needed: a server moves its clients before it stops (see spec.lameDuck). " +
 		"If this lasts ten minutes, run: kubectl describe pod " + server + "-0 -n apps"
 }
 

@@ -1,0 +1,34 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+)
+
+// All times are in seconds.
+const (
+	defaultLameDuckDuration    = 120
+	defaultLameDuckGracePeriod = 10
+	// shutdownTime is what a Pod's termination grace period adds to lame duck mode, for the server to flush its streams.
+	// podTemplate can reduce it to minShutdownTime.
+	shutdownTime, minShutdownTime = 180, 30
+)
+
+func lameDuckDuration(spec v1beta1.LameDuck) int32 {
+	return cmp.Or(spec.DurationSeconds, defaultLameDuckDuration)
+}
+
+func lameDuckGracePeriod(spec v1beta1.LameDuck) int32 {
+	return cmp.Or(spec.GracePeriodSeconds, defaultLameDuckGracePeriod)
+}
+
+// formatSeconds returns a duration for nats.conf. The text is part of the revision, so another format would restart
+// every server.
+func formatSeconds(seconds int32) string {
+	if seconds%60 == 0 {
+		return fmt.Sprintf("%dm", seconds/60)
+	}
+	return fmt.Sprintf("%ds", seconds)
+}
