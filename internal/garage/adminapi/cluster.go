@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"regexp"
+	"sort"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -12,11 +13,22 @@ import (
 // NodeID is the identity of a node: its public key as 64 lower-case hexadecimal digits.
 type NodeID string
 
-var hex64 = regexp.MustCompile(`^[0-9a-f]{64}$`)
+// indexOf returns the position of id among count entries, or -1. It is fast if they are sorted, as Garage sends them.
+func indexOf(count int, at func(int) NodeID, id NodeID) int {
+	if i := sort.Search(count, func(i int) bool { return at(i) >= id }); i < count && at(i) == id {
+		return i
+	}
+	for i := range count {
+		if at(i) == id {
+			return i
+		}
+	}
+	return -1
+}
 
 // ParseNodeID returns text as a NodeID, or an error unless it is 64 lower-case hexadecimal digits.
 func ParseNodeID(text string) (NodeID, error) {
-	if !hex64.MatchString(text) {
+	if len(text) != 64 || strings.TrimLeft(text, "0123456789abcdef") != "" {
 		return "", fmt.Errorf("invalid node ID %.80q: want 64 lower-case hexadecimal digits", text)
 	}
 	return NodeID(text), nil
@@ -37,6 +49,12 @@ type ClusterStatus struct {
 	LayoutVersion uint64
 	// Nodes lists the member itself, its peers and every node with a role in an active layout version.
 	Nodes []NodeStatus
+}
+
+// IsUp reports whether the member is connected to the node.
+func (s ClusterStatus) IsUp(id NodeID) bool {
+	i := indexOf(len(s.Nodes), func(i int) NodeID { return s.Nodes[i].ID }, id)
+	return i >= 0 && s.Nodes[i].Up
 }
 
 // NodeStatus is the queried member's view of one node.
@@ -71,7 +89,7 @@ var getClusterStatus = call{endpoint: "GetClusterStatus", method: http.MethodGet
 func (c *Client) GetClusterStatus(ctx context.Context) (ClusterStatus, error) {
 	return invoke(ctx, c, getClusterStatus, nil, func(o *object) ClusterStatus {
 		return ClusterStatus{
-			LayoutVersion: required[uint64](o, "layoutVersion"), Nodes: sharedListOf(o, "nodes", readNodeStatus),
+			LayoutVersion: required[uint64](o, "layoutVersion"), Nodes: listOf(o, "nodes", readNodeStatus),
 		}
 	})
 }
@@ -84,12 +102,14 @@ func readNodeStatus(o *object) NodeStatus {
 		Hostname:           maybe[string](o, "hostname"),
 		Up:                 required[bool](o, "isUp"),
 		LastSeenSecondsAgo: maybe[uint64](o, "lastSeenSecsAgo"),
-		Role:               nestedOrNull(o, "role", readRole),
+		Role:               shared(o, "role", readOptionalRole),
 		Draining:           required[bool](o, "draining"),
 		Data:               maybeNested(o, "dataPartition", readSpace),
 		Metadata:           maybeNested(o, "metadataPartition", readSpace),
 	}
 }
+
+func readOptionalRole(o *object, field string) *Role { return nestedOrNull(o, field, readRole) }
 
 // HealthStatus is Garage's summary of cluster health.
 type HealthStatus string

@@ -19,7 +19,7 @@ type object struct {
 	// node is the responding node of a per-node call.
 	node NodeID
 	err  *error
-	// shared contains the entries of WithSharedEntries by their JSON text, or is nil.
+	// shared contains the values of WithSharedEntries by their JSON text, or is nil.
 	shared *sync.Map
 }
 
@@ -27,16 +27,12 @@ type object struct {
 func decode(text []byte, read func(*object)) error { return decodeValue(text, "", read) }
 
 func decodeValue(text []byte, node NodeID, read func(*object)) error {
+	if !json.Valid(text) {
+		return fmt.Errorf("the reply is not JSON: %w", json.Unmarshal(text, new(json.RawMessage)))
+	}
 	var firstErr error
-	o := &object{raw: text, node: node, err: &firstErr}
-	var into any = new(json.RawMessage)
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		into = &o.fields
-	}
-	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("the reply is not JSON: %w", err)
-	}
-	read(o)
+	text = bytes.TrimSpace(text)
+	read(&object{fields: fieldsOf(text), raw: text, node: node, err: &firstErr})
 	return firstErr
 }
 
@@ -49,8 +45,8 @@ func (o *object) errorf(format string, args ...any) {
 
 // inner returns a nested object that shares o's error.
 func (o *object) inner(text json.RawMessage, label string) *object {
-	i := &object{raw: text, node: o.node, err: o.err}
-	if err := json.Unmarshal(text, &i.fields); err != nil || i.fields == nil {
+	i := &object{fields: fieldsOf(text), raw: text, node: o.node, err: o.err, shared: o.shared}
+	if i.fields == nil {
 		o.errorf("%s is not an object", label)
 	}
 	return i
@@ -61,7 +57,7 @@ func null(text json.RawMessage) bool { return string(bytes.TrimSpace(text)) == "
 // as decodes a value that must not be null.
 func as[T any](o *object, text json.RawMessage, label string) T {
 	var value T
-	err := json.Unmarshal(text, &value)
+	err := unmarshal(text, &value)
 	if null(text) {
 		err = errors.New("unexpected null")
 	}
@@ -140,8 +136,9 @@ func listOf[T any](o *object, field string, read func(*object) T) []T {
 
 // list reads a list of objects.
 func list[T any](o *object, text json.RawMessage, label string, read func(*object) T) []T {
-	values := []T{}
-	for i, item := range as[[]json.RawMessage](o, text, label) {
+	items := as[[]json.RawMessage](o, text, label)
+	values := make([]T, 0, len(items))
+	for i, item := range items {
 		values = append(values, read(o.inner(item, fmt.Sprintf("%s[%d]", label, i))))
 	}
 	return values

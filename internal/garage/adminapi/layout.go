@@ -3,7 +3,6 @@ package adminapi
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -34,19 +33,23 @@ type NodeRole struct {
 
 // HasRole reports whether roles contains the node id.
 func HasRole(roles []NodeRole, id NodeID) bool {
-	return slices.ContainsFunc(roles, func(role NodeRole) bool { return role.ID == id })
+	return indexOf(len(roles), func(i int) NodeID { return roles[i].ID }, id) >= 0
+}
+
+func readNodeRoles(o *object, field string) []NodeRole {
+	return listOf(o, field, func(o *object) NodeRole {
+		return NodeRole{
+			ID: nodeID(o, "id"), Role: readRole(o),
+			StoredPartitions: maybe[uint64](o, "storedPartitions"),
+			UsableCapacity:   maybe[uint64](o, "usableCapacity"),
+		}
+	})
 }
 
 func readLayout(o *object) Layout {
 	return Layout{
-		Version: required[uint64](o, "version"),
-		Roles: sharedListOf(o, "roles", func(o *object) NodeRole {
-			return NodeRole{
-				ID: nodeID(o, "id"), Role: readRole(o),
-				StoredPartitions: maybe[uint64](o, "storedPartitions"),
-				UsableCapacity:   maybe[uint64](o, "usableCapacity"),
-			}
-		}),
+		Version:          required[uint64](o, "version"),
+		Roles:            shared(o, "roles", readNodeRoles),
 		Redundancy:       nested(o, "parameters", readParameters),
 		PartitionSize:    required[uint64](o, "partitionSize"),
 		Staged:           listOf(o, "stagedRoleChanges", readRoleChange),

@@ -6,18 +6,19 @@ import (
 )
 
 func TestOnlyValidEntriesAreShared(t *testing.T) {
-	var shared sync.Map
+	var entries sync.Map
 	read := func(entry string) (roles []Role, err error) {
 		err = decode([]byte(`{"roles":[`+entry+`]}`), func(o *object) {
-			o.shared = &shared
-			roles = sharedListOf(o, "roles", readRole)
+			o.shared = &entries
+			roles = shared(o, "roles", func(o *object, field string) []Role { return listOf(o, field, readRole) })
 		})
 		return roles, err
 	}
 	first, _ := read(`{"zone":"a","tags":["t"],"capacity":1024}`)
-	again, err := read(`{"zone":"a","tags":["t"],"capacity":1024},{"zone":"b","tags":["t"],"capacity":1024}`)
-	if err != nil || &first[0].Tags[0] != &again[0].Tags[0] || again[1].Zone != "b" {
-		t.Errorf("got %+v, then %+v, %v", first, again, err)
+	again, _ := read(`{"zone":"a","tags":["t"],"capacity":1024}`)
+	other, err := read(`{"zone":"b","tags":["t"],"capacity":1024}`)
+	if err != nil || &first[0] != &again[0] || other[0].Zone != "b" {
+		t.Errorf("got %+v, then %+v and %+v, %v", first, again, other, err)
 	}
 	for range 2 {
 		if _, err := read(`{"zone":"a","tags":["t"]}`); err == nil {

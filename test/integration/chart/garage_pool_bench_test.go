@@ -85,7 +85,7 @@ func (p *poolBenchmark) createCluster(members int) {
 func (p *poolBenchmark) startMembers() {
 	// The fake's clock stands still, because simulating gossip between 255 nodes is too slow.
 	servers, err := garagefake.New(garagefake.Options{
-		Version: "2.4.1", Nodes: len(p.nodes), Clock: clocktesting.NewFakeClock(time.Now()),
+		Version: "2.4.1", Nodes: len(p.nodes), Clock: clocktesting.NewFakeClock(time.Now()), Busy: true,
 	})
 	p.must(err)
 	servers.Converge()

@@ -52,6 +52,9 @@ type Options struct {
 	Clock clock.PassiveClock
 	// Degraded is consistency_mode = "degraded" on every node, and DisableScrub is disable_scrub.
 	Degraded, DisableScrub bool
+	// Busy makes the replies as large and as varied as those of a cluster in use. They are indented, and the free space
+	// and last-seen time of each node differ in every reply.
+	Busy bool
 }
 
 // Cluster is a set of simulated Garage nodes. It is safe for concurrent use.
@@ -63,6 +66,7 @@ type Cluster struct {
 	nodes   []*node
 	last    time.Time // how far the simulation has advanced
 	objects int
+	reports uint64 // node entries that a busy cluster has reported
 }
 
 var _ http.RoundTripper = &Cluster{}

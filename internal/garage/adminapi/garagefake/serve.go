@@ -86,7 +86,7 @@ func (n *node) forward(w http.ResponseWriter, r *http.Request, of endpoint) {
 	case at >= 0 && n.up(id):
 		n.cluster.nodes[at].execute(w, r, of)
 	case slices.Contains(n.history.members(false), id):
-		reply(w, object{"success": object{}, "error": object{id: "Not connected: " + id}})
+		n.reply(w, object{"success": object{}, "error": object{id: "Not connected: " + id}})
 	default:
 		n.fail(w, http.StatusBadRequest, "InvalidRequest", "Bad request: No nodes matching "+id)
 	}
@@ -106,22 +106,26 @@ func (n *node) execute(w http.ResponseWriter, r *http.Request, of endpoint) {
 	}
 	switch {
 	case of.node && err != nil:
-		reply(w, object{"success": object{}, "error": object{n.id: fmt.Sprintf("%s (%d): %s", code, status, text)}})
+		n.reply(w, object{"success": object{}, "error": object{n.id: fmt.Sprintf("%s (%d): %s", code, status, text)}})
 	case of.node:
-		reply(w, object{"success": object{n.id: value}, "error": object{}})
+		n.reply(w, object{"success": object{n.id: value}, "error": object{}})
 	case err != nil:
 		n.fail(w, status, code, text)
 	default:
-		reply(w, value)
+		n.reply(w, value)
 	}
 }
 
 // object is a JSON object.
 type object = map[string]any
 
-func reply(w http.ResponseWriter, value any) {
+func (n *node) reply(w http.ResponseWriter, value any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(value) // fails only if the client disconnected
+	encoder := json.NewEncoder(w)
+	if n.cluster.options.Busy {
+		encoder.SetIndent("", "  ")
+	}
+	_ = encoder.Encode(value) // fails only if the client disconnected
 }
 
 func (n *node) fail(w http.ResponseWriter, status int, code, message string) {

@@ -45,9 +45,19 @@ func (n *node) getStatus([]byte) (any, error) {
 	}
 	list := []object{}
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		if n.cluster.options.Busy && nodes[id]["isUp"] == true {
+			n.cluster.vary(nodes[id])
+		}
 		list = append(list, nodes[id])
 	}
 	return object{"layoutVersion": n.history.current().number, "nodes": list}, nil
+}
+
+// vary changes the values that depend on when the member last heard from the node.
+func (c *Cluster) vary(node object) {
+	c.reports++
+	free := map[string]uint64{"available": space["available"] - 4096*(c.reports%1_000_003), "total": space["total"]}
+	node["dataPartition"], node["metadataPartition"], node["lastSeenSecsAgo"] = free, free, c.reports%13
 }
 
 func (n *node) getHealth([]byte) (any, error) {

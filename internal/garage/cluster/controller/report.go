@@ -204,12 +204,12 @@ func (r *reporter) onlyExtrasAreInvalid() bool {
 // writeStatus writes the statuses that changed. Nodes come first, because the cluster's status summarizes them.
 func (r *reporter) writeStatus(ctx context.Context) error {
 	now, cluster := r.env.Clock.Now(), r.report.Cluster
-	nodes := map[string]v1beta1.GarageNodeStatus{}
+	nodes, indexed := map[string]v1beta1.GarageNodeStatus{}, r.report.Indexed()
 	for _, node := range ptr.Deref(r.report.Nodes, nil) {
 		if node.Name() == r.removing {
 			continue
 		}
-		object, next := node.GarageNode, r.report.Node(node, now)
+		object, next := node.GarageNode, indexed.Node(node, now)
 		nodes[node.Name()] = next
 		if err := nodeKind.Write(ctx, r.env.Client, r.env.Events, object, &object.Status, next); err != nil {
 			return err

@@ -126,7 +126,7 @@ func healthy(h adminapi.ClusterHealth) bool {
 func unseen(members []Member, report Report, without string) []string {
 	wanted := map[adminapi.NodeID]string{}
 	for _, role := range report.Layout.Roles {
-		if _, stores := role.Capacity.Storage(); stores {
+		if _, stores := role.Capacity.Storage(); stores && !report.Status.IsUp(role.ID) {
 			wanted[role.ID] = fmt.Sprintf("node %.16s", role.ID)
 		}
 	}
@@ -136,11 +136,6 @@ func unseen(members []Member, report Report, without string) []string {
 		}
 		if member.Name == without {
 			delete(wanted, member.ID)
-		}
-	}
-	for _, seen := range report.Status.Nodes {
-		if seen.Up {
-			delete(wanted, seen.ID)
 		}
 	}
 	return slices.Sorted(maps.Values(wanted))

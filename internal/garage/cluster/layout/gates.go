@@ -112,8 +112,9 @@ func SameRoles(a, b adminapi.Layout) bool {
 	if len(a.Roles) != len(b.Roles) || a.Redundancy != b.Redundancy {
 		return false
 	}
-	for _, role := range a.Roles {
-		if !slices.ContainsFunc(b.Roles, func(r adminapi.NodeRole) bool { return r.ID == role.ID && r.Equal(role.Role) }) {
+	for i, role := range a.Roles {
+		same := func(r adminapi.NodeRole) bool { return r.ID == role.ID && r.Equal(role.Role) }
+		if !same(b.Roles[i]) && !slices.ContainsFunc(b.Roles, same) { // the order is usually the same
 			return false
 		}
 	}
@@ -133,14 +134,15 @@ func lost(v view) (string, bool) {
 // disconnected blocks until every member is connected to every node that has or is getting a role.
 func disconnected(v view) (string, bool) {
 	var why []string
+	expected := v.expected()
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
 		if !known {
 			continue
 		}
 		var missing []string
-		for id, name := range v.expected() {
-			if !slices.ContainsFunc(seen.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up }) {
+		for id, name := range expected {
+			if !seen.Status.IsUp(id) {
 				missing = append(missing, name)
 			}
 		}

@@ -181,7 +181,7 @@ func (v view) dead() map[adminapi.NodeID]string {
 }
 
 func sees(seen View, id adminapi.NodeID) bool {
-	return slices.ContainsFunc(seen.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
+	return seen.Status.IsUp(id)
 }
 
 // liveMemberDisagrees returns a reason if a member that is not dead is unreachable or reports another layout. A node

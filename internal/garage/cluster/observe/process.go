@@ -163,7 +163,7 @@ func (p Processes) Incarnations() string {
 
 // SeesUp reports whether this member considers the given node to be up.
 func (p Process) SeesUp(id adminapi.NodeID) bool {
-	return slices.ContainsFunc(p.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
+	return p.Status.IsUp(id)
 }
 
 // SeenByPeer reports whether any other responding member considers the node to be up.

@@ -228,7 +228,7 @@ func (r Report) connected(name string, id adminapi.NodeID) bool {
 			continue
 		}
 		others++
-		if !slices.ContainsFunc(process.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up }) {
+		if !process.Status.IsUp(id) {
 			return false
 		}
 	}

@@ -87,10 +87,23 @@ type Report struct {
 	Stranded []string
 	// Warning describes problems that do not block the reconcile.
 	Warning string
+
+	// knownByName and membersByName are set by Indexed.
+	knownByName, membersByName map[string]observe.Process
+}
+
+// Indexed returns a report that has computed what the statuses of all nodes share. Its fields must not change.
+func (r Report) Indexed() Report {
+	r.knownByName = r.known()
+	r.membersByName = r.members()
+	return r
 }
 
 // known returns, by node name, the processes that responded with their recorded node ID.
 func (r Report) known() map[string]observe.Process {
+	if r.knownByName != nil {
+		return r.knownByName
+	}
 	found := make(map[string]observe.Process, len(r.Processes))
 	recorded := make(map[string]adminapi.NodeID, len(r.Processes))
 	for _, node := range r.nodes() {
@@ -107,6 +120,9 @@ func (r Report) known() map[string]observe.Process {
 // members returns the known processes that have a role, or all of them if none has. A joining node sees no peers yet,
 // so its view must not count against the others.
 func (r Report) members() map[string]observe.Process {
+	if r.membersByName != nil {
+		return r.membersByName
+	}
 	known := r.known()
 	found := map[string]observe.Process{}
 	for _, node := range r.nodes() {

@@ -18,7 +18,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -93,7 +92,7 @@ func Decide(in Input) []Request {
 }
 
 func up(sees adminapi.ClusterStatus, id adminapi.NodeID) bool {
-	return slices.ContainsFunc(sees.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
+	return sees.IsUp(id)
 }
 
 // Act sends the requests and returns the joined errors. The requests run concurrently, because Garage takes ten seconds
