@@ -97,7 +97,19 @@ func (r *benchmark) measure(b *testing.B, watched time.Duration) {
 	r.Eventually(func() float64 { return r.gauge(cycles) }).Should(gomega.BeNumerically(">", collected))
 	b.ReportMetric(r.gauge("go_gc_heap_live_bytes")/(1<<20), "heap-MiB")
 	b.ReportMetric(r.kilobytes("VmRSS")/1024, "rss-MiB")
+	b.ReportMetric(r.kilobytes("RssAnon")/1024, "anon-MiB")
+	// The kernel can reclaim pages of the binary, but never maps more than its size.
+	b.ReportMetric(r.kilobytes("RssFile")/1024, "file-MiB")
+	b.ReportMetric(r.binarySize(), "binary-MiB")
 	b.ReportMetric(r.peak(), "peak-MiB")
+}
+
+// binarySize returns the size of the program in MiB.
+func (r *benchmark) binarySize() float64 {
+	r.Helper()
+	info, err := os.Stat(r.binary)
+	r.must(err)
+	return float64(info.Size()) / (1 << 20)
 }
 
 // peak returns the peak resident memory in MiB, excluding file-backed pages.

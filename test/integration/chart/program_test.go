@@ -90,7 +90,9 @@ func (in *installation) build() {
 	in.Helper()
 	dir := in.TempDir()
 	in.binary = filepath.Join(dir, in.program)
-	build := exec.CommandContext(in.Context(), "go", "build", "-o", in.binary, "../../../cmd/"+in.program)
+	// As in a release, the binary has no debug information.
+	build := exec.CommandContext(in.Context(), "go", "build", "-ldflags=-s -w", "-o", in.binary,
+		"../../../cmd/"+in.program)
 	if output, err := build.CombinedOutput(); err != nil {
 		in.Fatalf("%v\n%s", err, output)
 	}
