@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -29,15 +30,49 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
+// BenchmarkRetainedStreams creates 1,000 R1 streams with the default deletion policy, and counts the controller's API
+// writes. It compares the time with a client that only creates the streams on the server, and with one that also
+// creates the resources and writes their status, which any controller must do.
+func BenchmarkRetainedStreams(b *testing.B) {
+	r := startStreamBenchmark(b, 1000)
+	named := func(prefix string, do streamFunc) streamFunc {
+		return func(ctx context.Context, s *v1beta1.NatsStream) error {
+			s.Name, s.Spec.DeletionPolicy = prefix+s.Name, v1beta1.DeletionRetain
+			return do(ctx, s)
+		}
+	}
+	r.Eventually(func() int { return r.counted(0)["writes"] }).WithPolling(2 * time.Second).Should(gomega.BeZero())
+	took, writes := r.timed(isStreamReady, 8, named("", r.createResource)), 0
+	r.Eventually(func() int { // events are sent in the background
+		latest := r.counted(0)["writes"]
+		writes += latest
+		return latest
+	}).WithPolling(2 * time.Second).Should(gomega.BeZero())
+	b.ReportMetric(float64(writes)/float64(r.size), "writes/stream")
+	r.measure(b, time.Minute)
+	r.replica.stop(syscall.SIGTERM)
+
+	bare := r.timed(isStreamReady, 16, named("bare-", func(ctx context.Context, s *v1beta1.NatsStream) error {
+		return errors.Join(r.createResource(ctx, s), r.syncBare(ctx, s))
+	}))
+	begin, errs := time.Now(), make([]error, r.size)
+	workqueue.ParallelizeUntil(b.Context(), 8, r.size, func(i int) {
+		_, errs[i] = r.js.CreateStream(b.Context(), jetstream.StreamConfig{Name: fmt.Sprint("only-", i)})
+	})
+	r.must(errors.Join(errs...))
+	b.ReportMetric(took/time.Since(begin).Seconds(), "ready/streams-only")
+	b.ReportMetric(took/bare, "ready/bare")
+	b.ReportMetric(took, "ready-s")
+}
+
 // BenchmarkJetStream creates and deletes R1 streams with the shipped controller, and with a bare client that makes the
-// same requests without a cache or a queue. The resync period is one minute.
+// same requests without a cache or a queue. The deletion policy is Delete, and the resync period is one minute.
 func BenchmarkJetStream(b *testing.B) {
 	previous := map[string]float64{} // seconds per stream
 	for _, size := range []int{100, 1000, 10_000} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			r, took := startStreamBenchmark(b, size), map[string]float64{}
 			took["ready"] = r.timed(isStreamReady, 8, r.createResource)
-			r.Eventually(r.eventCount).WithPolling(time.Second).Should(gomega.BeNumerically(">=", size))
 			r.measure(b, time.Minute)
 			took["deleted"] = r.timed(isDeleted, 8, r.deleteResource)
 			r.Expect(r.js.AccountInfo(b.Context())).To(gomega.HaveField("Streams", 0))
@@ -57,6 +92,8 @@ func BenchmarkJetStream(b *testing.B) {
 		})
 	}
 }
+
+type streamFunc func(context.Context, *v1beta1.NatsStream) error
 
 type streamBenchmark struct {
 	*benchmark
@@ -103,9 +140,7 @@ func isStreamReady(e watch.Event) bool {
 }
 
 // timed calls do for every stream and returns the seconds until a watch has seen all of them done.
-func (r *streamBenchmark) timed(
-	done func(watch.Event) bool, workers int, do func(context.Context, *v1beta1.NatsStream) error,
-) float64 {
+func (r *streamBenchmark) timed(done func(watch.Event) bool, workers int, do streamFunc) float64 {
 	var group sync.WaitGroup
 	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Minute)
 	defer cancel()
@@ -139,12 +174,6 @@ func (r *streamBenchmark) timed(
 	return time.Since(begin).Seconds()
 }
 
-func (r *streamBenchmark) eventCount() (int, error) {
-	var list eventsv1.EventList
-	err := r.env.Client.List(r.Context(), &list, client.InNamespace(r.namespace))
-	return len(list.Items), err
-}
-
 func (r *streamBenchmark) createResource(ctx context.Context, s *v1beta1.NatsStream) error {
 	return r.env.Client.Create(ctx, s)
 }
@@ -157,6 +186,10 @@ func (r *streamBenchmark) createBare(ctx context.Context, s *v1beta1.NatsStream)
 	if err := errors.Join(r.createResource(ctx, s), r.setFinalizers(ctx, s, v1beta1.Finalizer)); err != nil {
 		return err
 	}
+	return r.syncBare(ctx, s)
+}
+
+func (r *streamBenchmark) syncBare(ctx context.Context, s *v1beta1.NatsStream) error {
 	if _, err := r.js.Stream(ctx, s.Name); !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return errors.Join(fmt.Errorf("stream %s is not absent", s.Name), err)
 	}
@@ -164,7 +197,7 @@ func (r *streamBenchmark) createBare(ctx context.Context, s *v1beta1.NatsStream)
 	for _, kind := range []string{v1beta1.ConditionReady, v1beta1.ConditionSynced} {
 		meta.SetStatusCondition(&s.Status.Conditions, metav1.Condition{Type: kind, Status: "True", Reason: "Synced"})
 	}
-	return errors.Join(err, r.emit(ctx, s), r.bare.Status().Update(ctx, s))
+	return errors.Join(err, r.bare.Status().Update(ctx, s))
 }
 
 func (r *streamBenchmark) deleteBare(ctx context.Context, s *v1beta1.NatsStream) error {

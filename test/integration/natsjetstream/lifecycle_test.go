@@ -10,8 +10,10 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -143,6 +145,25 @@ func TestRejectedConfigIsNotRetried(t *testing.T) {
 		f.await(invalid, "Terminal=True/Rejected", "valid name")
 		f.remove(invalid)
 	}
+}
+
+func TestOnlyDeletePolicyAddsFinalizer(t *testing.T) {
+	f := start(t)
+	o := f.createSynced("Stream", "s", "")
+	f.Expect(o.GetFinalizers()).To(gomega.BeEmpty())
+
+	// The new policy must hold even if it arrives while the connection is missing.
+	connection := &natsv1beta1.NatsConnection{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "demo"}}
+	f.must(f.env.Client.Delete(t.Context(), connection))
+	f.await(o, "Ready=False/ConnectionNotFound")
+	f.edit(o, "deletionPolicy: Delete", "Ready=False/ConnectionNotFound")
+	f.Expect(o.GetFinalizers()).To(gomega.ConsistOf(v1beta1.Finalizer))
+	f.connect()
+	f.await(o, synced)
+	f.remove(o)
+	f.Expect(f.stream("s")).To(gomega.BeNil())
+	f.Eventually(f.events).Should(gomega.ContainElement("s Deleted"))
+	f.Expect(f.events()).NotTo(gomega.ContainElement("s Created"))
 }
 
 func TestTimeoutIsNotAbsence(t *testing.T) {

@@ -1,7 +1,7 @@
 package v1beta1
 
 const (
-	// Finalizer delays the deletion of a resource until its deletion policy has run.
+	// Finalizer delays the deletion of a resource until its deletion policy has run. Retain does not need it.
 	Finalizer = "jetstream.nats.mikluko.io/finalizer"
 	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value is a time that the
 	// condition's message names, so that it cannot apply to a later loss. The controller removes it.

@@ -25,7 +25,7 @@ var terminalReasons = []string{
 // eventRules report Synced, which has the most specific reason in every state but an outage of a synced object.
 func eventRules(previous, next []metav1.Condition) events.Rules {
 	if len(previous) == 0 && hasReason(next, v1beta1.ReasonMatchesSpec) {
-		return events.Rules{} // the Created, Adopted or Reclaimed event is enough
+		return events.Rules{} // a creation has no event, and an adoption has its own
 	}
 	types := []string{v1beta1.ConditionSynced}
 	outages := []string{v1beta1.ReasonOriginUnreachable, v1beta1.ReasonNoLeader}

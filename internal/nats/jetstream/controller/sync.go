@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -29,14 +30,7 @@ import (
 
 // sync brings the server object in line with the spec.
 func (s *session) sync(ctx context.Context) error {
-	_, invalid := s.Declared()
-	if err := cmp.Or(holdTerminal(s.Resource, s.Clock.Now()), invalid); err != nil {
-		return err
-	}
-	if err := s.connect(ctx); err != nil {
-		return err
-	}
-	if err := s.AddFinalizer(ctx); err != nil {
+	if err := s.prepare(ctx); err != nil {
 		return err
 	}
 	if !s.isListedUnchanged(ctx) {
@@ -54,6 +48,32 @@ func (s *session) sync(ctx context.Context) error {
 		s.applied = discard.Record(s.Object.GetGeneration(), declared, info.Config)
 	}
 	return s.syncAnnotations(ctx)
+}
+
+// prepare connects to the server, and adds the finalizer before the resource can own an object that it must delete.
+func (s *session) prepare(ctx context.Context) error {
+	// The policy of an existing object takes effect even while the spec is invalid or the server is unreachable.
+	if s.Status.Ownership.UID == s.UID() {
+		if err := s.addFinalizerIfNeeded(ctx); err != nil {
+			return err
+		}
+	}
+	_, invalid := s.Declared()
+	if err := cmp.Or(holdTerminal(s.Resource, s.Clock.Now()), invalid); err != nil {
+		return err
+	}
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	return s.addFinalizerIfNeeded(ctx)
+}
+
+// addFinalizerIfNeeded saves a write for a retained object, whose deletion requires nothing.
+func (s *session) addFinalizerIfNeeded(ctx context.Context) error {
+	if s.DeletionPolicy != v1beta1.DeletionDelete {
+		return nil
+	}
+	return s.AddFinalizer(ctx)
 }
 
 // syncAnnotations removes the requests that a successful sync has used up, and records that the stream had messages.
@@ -188,11 +208,14 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 	case ptr.Deref(s.Status.Server.HadMessages, false):
 		s.Events.Warning(s.Object, nil, "Recreated", "Create",
 			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
-		return info, nil
 	case s.IsApplied():
 		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
+		fallthrough
+	case s.Status.Server.Created != "":
+		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
+	default: // the status records the first creation, so an event would only double the writes
+		log.FromContext(ctx).Info(fmt.Sprintf("Created %s.", s.Title()), "reason", "Created")
 	}
-	s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
 	return info, nil
 }
 

@@ -1,9 +1,10 @@
 // Package lifecycle decides whether a JetStream resource may create, adopt, update or delete its server object.
 //
 // The ownership marker is part of the object's configuration, so one request both creates or adopts the object and
-// records its owner. After a crash or a lost reply, the next reconcile reads the outcome from the server. The finalizer
-// is added before that request and removed after the deletion. Only an object that carries the resource's own UID is
-// ever deleted. The marker also has the resource's identity, by which a recreated resource takes the object back.
+// records its owner. After a crash or a lost reply, the next reconcile reads the outcome from the server. With deletion
+// policy Delete, the finalizer is added before that request and removed after the deletion. Only an object that carries
+// the resource's own UID is ever deleted. The marker also has the resource's identity, by which a recreated resource
+// takes the object back.
 //
 // The JetStream API has no preconditions. If another client replaces an object between the controller's read and its
 // next request, that request applies to the replacement.
