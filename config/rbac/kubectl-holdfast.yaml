@@ -5,6 +5,7 @@ metadata:
   name: kubectl-holdfast
 rules:
   - apiGroups:
+      - backup.holdfast.dev
       - garage.rajsingh.info
       - nats.mikluko.io
       - auth.nats.mikluko.io
@@ -12,6 +13,7 @@ rules:
       - jetstream.nats.mikluko.io
     resources: ["*"]
     verbs: [get, list, create, patch]
+  - {apiGroups: [backup.holdfast.dev], resources: [holdfastrestores], verbs: [delete]}
   - apiGroups: [""]
     resources: [configmaps, events, namespaces, nodes, persistentvolumeclaims, pods, services]
     verbs: [get, list]
@@ -19,6 +21,7 @@ rules:
   - {apiGroups: [""], resources: [pods/log, secrets], verbs: [get]}
   - {apiGroups: [""], resources: [pods/portforward, pods/exec], verbs: [get, create]}
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch]}
+  - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
   - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}

@@ -105,7 +105,7 @@ func (a *app) rootCommand() *cobra.Command {
 		&cobra.Group{ID: "operate", Title: "Operations:"})
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
 		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.takeoverCommand(),
-		a.versionCommand())
+		a.backupCommand(), a.backupsCommand(), a.restoreCommand(), a.versionCommand())
 	for _, command := range root.Commands() {
 		check := command.Args
 		command.Args = func(c *cobra.Command, args []string) error { return usageError(c, check(c, args)) }

@@ -23,7 +23,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Use: "status [[TYPE/]CLUSTER]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
 		Short: "Show members, health, running operations and the next step",
 		Long: `Show each cluster's members and health, the running operation, what it waits for, and the next command to run.
-Without an argument, also count the streams, buckets and other resources.
+Also show the last verified backup. Without an argument, count the streams, buckets and other resources.
 
 Exits with 2 if anything is unhealthy or needs action, and with 3 if the health is unknown or nothing was found.`,
 		Example: `  kubectl holdfast status --all-namespaces
@@ -34,7 +34,7 @@ Exits with 2 if anything is unhealthy or needs action, and with 3 if the health 
 			if err != nil {
 				return err
 			}
-			if len(found.Clusters)+len(found.Resources) == 0 {
+			if len(found.Clusters)+len(found.Resources)+len(found.Schedules)+len(found.Transfers) == 0 {
 				fmt.Fprintf(a.ErrOut, "No Holdfast resources found in %s.\n", status.Scope(s.Namespace))
 				a.answer(false, !watch) // a mistyped namespace must not look healthy
 			}
@@ -47,6 +47,7 @@ Exits with 2 if anything is unhealthy or needs action, and with 3 if the health 
 			for _, kind := range found.Resources {
 				a.answer(len(kind.NotReady) > 0, false)
 			}
+			a.answer(found.BackupsNeedAction(), false)
 			return a.print(&found)
 		}),
 	}
@@ -59,6 +60,9 @@ func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (stat
 	found, err := status.Read(ctx, s, ref)
 	if err == nil && ref == "" {
 		err = found.AddResources(ctx, s)
+	}
+	if err == nil {
+		err = found.AddBackups(ctx, s, ref == "")
 	}
 	for i := range found.Clusters {
 		a.addContext(&found.Clusters[i])

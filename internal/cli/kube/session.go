@@ -21,6 +21,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -33,7 +34,7 @@ import (
 // Scheme has the built-in kinds and Holdfast's.
 var Scheme = func() *runtime.Scheme {
 	scheme, builder := runtime.NewScheme(), runtime.NewSchemeBuilder(clientgoscheme.AddToScheme,
-		garagev1beta1.AddToScheme, v1beta2.AddToScheme,
+		garagev1beta1.AddToScheme, v1beta2.AddToScheme, backupv1alpha1.AddToScheme,
 		natscluster.AddToScheme, natsjetstream.AddToScheme, natsauth.AddToScheme, natsv1beta1.AddToScheme)
 	utilruntime.Must(builder.AddToScheme(scheme))
 	return scheme
@@ -41,7 +42,8 @@ var Scheme = func() *runtime.Scheme {
 
 // OwnsGroup reports whether the API group is one of Holdfast's.
 func OwnsGroup(group string) bool {
-	return group == v1beta2.GroupVersion.Group || strings.HasSuffix(group, natsv1beta1.GroupVersion.Group)
+	return group == v1beta2.GroupVersion.Group || group == backupv1alpha1.GroupVersion.Group ||
+		strings.HasSuffix(group, natsv1beta1.GroupVersion.Group)
 }
 
 // Kinds returns the newest version of each Holdfast kind, sorted by name.

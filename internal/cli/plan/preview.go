@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,11 +12,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
@@ -66,6 +69,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		steps, err = p.previewBucket(ctx, object)
 	case *appsv1.Deployment:
 		steps, err = p.previewOSD(ctx, c, object)
+	case *backupv1alpha1.HoldfastBackupSchedule:
+		steps, err = previewSchedule(ctx, c, object)
 	case *garagev1beta1.GarageKey:
 		steps = p.previewKey(ctx, object)
 	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
@@ -93,6 +98,19 @@ func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.Garage
 		steps.Note(preview.Update, "GarageReferenceGrant "+grant+" then shares the bucket with other namespaces.")
 	}
 	return steps, err
+}
+
+// previewSchedule reports the runs that tighter retention rules give up.
+func previewSchedule(
+	ctx context.Context, c client.Reader, object *backupv1alpha1.HoldfastBackupSchedule,
+) (steps preview.Steps, err error) {
+	var live backupv1alpha1.HoldfastBackupSchedule
+	if err := c.Get(ctx, client.ObjectKeyFromObject(object), &live); err != nil {
+		return nil, client.IgnoreNotFound(err)
+	}
+	steps.Discard("spec.retention lets the next backup prune more runs",
+		backups.Expiring(live.Status.Runs, live.Spec.Retention, object.Spec.Retention, time.Now()))
+	return steps, nil
 }
 
 func (p Planner) previewKey(ctx context.Context, object *garagev1beta1.GarageKey) preview.Steps {

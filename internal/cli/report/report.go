@@ -14,6 +14,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
@@ -68,6 +70,7 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 	}
 	b := &Bundle{session: s, files: map[string]string{}, collected: map[types.UID]bool{}}
 	b.note(summary.AddResources(ctx, s))
+	b.note(summary.AddBackups(ctx, s, true))
 	var text strings.Builder
 	summary.Print(view.New(&text))
 	b.files["status.txt"] = text.String()
@@ -87,6 +90,7 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 			b.addLogs(ctx, servers)
 		}
 	}
+	b.addBackupJobs(ctx, serverLogs)
 	for _, d := range b.addObjects(ctx, deploymentKind, client.InNamespace(s.OperatorNamespace), kube.OperatorLabels) {
 		if selector, found, _ := unstructured.NestedStringMap(d.Object, "spec", "selector", "matchLabels"); found {
 			b.addLogs(ctx, b.addObjects(ctx, podKind, client.InNamespace(d.GetNamespace()), client.MatchingLabels(selector)))
@@ -94,6 +98,16 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 	}
 	b.addEvents(ctx)
 	return b, nil
+}
+
+// addBackupJobs adds the Jobs of backups and restores, and their Pods.
+func (b *Bundle) addBackupJobs(ctx context.Context, serverLogs bool) {
+	options := []client.ListOption{client.InNamespace(b.session.Namespace), client.HasLabels{v1alpha1.LabelOperation}}
+	agents := b.addObjects(ctx, podKind, options...)
+	b.addObjects(ctx, batchv1.SchemeGroupVersion.WithKind("Job"), options...)
+	if serverLogs { // they can name objects
+		b.addLogs(ctx, agents)
+	}
 }
 
 func (b *Bundle) note(err error) {

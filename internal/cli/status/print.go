@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -20,6 +19,15 @@ var healthColors = map[Health]view.Color{
 func (r *Report) Print(p *view.Printer) {
 	for _, cluster := range r.Clusters {
 		cluster.print(p)
+	}
+	for _, schedule := range r.Schedules {
+		schedule.print(p)
+	}
+	if len(r.Transfers) > 0 {
+		p.Heading("Backups and restores")
+	}
+	for _, transfer := range r.Transfers {
+		transfer.print(p)
 	}
 	if len(r.Resources) > 0 {
 		p.Heading("Resources")
@@ -87,8 +95,5 @@ func (o Operation) title() string {
 	if o.Total == 0 {
 		return msgfmt.Because(o.Name, o.Step)
 	}
-	const width = 12
-	filled := min(max(width*o.Done/o.Total, 0), width)
-	bar := strings.Repeat("#", filled) + strings.Repeat("-", width-filled)
-	return fmt.Sprintf("%s [%s] %d/%d %s", o.Name, bar, o.Done, o.Total, o.Step)
+	return fmt.Sprintf("%s %s %s", o.Name, view.Bar(o.Done, o.Total), o.Step)
 }

@@ -29,8 +29,8 @@ type Resources struct {
 	Origins []string `json:"origins,omitempty"`
 }
 
-// notCounted are the kinds that appear as clusters or members, or that need not have a Ready condition.
-var notCounted = regexp.MustCompile(`(Cluster|Node|Grant|Trust)$`)
+// notCounted are the kinds that appear as clusters, members or backups, or that need not have a Ready condition.
+var notCounted = regexp.MustCompile(`^Holdfast|(Cluster|Node|Grant|Trust)$`)
 
 // AddResources counts the other Holdfast objects.
 func (r *Report) AddResources(ctx context.Context, s *kube.Session) error {

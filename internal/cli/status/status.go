@@ -44,6 +44,9 @@ const (
 type Report struct {
 	Clusters  []Cluster   `json:"clusters"`
 	Resources []Resources `json:"resources,omitempty"`
+	Schedules []Schedule  `json:"schedules,omitempty"`
+	// Transfers are the backups and restores that have not ended.
+	Transfers []Operation `json:"transfers,omitempty"`
 	// Denied lists the kinds that the user may not read.
 	Denied []string `json:"denied,omitempty"`
 }

@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 	"unicode"
 
 	"golang.org/x/term"
+	"k8s.io/apimachinery/pkg/util/duration"
 )
 
 // A Color is an ANSI text attribute.
@@ -117,4 +119,33 @@ func (p *Printer) Table(rows [][]string) {
 // Printable returns text on one line and without control characters, which a server could use to control the terminal.
 func Printable(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }), " ")
+}
+
+// Bar returns a progress bar with its numbers. total must be positive.
+func Bar(done, total int) string {
+	const width = 12
+	filled := min(max(width*done/total, 0), width)
+	return fmt.Sprintf("[%s%s] %d/%d", strings.Repeat("#", filled), strings.Repeat("-", width-filled), done, total)
+}
+
+// Age returns the time since t as kubectl prints it, or "" for the zero time.
+func Age(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return duration.HumanDuration(max(time.Since(t), 0))
+}
+
+// Size returns a number of bytes in a binary unit.
+func Size(bytes int64) string {
+	size, unit := float64(bytes), ""
+	for _, larger := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if size >= 1024 {
+			size, unit = size/1024, larger
+		}
+	}
+	if unit == "" {
+		return fmt.Sprintf("%d B", bytes)
+	}
+	return fmt.Sprintf("%.1f %s", size, unit)
 }

@@ -1,0 +1,324 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cli/backups"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/operate"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+var scheduleNames = namesOf(v1alpha1.GroupVersion.WithKind(v1alpha1.KindSchedule))
+
+func (a *app) backupCommand() *cobra.Command {
+	var job backupJob
+	command := &cobra.Command{
+		Use: "backup SCHEDULE", GroupID: "operate", Args: cobra.ExactArgs(1),
+		Short: "Back up now, and verify the backup",
+		Long: `Start a backup with the sources and the destination of a HoldfastBackupSchedule, and follow it until it is
+verified. Exits with 2 if it fails or needs action.`,
+		Example: "  kubectl holdfast backup nightly", ValidArgsFunction: a.complete(scheduleNames),
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
+			schedule, err := backups.Schedule(ctx, s, args[0])
+			if err != nil {
+				return err
+			}
+			backup := backups.NewBackup(schedule)
+			job.kind, job.object, job.status = v1alpha1.KindBackup, backup, &backup.Status.OperationStatus
+			return a.submit(ctx, s, job)
+		}),
+	}
+	job.addFlags(command)
+	return a.withOutput(command)
+}
+
+func (a *app) restoreCommand() *cobra.Command {
+	var (
+		job       backupJob
+		source    restoreSource
+		overwrite []string
+	)
+	command := &cobra.Command{
+		Use: "restore (SCHEDULE | -f FILE)", GroupID: "operate", Args: cobra.MaximumNArgs(1),
+		Short: "Restore streams and buckets from a backup",
+		Long: `Restore everything in the newest verified backup, or a selection, and follow the progress. Without the
+schedule, use a HoldfastRestore manifest that names the destination. The command asks before it overwrites data.`,
+		Example: `  kubectl holdfast restore nightly
+  kubectl holdfast restore nightly --bucket garage/data=data-yesterday --run 20300101T020000Z-1a2b3c4d
+  kubectl holdfast restore -f restore.yaml`,
+		ValidArgsFunction: a.complete(scheduleNames),
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
+			if len(overwrite) > 0 && !job.wait {
+				return errors.New("--overwrite needs --wait, because the command answers the controller's report")
+			}
+			restore, err := source.build(ctx, s, args, a.In)
+			if err != nil {
+				return err
+			}
+			job.kind, job.object, job.status = v1alpha1.KindRestore, restore, &restore.Status.OperationStatus
+			job.unblock = func(ctx context.Context) (bool, error) { return a.acknowledge(ctx, s, restore, overwrite) }
+			err = a.submit(ctx, s, job)
+			if restore.Status.Phase == v1alpha1.PhaseFailed && len(restore.Status.Runs) > 1 {
+				backups.Listings{{Title: "Runs that --run can select", Runs: restore.Status.Runs}}.Print(a.printer)
+			}
+			return err
+		}),
+	}
+	job.addFlags(command)
+	source.addFlags(command)
+	flags := command.Flags()
+	flags.StringArrayVar(&source.streams, "stream", nil, "Restore only these streams: CONNECTION/NAME[=NEW]")
+	flags.StringArrayVar(&source.buckets, "bucket", nil, "Restore only these buckets: CLUSTER/NAME[=NEW]")
+	flags.StringArrayVar(&overwrite, "overwrite", nil, "Overwrite this stream or bucket without asking: SOURCE/NAME")
+	command.MarkFlagsMutuallyExclusive("filename", "stream")
+	command.MarkFlagsMutuallyExclusive("filename", "bucket")
+	return a.withOutput(command)
+}
+
+func (a *app) backupsCommand() *cobra.Command {
+	var source restoreSource
+	command := &cobra.Command{
+		Use: "backups [SCHEDULE | -f FILE]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
+		Short: "List backups and their contents",
+		Long: `Without an argument, list the runs that each schedule saw during its last backup. With a schedule, or with a
+HoldfastRestore manifest that names a destination, a Job reads the runs there and the contents of one. That changes
+nothing at the destination.`,
+		Example: `  kubectl holdfast backups
+  kubectl holdfast backups nightly --run 20300101T020000Z-1a2b3c4d
+  kubectl holdfast backups -f restore.yaml`,
+		ValidArgsFunction: a.complete(scheduleNames),
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
+			if len(args) == 0 && source.file == "" && source.run == "" {
+				return a.listKnownRuns(ctx, s)
+			}
+			restore, err := source.build(ctx, s, args, a.In)
+			if err != nil {
+				return err
+			}
+			return a.listDestination(ctx, s, restore)
+		}),
+	}
+	source.addFlags(command)
+	return a.withOutput(command)
+}
+
+func (a *app) listKnownRuns(ctx context.Context, s *kube.Session) error {
+	var schedules v1alpha1.HoldfastBackupScheduleList
+	if err := s.List(ctx, &schedules, client.InNamespace(s.Namespace)); err != nil {
+		return err
+	}
+	if len(schedules.Items) == 0 {
+		fmt.Fprintf(a.ErrOut, "No schedules found in %s. To read a destination, use -f.\n", status.Scope(s.Namespace))
+		a.answer(false, true)
+	}
+	all := backups.Listings{}
+	for _, schedule := range schedules.Items {
+		all = append(all, backups.Listing{
+			Title: fmt.Sprintf("%s %s/%s", v1alpha1.KindSchedule, schedule.Namespace, schedule.Name),
+			Runs:  schedule.Status.Runs,
+		})
+	}
+	return a.print(all)
+}
+
+// listDestination runs the restore as a dry run, and deletes it afterwards.
+func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore) error {
+	restore.Spec.DryRun = true
+	if err := s.Create(ctx, restore); err != nil {
+		return err
+	}
+	defer a.withdraw(ctx, s, restore)
+	job := backupJob{kind: v1alpha1.KindRestore, object: restore, status: &restore.Status.OperationStatus}
+	err := a.followJob(ctx, s, job, view.New(a.ErrOut))
+	found := backups.Listing{
+		Title: "Runs of " + cmp.Or(restore.Spec.ScheduleName, restore.Spec.Path), Runs: restore.Status.Runs,
+		Run: restore.Status.Run, Total: restore.Status.Total, Items: restore.Status.Items,
+	}
+	if err != nil && len(found.Runs) == 0 { // if no run could be selected, the list helps to choose one
+		return err
+	}
+	return cmp.Or(a.print(backups.Listings{found}), err)
+}
+
+// withdraw deletes a dry run or a blocked restore, also after an interrupt.
+func (a *app) withdraw(ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	if err := s.Delete(ctx, restore, client.Preconditions{UID: &restore.UID}); client.IgnoreNotFound(err) != nil {
+		a.warn(fmt.Sprintf("cannot delete %s %s: %v", v1alpha1.KindRestore, restore.Name, err))
+	}
+}
+
+// restoreSource has the flags that describe a HoldfastRestore.
+type restoreSource struct {
+	file, run        string
+	streams, buckets []string
+}
+
+func (r *restoreSource) addFlags(command *cobra.Command) {
+	command.Flags().StringVarP(&r.file, "filename", "f", "", "A HoldfastRestore manifest, or - for standard input")
+	command.Flags().StringVar(&r.run, "run", "", "Name of the run (default: the newest verified one)")
+}
+
+func (r *restoreSource) build(
+	ctx context.Context, s *kube.Session, args []string, in io.Reader,
+) (restore *v1alpha1.HoldfastRestore, err error) {
+	switch {
+	case (len(args) == 0) == (r.file == ""):
+		return nil, errors.New("name either a schedule or, with -f, a HoldfastRestore manifest")
+	case r.file != "":
+		restore, err = r.read(in, s.Namespace)
+	default:
+		var schedule *v1alpha1.HoldfastBackupSchedule
+		if schedule, err = backups.Schedule(ctx, s, args[0]); err == nil {
+			restore, err = backups.NewRestore(schedule, r.streams, r.buckets)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	restore.Spec.Run = cmp.Or(r.run, restore.Spec.Run)
+	return restore, nil
+}
+
+func (r *restoreSource) read(in io.Reader, namespace string) (*v1alpha1.HoldfastRestore, error) {
+	read := func() ([]byte, error) { return os.ReadFile(r.file) }
+	if r.file == "-" {
+		read = func() ([]byte, error) { return io.ReadAll(in) }
+	}
+	manifest, err := read()
+	if err != nil {
+		return nil, err
+	}
+	return backups.ParseRestore(manifest, namespace)
+}
+
+// A backupJob is a HoldfastBackup or a HoldfastRestore that a command creates and follows.
+type backupJob struct {
+	kind   string
+	object client.Object
+	// status points into object.
+	status *v1alpha1.OperationStatus
+	// unblock, if set, is called while the object is stalled. It reports whether it has dealt with the cause.
+	unblock func(context.Context) (bool, error)
+	wait    bool
+	timeout time.Duration
+}
+
+func (j *backupJob) addFlags(command *cobra.Command) {
+	command.Flags().BoolVar(&j.wait, "wait", true, "Follow the operation until it ends")
+	command.Flags().DurationVar(&j.timeout, "timeout", 0,
+		"Stop following after this time and exit with 3; the operation continues")
+}
+
+// submit creates the object, follows it and prints the result.
+func (a *app) submit(ctx context.Context, s *kube.Session, job backupJob) (err error) {
+	if a.output != "" {
+		a.printer = view.New(a.ErrOut) // standard output gets only the final object
+	}
+	if err := s.Create(ctx, job.object); err != nil {
+		return err
+	}
+	a.printer.Heading(fmt.Sprintf("Created %s %s/%s. It continues if this command exits.",
+		job.kind, job.object.GetNamespace(), job.object.GetName()))
+	if job.wait {
+		err = a.followJob(ctx, s, job, a.printer)
+	}
+	if job.status.Phase == v1alpha1.PhaseCompleted {
+		a.printer.Field(view.Green, "Done", backups.Ready(job.status).Message)
+		if pruned := meta.FindStatusCondition(job.status.Conditions, v1alpha1.ConditionPruned); pruned != nil &&
+			pruned.Status == metav1.ConditionFalse {
+			a.printer.Field(view.Yellow, "Warning", pruned.Message)
+		}
+		a.printer.Line("")
+		backups.PrintItems(a.printer, job.status.Items, job.status.Total.Items)
+	}
+	if a.output == "" {
+		return err
+	}
+	job.object.SetManagedFields(nil)
+	job.object.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(job.kind))
+	return cmp.Or(err, a.encode(job.object))
+}
+
+// followJob prints the progress until the object is Completed. It returns an error if it fails or needs the user.
+func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *view.Printer) error {
+	var outage changeFilter
+	var progress backups.ProgressLog
+	start := time.Now()
+	return wait.PollUntilContextCancel(ctx, pollInterval/2, false, func(ctx context.Context) (bool, error) {
+		if err := s.Get(ctx, client.ObjectKeyFromObject(job.object), job.object); err != nil {
+			return false, a.tolerate(err, &outage)
+		}
+		switch {
+		case job.status.Phase == v1alpha1.PhaseCompleted:
+			return true, nil
+		case job.status.Phase == v1alpha1.PhaseFailed:
+			a.exitCode = ExitNo
+			return false, fmt.Errorf("%s: %s", job.status.Failure.Reason, job.status.Failure.Message)
+		case meta.IsStatusConditionTrue(job.status.Conditions, v1alpha1.ConditionStalled):
+			return false, job.stalled(ctx)
+		case job.timeout > 0 && time.Since(start) > job.timeout:
+			a.exitCode = ExitUnknown
+			return false, fmt.Errorf("the operation has not ended after %s, and continues", job.timeout)
+		}
+		progress.Print(p, job.status, time.Now())
+		return false, nil
+	})
+}
+
+// stalled returns nil if the command can go on following a stalled object.
+func (j *backupJob) stalled(ctx context.Context) error {
+	if j.unblock != nil {
+		if handled, err := j.unblock(ctx); handled || err != nil {
+			return err
+		}
+	}
+	ready := backups.Ready(j.status)
+	return fmt.Errorf("%w: %s %s is blocked by %s: %s", operate.ErrRefused, j.kind, j.object.GetName(), ready.Reason,
+		ready.Message)
+}
+
+// acknowledge obtains consent to overwrite the restore's conflicts, or deletes the restore. It returns false if the
+// restore is blocked by something else. The token covers only the conflicts that were shown.
+func (a *app) acknowledge(
+	ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore, accepted []string,
+) (bool, error) {
+	token, conflicts := restore.Status.OverwriteToken, restore.Status.Conflicts
+	if backups.Ready(&restore.Status.OperationStatus).Reason != v1alpha1.ReasonWouldOverwrite || token == "" {
+		return false, nil
+	}
+	if restore.Annotations[v1alpha1.AnnotationOverwrite] == token {
+		return true, nil // the controller has yet to see it
+	}
+	a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")
+	backups.PrintItems(a.printer, conflicts, 0)
+	a.printer.Line("")
+	a.printer.Field(view.Red, "Effect", "A stream is replaced, with its consumers. In a bucket, the objects of the "+
+		"backup replace those with the same keys, and other objects stay.")
+	if others := backups.Unaccepted(conflicts, accepted); len(others) > 0 && !a.confirm("overwrite") {
+		a.withdraw(ctx, s, restore)
+		return false, fmt.Errorf("%w: not confirmed, so the restore was cancelled; in a script, add --overwrite for each "+
+			"of: %s", operate.ErrRefused, msgfmt.Names(others))
+	}
+	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`,
+		restore.UID, v1alpha1.AnnotationOverwrite, token)
+	return true, s.Patch(ctx, restore, client.RawPatch(types.MergePatchType, patch))
+}

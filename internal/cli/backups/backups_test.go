@@ -1,0 +1,75 @@
+package backups
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+)
+
+func TestNewRestoreGroupsTheSelectionBySource(t *testing.T) {
+	shared := v1alpha1.ObjectReference{Name: "main", Namespace: "storage"}
+	schedule := &v1alpha1.HoldfastBackupSchedule{}
+	schedule.Name = "nightly"
+	schedule.Status.Sources = []v1alpha1.SourceReference{{Kind: "GarageCluster", ObjectReference: shared}}
+	restore, err := NewRestore(schedule, []string{"main/KV_*", "main/ORDERS=OLD"}, []string{"main/data"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(v1alpha1.HoldfastRestoreSpec{
+		ScheduleName: "nightly",
+		NATS: []v1alpha1.NATSTarget{{
+			ConnectionRef: v1alpha1.ObjectReference{Name: "main"},
+			Streams:       v1alpha1.Selection{Include: []string{"KV_*", "ORDERS"}},
+			Rename:        []v1alpha1.Rename{{From: "ORDERS", To: "OLD"}},
+		}},
+		Garage: []v1alpha1.GarageTarget{{ClusterRef: shared, Buckets: v1alpha1.Selection{Include: []string{"data"}}}},
+	}, restore.Spec); diff != "" {
+		t.Error(diff)
+	}
+	for _, invalid := range []string{"", "ORDERS", "main/", "/ORDERS", "main/ORDERS=", "main/KV_*=OLD"} {
+		if _, err := NewRestore(schedule, []string{invalid}, nil); err == nil {
+			t.Errorf("%q was accepted", invalid)
+		}
+	}
+}
+
+// A mistyped field must not turn the restore of one stream into a restore of everything.
+func TestParseRestoreRejectsOtherManifests(t *testing.T) {
+	for manifest, want := range map[string]string{
+		"kind: HoldfastBackupSchedule":                          "must start with a HoldfastRestore",
+		"{kind: HoldfastRestore, spec: {streams: [ORDERS]}}":    `unknown field "streams"`,
+		"{kind: HoldfastRestore, metadata: {namespace: other}}": "add -n other",
+	} {
+		if _, err := ParseRestore([]byte(manifest), "shop"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", manifest, err, want)
+		}
+	}
+}
+
+func TestExpiring(t *testing.T) {
+	now := time.Now()
+	var runs []v1alpha1.Run
+	for i, name := range []string{"a", "b", "c", "d"} { // d is unverified and a day old
+		started := metav1.NewTime(now.AddDate(0, 0, i-4))
+		runs = append(runs, v1alpha1.Run{Name: name, StartedAt: &started, Verified: name != "d"})
+	}
+	for _, c := range []struct {
+		before, after v1alpha1.Retention
+		want          string
+	}{
+		{after: v1alpha1.Retention{KeepLast: 2, KeepDays: 2}, want: "a"},
+		{after: v1alpha1.Retention{KeepDays: 2}, want: "a b"},
+		{before: v1alpha1.Retention{KeepLast: 2}, after: v1alpha1.Retention{KeepLast: 1}, want: "b"},
+		{before: v1alpha1.Retention{KeepLast: 1}, after: v1alpha1.Retention{KeepLast: 1}},
+		{before: v1alpha1.Retention{KeepLast: 1}},
+	} {
+		if got := strings.Join(Expiring(runs, c.before, c.after, now).Names(), " "); got != c.want {
+			t.Errorf("%+v to %+v: got %q, want %q", c.before, c.after, got, c.want)
+		}
+	}
+}

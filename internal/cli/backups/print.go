@@ -1,0 +1,111 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+)
+
+// A Listing has the runs in one schedule's folder.
+type Listing struct {
+	// Title names the schedule or the folder.
+	Title string         `json:"title"`
+	Runs  []v1alpha1.Run `json:"runs"`
+	// Run is the selected run, if any, and Items has some or all of its streams and buckets.
+	Run   string          `json:"run,omitempty"`
+	Total v1alpha1.Totals `json:"total,omitzero"`
+	Items []v1alpha1.Item `json:"items,omitempty"`
+}
+
+// Listings is the output of the backups command.
+type Listings []Listing
+
+// Print writes the runs, newest first.
+func (all Listings) Print(p *view.Printer) {
+	for _, l := range all {
+		p.Heading(l.Title)
+		rows := [][]string{{"RUN", "AGE", "VERIFIED", "ITEMS", "ENTRIES", "SIZE"}}
+		for _, run := range slices.Backward(l.Runs) {
+			rows = append(rows, []string{
+				run.Name, view.Age(ptr.Deref(run.StartedAt, metav1.Time{}).Time),
+				map[bool]string{true: "yes", false: "no"}[run.Verified],
+				strconv.FormatInt(run.Items, 10), strconv.FormatInt(run.Entries, 10), view.Size(run.Bytes),
+			})
+		}
+		if len(l.Runs) == 0 {
+			p.Line("  No runs.")
+		} else {
+			p.Table(rows)
+		}
+		if len(l.Items) > 0 {
+			p.Heading("Contents of " + l.Run)
+			PrintItems(p, l.Items, l.Total.Items)
+		}
+	}
+}
+
+// PrintItems writes a table of streams and buckets. total is their number, of which a status lists only the first.
+func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
+	rows := [][]string{{"KIND", "NAME", "ENTRIES", "SIZE"}}
+	for _, item := range items {
+		rows = append(rows, []string{item.Kind, ItemName(item), strconv.FormatInt(item.Entries, 10), view.Size(item.Bytes)})
+	}
+	if len(items) > 0 {
+		p.Table(rows)
+	}
+	if more := total - int64(len(items)); more > 0 {
+		p.Line(fmt.Sprintf("  and %d more", more))
+	}
+}
+
+// Ready returns the Ready condition, or the zero value.
+func Ready(status *v1alpha1.OperationStatus) metav1.Condition {
+	return ptr.Deref(meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady), metav1.Condition{})
+}
+
+// explainAfter is how long a step may take before the log adds what it waits for.
+const explainAfter = 20 * time.Second
+
+// A ProgressLog prints a line for each step of a backup or a restore. It adds the controller's message if a step is
+// slow. The zero value is ready to use.
+type ProgressLog struct {
+	step, message string
+	printed       time.Time
+}
+
+// Print writes what has changed since the last call.
+func (l *ProgressLog) Print(p *view.Printer, status *v1alpha1.OperationStatus, now time.Time) {
+	step, message := Step(status), Ready(status).Message
+	if status.Phase == "" {
+		message = "The backup controller has not responded. Check that it runs and watches this namespace."
+	}
+	switch stamp := now.Format(time.TimeOnly); {
+	case step != l.step:
+		p.Field(view.Cyan, stamp, step)
+		*l = ProgressLog{step: step, printed: now}
+	case message != l.message && now.Sub(l.printed) >= explainAfter:
+		p.Field(view.Cyan, stamp, message)
+		l.message, l.printed = message, now
+	}
+}
+
+// Step returns the phase, with the running Job's progress.
+func Step(status *v1alpha1.OperationStatus) string {
+	switch progress := status.Progress; {
+	case status.Phase == "":
+		return string(v1alpha1.PhasePending)
+	case progress.Total == 0:
+		return string(status.Phase)
+	default:
+		return fmt.Sprintf("%s %s %s", status.Phase, view.Bar(int(progress.Done), int(progress.Total)),
+			view.Size(progress.Bytes))
+	}
+}

@@ -1,0 +1,150 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/backups"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// A Schedule is the summary of a HoldfastBackupSchedule.
+type Schedule struct {
+	Namespace string   `json:"namespace"`
+	Name      string   `json:"name"`
+	Sources   []string `json:"sources,omitempty"`
+	// LastVerified is the newest verified run, if there is one.
+	LastVerified v1alpha1.Run `json:"lastVerified,omitzero"`
+	NextRun      *metav1.Time `json:"nextRun,omitempty"`
+	// Problem explains why the schedule cannot run, or why its last backup failed.
+	Problem  string   `json:"problem,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// AddBackups adds the schedules, and the backups and restores that have not ended. If all is false, it adds only the
+// schedules that have a source in one of the report's clusters.
+func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) error {
+	var schedules v1alpha1.HoldfastBackupScheduleList
+	if err := r.list(ctx, s, v1alpha1.KindSchedule, &schedules); err != nil {
+		return err
+	}
+	for _, schedule := range schedules.Items {
+		if all || slices.ContainsFunc(schedule.Status.Sources, func(source v1alpha1.SourceReference) bool {
+			source.Namespace = cmp.Or(source.Namespace, schedule.Namespace)
+			return r.has(ctx, s, source)
+		}) {
+			r.Schedules = append(r.Schedules, describeSchedule(&schedule))
+		}
+	}
+	if !all {
+		return nil
+	}
+	var started v1alpha1.HoldfastBackupList
+	var restores v1alpha1.HoldfastRestoreList
+	err := cmp.Or(r.list(ctx, s, v1alpha1.KindBackup, &started), r.list(ctx, s, v1alpha1.KindRestore, &restores))
+	for _, backup := range started.Items {
+		r.addTransfer(v1alpha1.KindBackup, &backup, &backup.Status.OperationStatus)
+	}
+	for _, restore := range restores.Items {
+		r.addTransfer(v1alpha1.KindRestore, &restore, &restore.Status.OperationStatus)
+	}
+	return err
+}
+
+// list leaves the list empty if the kind is not installed or not readable.
+func (r *Report) list(ctx context.Context, s *kube.Session, kind string, list client.ObjectList) error {
+	switch err := s.List(ctx, list, client.InNamespace(s.Namespace)); {
+	case apierrors.IsForbidden(err):
+		r.Denied = append(r.Denied, kind)
+	case !meta.IsNoMatchError(err):
+		return err
+	}
+	return nil
+}
+
+func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1.OperationStatus) {
+	if !status.Phase.IsFinal() {
+		r.Transfers = append(r.Transfers, Operation{
+			Name: fmt.Sprintf("%s %s", kind, client.ObjectKeyFromObject(object)), Step: backups.Step(status),
+			Message: backups.Ready(status).Message,
+			Blocked: meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionStalled),
+		})
+	}
+}
+
+// has reports whether the source is one of the report's clusters, or a NatsConnection to the Service of one.
+func (r *Report) has(ctx context.Context, reader client.Reader, source v1alpha1.SourceReference) bool {
+	return slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
+		if c.Kind != natscluster.KindNatsCluster || source.Kind != natsv1beta1.KindNatsConnection {
+			return c.Kind == source.Kind && c.Namespace == source.Namespace && c.Name == source.Name
+		}
+		var connection natsv1beta1.NatsConnection
+		_ = reader.Get(ctx, client.ObjectKey{Namespace: source.Namespace, Name: source.Name}, &connection) // or no servers
+		return slices.ContainsFunc(connection.Spec.Servers, func(server string) bool {
+			address, err := url.Parse(server)
+			return err == nil && strings.HasPrefix(address.Hostname()+".", c.Name+"."+c.Namespace+".")
+		})
+	})
+}
+
+func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
+	status := schedule.Status
+	s := Schedule{
+		Namespace: schedule.Namespace, Name: schedule.Name, LastVerified: status.LastVerified,
+		NextRun: status.NextScheduleTime,
+	}
+	for _, source := range status.Sources {
+		s.Sources = append(s.Sources, strings.ToLower(source.Kind)+"/"+source.Name)
+	}
+	ready := condition(status.Conditions, v1alpha1.ConditionReady)
+	switch last := condition(status.Conditions, v1alpha1.ConditionLastBackupSucceeded); {
+	case ready.Reason == v1alpha1.ReasonSuspended:
+		s.Warnings = append(s.Warnings, ready.Message)
+	case ready.Status != metav1.ConditionTrue:
+		s.Problem = cmp.Or(ready.Message, "The backup controller has not reported a status yet.")
+	case last.Status == metav1.ConditionFalse:
+		s.Problem = last.Message
+	}
+	if c := condition(status.Conditions, v1alpha1.ConditionDestinationExternal); c.Status == metav1.ConditionFalse {
+		s.Warnings = append(s.Warnings, c.Message)
+	}
+	return s
+}
+
+// BackupsNeedAction reports whether a schedule, a backup or a restore needs the user.
+func (r *Report) BackupsNeedAction() bool {
+	return slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return s.Problem != "" }) ||
+		slices.ContainsFunc(r.Transfers, func(o Operation) bool { return o.Blocked })
+}
+
+func (s *Schedule) print(p *view.Printer) {
+	p.Heading(v1alpha1.KindSchedule + " " + s.Namespace + "/" + s.Name)
+	if run := s.LastVerified; run.StartedAt == nil {
+		p.Field(view.Yellow, "Last verified", "never")
+	} else {
+		p.Field(view.Green, "Last verified", fmt.Sprintf("%s ago: run %s, %s", view.Age(run.StartedAt.Time), run.Name,
+			view.Size(run.Bytes)))
+	}
+	p.Field(view.Plain, "Sources", msgfmt.Names(s.Sources))
+	if s.NextRun != nil {
+		p.Field(view.Plain, "Next run", s.NextRun.UTC().Format("2006-01-02 15:04 MST"))
+	}
+	p.Field(view.Red, "Action needed", s.Problem)
+	for _, warning := range s.Warnings {
+		p.Field(view.Yellow, "Warning", warning)
+	}
+}
