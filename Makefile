@@ -25,15 +25,15 @@ test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
-demo: ## Restart NATS and Garage under load on a local cluster; SYSTEM=nats|garage|rook runs a longer tour (root)
+demo: ## Restart NATS and Garage under load on a local cluster; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
 	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
 	@echo "Compiling the demo. The first run takes a few minutes."
 	@go -C test/e2e run ./cmd/demo -started $(shell date +%s) -system '$(SYSTEM)'
 
-up: ## Start a local cluster with the NATS and Garage operators installed (root)
+up: ## Start a local cluster with the NATS and Garage operators installed; SYSTEM=backup adds backups (root)
 	@go -C test/cluster run ./cmd/preflight
 	@echo "Compiling the cluster launcher. The first run takes a few minutes."
-	@go -C test/e2e run ./cmd/up $(ARGS)
+	@go -C test/e2e run ./cmd/up -system '$(SYSTEM)' $(ARGS)
 
 down: ## Remove the local cluster and its data (root)
 	@go -C test/cluster run ./cmd/holdfast-cluster down $(ARGS)

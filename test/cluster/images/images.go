@@ -29,6 +29,7 @@ const (
 	Garage          = "garage"
 	GarageFastClock = "garage-fast-clock"
 	Rook            = "rook"
+	Backup          = "backup"
 )
 
 // source describes a single-binary image, built from a tool or from a package of this repository.
@@ -91,6 +92,14 @@ func sources() []source {
 		{
 			ref: "holdfast.dev/rook-osd-controller:dev", module: ".", pkg: "cmd/rook-osd-controller",
 			program: "rook-osd-controller", user: unprivileged, system: Rook,
+		},
+		{
+			ref: "holdfast.dev/backup-controller:dev", module: ".", pkg: "cmd/backup-controller",
+			program: "backup-controller", user: unprivileged, system: Backup,
+		},
+		{
+			ref: BackupAgent, module: ".", pkg: "cmd/backup-agent", program: "backup-agent", user: unprivileged,
+			system: Backup,
 		},
 		{ref: Ledger, module: "test/ledger", pkg: "cmd/ledger", program: "ledger", user: unprivileged},
 	}

@@ -122,7 +122,8 @@ func TestArchiveIsWrittenOnlyWhenSomethingChanged(t *testing.T) {
 
 // A group contains its own and the shared images, and no other system's server.
 func TestImagesOfASystem(t *testing.T) {
-	all, nats, garage, fastClock := Of(NATS, Garage, GarageFastClock, Rook), Of(NATS), Of(Garage), Of(GarageFastClock)
+	all := Of(NATS, Garage, GarageFastClock, Rook, Backup)
+	nats, garage, fastClock := Of(NATS), Of(Garage), Of(GarageFastClock)
 	if want := names(sources()); !slices.Equal(all, want) {
 		t.Errorf("images of all groups: %v, want %v", all, want)
 	}

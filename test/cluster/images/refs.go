@@ -10,6 +10,8 @@ import (
 const (
 	// Ledger is the image of the load generator.
 	Ledger = "holdfast.dev/ledger:dev"
+	// BackupAgent is the image of the backup controller's Jobs.
+	BackupAgent = "holdfast.dev/backup-agent:dev"
 	// Testbox is the image of a small program that reads files and opens connections.
 	Testbox = "holdfast.dev/testbox:dev"
 	// Exporter is the default metrics sidecar of a NatsCluster.

@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -109,7 +110,7 @@ func (e *Env) connect() error {
 	if err := errors.Join(
 		clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme),
 		natsjetstream.AddToScheme(scheme), natsauth.AddToScheme(scheme),
-		garagev1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme),
+		garagev1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme), backupv1alpha1.AddToScheme(scheme),
 	); err != nil {
 		return err
 	}

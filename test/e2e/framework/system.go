@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -28,7 +29,7 @@ import (
 
 // System describes an operator and the server image that it runs.
 type System struct {
-	// Name is "nats", "garage" or "rook".
+	// Name is "nats", "garage", "rook" or "backup".
 	Name string
 	// Release is the Helm release name.
 	Release string
@@ -108,6 +109,12 @@ func GarageQuick() System {
 	return system
 }
 
+// WithDefaultImage returns GarageQuick with its image as the chart's default, so that manifests need not name it.
+func (s System) WithDefaultImage(box *toolbox.Box) System {
+	s.values = slices.Concat(s.values, []string{"operator.garageImage=" + images.QuickGarage(box)})
+	return s
+}
+
 // GarageShortDelay is like Garage, but loads the short-delay test build, which uses less CPU. Manifests must name
 // its image.
 func GarageShortDelay() System {
@@ -129,6 +136,18 @@ func Rook() System {
 	return System{
 		Name: images.Rook, Release: Namespace + "-rook", chart: "holdfast-rook", valuesKey: "controller",
 		program: "rook-osd-controller", tag: "dev", lease: "osd.rook.io",
+	}
+}
+
+// Backup returns the backup controller with its agent.
+func Backup() System {
+	repository, tag, _ := strings.Cut(images.BackupAgent, ":")
+	return System{
+		Name: images.Backup, Release: Namespace + "-backup", chart: "holdfast-backup", valuesKey: "controller",
+		program: "backup-controller", tag: "dev", serverImage: images.BackupAgent,
+		kind: &backupv1alpha1.HoldfastBackupSchedule{}, kinds: "holdfastbackupschedules,holdfastbackups,holdfastrestores",
+		label:  backupv1alpha1.LabelOperation,
+		values: []string{"agent.image.repository=" + repository, "agent.image.tag=" + tag, "controller.replicas=1"},
 	}
 }
 

@@ -31,13 +31,13 @@ func run(ctx context.Context) error {
 	}
 	out := flag.String("out", "", "output directory (default out/images in the repository)")
 	binary := flag.String("binary", "", "build IMAGE from this host binary and its shared libraries")
-	system := flag.String("system", "", "build only the images of this system: "+images.NATS+" or "+images.Garage)
+	system := flag.String("system", "", "build only the images of this system: nats, garage or backup")
 	arch := flag.String("arch", "", "target GOARCH for this repository's programs (default: the host's)")
 	flag.Parse()
 	refs := flag.Args()
 	switch *system {
 	case "":
-	case images.NATS, images.Garage:
+	case images.NATS, images.Garage, images.Backup:
 		refs = append(refs, images.Of(*system)...)
 	default:
 		return fmt.Errorf("unknown system %q", *system)

@@ -17,7 +17,7 @@ import (
 )
 
 func main() {
-	system := flag.String("system", "", "check for the long demo of this system: nats, garage or rook")
+	system := flag.String("system", "", "check for the long demo of this system: nats, garage, rook or backup")
 	flag.Parse()
 	if err := run(context.Background(), *system); err != nil {
 		fmt.Fprintln(os.Stderr, "preflight:", err)
@@ -26,8 +26,8 @@ func main() {
 }
 
 func run(ctx context.Context, system string) error {
-	if !slices.Contains([]string{"", "nats", "garage", "rook"}, system) {
-		return fmt.Errorf("unknown system %q: choose nats, garage or rook", system)
+	if !slices.Contains([]string{"", "nats", "garage", "rook", "backup"}, system) {
+		return fmt.Errorf("unknown system %q: choose nats, garage, rook or backup", system)
 	}
 	dir, err := layout.Root()
 	if err != nil {
@@ -46,7 +46,7 @@ func run(ctx context.Context, system string) error {
 			tools = append(tools, toolbox.GarageServer(version))
 		}
 	}
-	if system == "" && !box.Prebuilt() {
+	if (system == "" || system == "backup") && !box.Prebuilt() {
 		tools = append(tools, toolbox.GarageServer(toolbox.Newest(toolbox.GarageServers)))
 	}
 	return box.Check(ctx, tools...)

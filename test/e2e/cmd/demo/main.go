@@ -7,6 +7,7 @@
 //   - nats: a memory change, then an upgrade during which a Kubernetes node loses power.
 //   - garage: an upgrade, a fourth node, and a drain that is canceled. Garage is compiled from source.
 //   - rook: the replacement of a failed OSD disk in a real Ceph cluster, on one Kubernetes node.
+//   - backup: a backup of NATS and Garage under load, their deletion, and a restore, on one Kubernetes node.
 package main
 
 import (
@@ -40,7 +41,7 @@ type part struct {
 var start = time.Now()
 
 func main() {
-	system := flag.String("system", "", "run the long tour of one system: nats, garage or rook")
+	system := flag.String("system", "", "run the long tour of one system: nats, garage, rook or backup")
 	started := flag.Int64("started", 0, "Unix time at which compiling this command began, for the timing summary")
 	flag.Parse()
 	var s summary
@@ -65,8 +66,9 @@ func run(system string, s *summary) error {
 		"nats":   {{"NATS", namespace, framework.NATS().With("jetstream"), tourNATS}},
 		"garage": {{"Garage", garageNamespace, framework.Garage(), tourGarage}},
 	}[system]
-	if !known && system != images.Rook {
-		return fmt.Errorf("unknown system %q: choose nats, garage or rook", system)
+	tour := map[string]func(context.Context, *summary) error{images.Rook: tourRook, images.Backup: tourBackup}[system]
+	if !known && tour == nil {
+		return fmt.Errorf("unknown system %q: choose nats, garage, rook or backup", system)
 	}
 	// A second demo would replace this one's cluster. An abstract socket is a lock that leaves no file behind.
 	lock, err := net.Listen("unix", "@holdfast-demo")
@@ -74,8 +76,8 @@ func run(system string, s *summary) error {
 		return errors.New("another demo is running on this host: wait for it or interrupt it")
 	}
 	defer lock.Close()
-	if system == images.Rook {
-		err = tourRook(ctx, s)
+	if tour != nil {
+		err = tour(ctx, s)
 	} else {
 		err = runParts(ctx, parts, s)
 	}

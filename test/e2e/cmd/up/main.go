@@ -34,14 +34,18 @@ func main() {
 	flag.StringVar(&config.Name, "name", cluster.DefaultName, "cluster name")
 	flag.IntVar(&config.Nodes, "nodes", cluster.DefaultNodes, "number of Kubernetes nodes")
 	replace := flag.Bool("replace", false, "delete a running cluster of the same name, including its data")
+	system := flag.String("system", "", "backup also installs the backup controller")
 	flag.Parse()
-	if err := run(config, *replace); err != nil {
+	if err := run(config, *system, *replace); err != nil {
 		fmt.Fprintln(os.Stderr, "up:", err)
 		os.Exit(1)
 	}
 }
 
-func run(config cluster.Config, replace bool) error {
+func run(config cluster.Config, system string, replace bool) error {
+	if system != "" && system != images.Backup {
+		return fmt.Errorf("unknown system %q: choose backup, or none", system)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	down := "make down"
@@ -59,17 +63,16 @@ func run(config cluster.Config, replace bool) error {
 		return err
 	}
 	fmt.Println("building the images and installing the operators")
-	if err := env.Use(ctx, nats); err != nil {
-		return err
+	systems := []framework.System{nats, garage.WithDefaultImage(env.Box)}
+	if system == images.Backup {
+		systems = append(systems, framework.Backup())
 	}
-	if err := env.LoadImages(ctx, garage.Images(env.Box)...); err != nil {
-		return err
+	for _, one := range systems {
+		if err := env.Use(ctx, one); err != nil {
+			return err
+		}
 	}
-	image := images.QuickGarage(env.Box)
-	if err := env.Install(ctx, garage, "operator.garageImage="+image); err != nil {
-		return err
-	}
-	c := env.Cluster
+	c, image := env.Cluster, images.QuickGarage(env.Box)
 	fmt.Printf(nextSteps, c.KubernetesVersion(), image, c.Kubeconfig(), filepath.Dir(c.Kubectl()), down)
 	return nil
 }

@@ -1,0 +1,25 @@
+# Backs up the clusters of the quickstart samples, in the namespace "default", every night. It needs
+# backup-quickstart-destination.yaml, and the Secret "backup-password" with the key "password".
+apiVersion: backup.holdfast.dev/v1alpha1
+kind: HoldfastBackupSchedule
+metadata:
+  name: nightly
+spec:
+  schedule: "0 2 * * *"
+  timeZone: Europe/Berlin
+  sources:
+    nats:
+      - connectionRef: {name: demo}
+    garage:
+      - clusterRef: {name: garage}
+  destination:
+    s3:
+      endpoint: http://offsite.default.svc:3900
+      region: garage
+      bucket: backups
+      credentialsSecretName: offsite
+    encryption:
+      secretName: backup-password
+  retention:
+    keepLast: 7
+    keepDays: 30
