@@ -84,6 +84,7 @@ nav:
           - how-to/nats-upgrade.md
           - how-to/nats-maintenance.md
           - how-to/nats-backup.md
+          - how-to/migrate-from-nats-helm.md
           - how-to/nats-supercluster.md
           - how-to/nats-leaf-nodes.md
           - troubleshooting/nats.md
@@ -108,6 +109,7 @@ nav:
       - how-to/monitoring.md
       - runbooks.md
       - how-to/gitops.md
+      - how-to/backups.md
       - how-to/disaster-recovery.md
   - Reference:
       - Garage API: reference/garage-api.md
