@@ -55,6 +55,7 @@ nav:
       - Troubleshooting: troubleshooting/garage.md
       - Use:
           - how-to/garage-clients.md
+          - how-to/garage-ingress.md
           - how-to/garage-buckets.md
           - how-to/garage-tenants.md
           - how-to/garage-external.md

@@ -527,19 +527,22 @@ spec:
                 type: string
               capacity:
                 description: |-
-                  capacity is the node's capacity in the layout in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
+                  capacity is the node's capacity in the layout in bytes, as a number with an optional suffix (k, M, G, T, P, Ki,
                   Mi, Gi, Ti or Pi). The minimum is 1Ki. Garage assigns data in proportion to capacity. Changing it rebalances
                   data. It is required unless gateway is true.
                 maxLength: 20
                 minLength: 1
                 pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                type: string
+                x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
+                - message: must be a positive size
+                  rule: '!(type(self) in [int]) || self > 0'
                 - message: capacity must be at least 1Ki
-                  rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'': 1e3,
-                    ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'': 1024.0,
-                    ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-                    ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')] >= 1024.0'
+                  rule: '(type(self) == int ? double(self) : double(self.find(''^[0-9.]+''))
+                    * {'''': 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12,
+                    ''P'': 1e15, ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
+                    ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')])
+                    >= 1024.0'
               clusterRef:
                 description: clusterRef names the GarageCluster that the node belongs
                   to, in the same namespace. Immutable.
@@ -1049,6 +1052,32 @@ spec:
                         description: annotations are added to each Service.
                         maxProperties: 64
                         type: object
+                      ipFamilies:
+                        description: ipFamilies lists IPv4, IPv6 or both. Kubernetes
+                          cannot change the first family of an existing Service.
+                        items:
+                          description: |-
+                            IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                            to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                          enum:
+                          - IPv4
+                          - IPv6
+                          type: string
+                        maxItems: 2
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: must not repeat a family
+                          rule: size(self) < 2 || self[0] != self[1]
+                      ipFamilyPolicy:
+                        description: ipFamilyPolicy is SingleStack (the default),
+                          PreferDualStack or RequireDualStack. Mutable.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
                       labels:
                         additionalProperties:
                           type: string
@@ -1061,6 +1090,11 @@ spec:
                           site with one node. The publicEndpoint of a GarageNode is always its own.
                         type: boolean
                     type: object
+                    x-kubernetes-validations:
+                    - message: two ipFamilies require ipFamilyPolicy PreferDualStack
+                        or RequireDualStack
+                      rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
+                        has(self.ipFamilyPolicy) && self.ipFamilyPolicy != ''SingleStack'''
                   nodePort:
                     description: nodePort configures Services of type NodePort. Each
                       node gets its own.
@@ -1091,6 +1125,32 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: atomic
+                      ipFamilies:
+                        description: ipFamilies lists IPv4, IPv6 or both. Kubernetes
+                          cannot change the first family of an existing Service.
+                        items:
+                          description: |-
+                            IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                            to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                          enum:
+                          - IPv4
+                          - IPv6
+                          type: string
+                        maxItems: 2
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: must not repeat a family
+                          rule: size(self) < 2 || self[0] != self[1]
+                      ipFamilyPolicy:
+                        description: ipFamilyPolicy is SingleStack (the default),
+                          PreferDualStack or RequireDualStack. Mutable.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
                       labels:
                         additionalProperties:
                           type: string
@@ -1100,6 +1160,11 @@ spec:
                     required:
                     - externalAddresses
                     type: object
+                    x-kubernetes-validations:
+                    - message: two ipFamilies require ipFamilyPolicy PreferDualStack
+                        or RequireDualStack
+                      rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
+                        has(self.ipFamilyPolicy) && self.ipFamilyPolicy != ''SingleStack'''
                   type:
                     description: type is LoadBalancer or NodePort.
                     enum:
@@ -1336,12 +1401,15 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+                          size is the size of the PVC to create, in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
                           Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                        type: string
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size
+                          rule: '!(type(self) in [int]) || self > 0'
                       storageClassName:
                         description: |-
                           storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -1355,18 +1423,26 @@ spec:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
+                      volumeAttributesClassName:
+                        description: |-
+                          volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                          restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: 'exactly one of existingClaim, size and type: EmptyDir
                         must be set'
                       rule: '[has(self.existingClaim), has(self.size), has(self.type)
                         && self.type == ''EmptyDir''].filter(x, x).size() == 1'
-                    - message: storageClassName, selector, dataSourceRef, accessModes,
-                        labels and annotations apply only to PVCs that the operator
-                        creates; remove them or set size
-                      rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
-                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
-                        || has(self.annotations))
+                    - message: volumeAttributesClassName, storageClassName, selector,
+                        dataSourceRef, accessModes, labels and annotations apply only
+                        to PVCs that the operator creates; remove them or set size
+                      rule: has(self.size) || !(has(self.storageClassName) || has(self.volumeAttributesClassName)
+                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                        || has(self.labels) || has(self.annotations))
                   dataFsync:
                     description: |-
                       dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to the GarageCluster setting.
@@ -1405,7 +1481,10 @@ spec:
                           maxLength: 20
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                          type: string
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: must be a positive size
+                            rule: '!(type(self) in [int]) || self > 0'
                         dataSourceRef:
                           description: dataSourceRef fills the PVC from a snapshot,
                             another PVC or a volume populator. A change applies to
@@ -1494,12 +1573,15 @@ spec:
                           x-kubernetes-map-type: atomic
                         size:
                           description: |-
-                            size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+                            size is the size of the PVC to create, in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
                             Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
                           maxLength: 20
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                          type: string
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: must be a positive size
+                            rule: '!(type(self) in [int]) || self > 0'
                         storageClassName:
                           description: |-
                             storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -1513,6 +1595,14 @@ spec:
                           - PersistentVolumeClaim
                           - EmptyDir
                           type: string
+                        volumeAttributesClassName:
+                          description: |-
+                            volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                            restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
                       required:
                       - path
                       type: object
@@ -1521,12 +1611,13 @@ spec:
                           must be set'
                         rule: '[has(self.existingClaim), has(self.size), has(self.type)
                           && self.type == ''EmptyDir''].filter(x, x).size() == 1'
-                      - message: storageClassName, selector, dataSourceRef, accessModes,
-                          labels and annotations apply only to PVCs that the operator
-                          creates; remove them or set size
-                        rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
-                          || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
-                          || has(self.annotations))
+                      - message: volumeAttributesClassName, storageClassName, selector,
+                          dataSourceRef, accessModes, labels and annotations apply
+                          only to PVCs that the operator creates; remove them or set
+                          size
+                        rule: has(self.size) || !(has(self.storageClassName) || has(self.volumeAttributesClassName)
+                          || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                          || has(self.labels) || has(self.annotations))
                       - message: capacity is required for a writable path that uses
                           existingClaim or EmptyDir
                         rule: has(self.size) || has(self.capacity) || (has(self.readOnly)
@@ -1635,12 +1726,15 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+                          size is the size of the PVC to create, in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
                           Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                        type: string
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size
+                          rule: '!(type(self) in [int]) || self > 0'
                       storageClassName:
                         description: |-
                           storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -1654,18 +1748,26 @@ spec:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
+                      volumeAttributesClassName:
+                        description: |-
+                          volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                          restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: 'exactly one of existingClaim, size and type: EmptyDir
                         must be set'
                       rule: '[has(self.existingClaim), has(self.size), has(self.type)
                         && self.type == ''EmptyDir''].filter(x, x).size() == 1'
-                    - message: storageClassName, selector, dataSourceRef, accessModes,
-                        labels and annotations apply only to PVCs that the operator
-                        creates; remove them or set size
-                      rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
-                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
-                        || has(self.annotations))
+                    - message: volumeAttributesClassName, storageClassName, selector,
+                        dataSourceRef, accessModes, labels and annotations apply only
+                        to PVCs that the operator creates; remove them or set size
+                      rule: has(self.size) || !(has(self.storageClassName) || has(self.volumeAttributesClassName)
+                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
+                        || has(self.labels) || has(self.annotations))
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
@@ -2218,40 +2320,31 @@ spec:
             move the data to nodes with smaller volumes instead
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
             || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.metadata.size)
-            || !has(oldSelf.spec.storage.metadata.size) || double(self.spec.storage.metadata.size.find(''^[0-9.]+''))
+            || !has(oldSelf.spec.storage.metadata.size) || (type(self.spec.storage.metadata.size)
+            == int ? double(self.spec.storage.metadata.size) : double(self.spec.storage.metadata.size.find(''^[0-9.]+''))
             * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[self.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]
-            >= double(oldSelf.spec.storage.metadata.size.find(''^[0-9.]+'')) * {"":
+            ''Pi'': 1125899906842624.0}[self.spec.storage.metadata.size.find(''[a-zA-Z]*$'')])
+            >= (type(oldSelf.spec.storage.metadata.size) == int ? double(oldSelf.spec.storage.metadata.size)
+            : double(oldSelf.spec.storage.metadata.size.find(''^[0-9.]+'')) * {"":
             1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
             1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]'
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find(''[a-zA-Z]*$'')])'
         - message: storage.data.size cannot decrease, because PVCs cannot shrink;
             move the data to nodes with smaller volumes instead
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
             || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
             || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.size)
-            || !has(oldSelf.spec.storage.data.size) || double(self.spec.storage.data.size.find(''^[0-9.]+''))
+            || !has(oldSelf.spec.storage.data.size) || (type(self.spec.storage.data.size)
+            == int ? double(self.spec.storage.data.size) : double(self.spec.storage.data.size.find(''^[0-9.]+''))
             * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[self.spec.storage.data.size.find(''[a-zA-Z]*$'')]
-            >= double(oldSelf.spec.storage.data.size.find(''^[0-9.]+'')) * {"": 1.0,
+            ''Pi'': 1125899906842624.0}[self.spec.storage.data.size.find(''[a-zA-Z]*$'')])
+            >= (type(oldSelf.spec.storage.data.size) == int ? double(oldSelf.spec.storage.data.size)
+            : double(oldSelf.spec.storage.data.size.find(''^[0-9.]+'')) * {"": 1.0,
             ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
             1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')]'
-        - message: storage.dataPaths[].size cannot decrease, because PVCs cannot shrink;
-            move the data to nodes with smaller volumes instead
-          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
-            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths)
-            || !has(oldSelf.spec.storage.dataPaths) || self.spec.storage.dataPaths.all(p,
-            oldSelf.spec.storage.dataPaths.all(q, p.path != q.path || !has(p.size)
-            || !has(q.size) || double(p.size.find(''^[0-9.]+'')) * {"": 1.0, ''k'':
-            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'': 1024.0,
-            ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0, ''Pi'':
-            1125899906842624.0}[p.size.find(''[a-zA-Z]*$'')] >= double(q.size.find(''^[0-9.]+''))
-            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[q.size.find(''[a-zA-Z]*$'')]))'
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')])'
         - message: name must be at most 52 characters, so that the StatefulSet revision
             label fits in 63
           rule: size(self.metadata.name) <= 52 || has(self.spec.nodeLocalPoolName)

@@ -160,6 +160,18 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              websiteHostnames:
+                description: |-
+                  websiteHostnames lists the hosts that the GarageBuckets may use in spec.websiteExposure, besides their name under
+                  the cluster's webApi.rootDomain. An entry such as *.example.com covers every name that ends with .example.com.
+                items:
+                  maxLength: 253
+                  minLength: 1
+                  pattern: ^(\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  type: string
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: set
             required:
             - from
             type: object

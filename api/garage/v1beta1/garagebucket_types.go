@@ -47,7 +47,7 @@ type GarageBucketList struct {
 }
 
 // GarageBucketSpec is the desired state of a GarageBucket. Fields are mutable unless noted. The operator leaves quotas,
-// website and lifecycle unchanged if they were never set here, and clears them when they are removed.
+// website, cors and lifecycle unchanged if they were never set here, and clears them when they are removed.
 type GarageBucketSpec struct {
 	// clusterRef names the GarageCluster. One in another namespace needs a GarageReferenceGrant there. Immutable.
 	// +required
@@ -86,6 +86,13 @@ type GarageBucketSpec struct {
 	// website serves the bucket without authentication on the cluster's web endpoint.
 	// +optional
 	Website *BucketWebsite `json:"website,omitempty"`
+	// websiteExposure publishes the website through an Ingress or HTTPRoute named <name>-website, while website.enabled
+	// is true.
+	// +optional
+	WebsiteExposure *WebsiteExposure `json:"websiteExposure,omitempty"`
+	// cors allows requests from browsers on other origins. It requires Garage 2.3 or later.
+	// +optional
+	CORS *BucketCORS `json:"cors,omitempty"`
 	// lifecycle deletes old objects and incomplete uploads. It requires Garage 2.3 or later.
 	// +optional
 	Lifecycle *BucketLifecycle `json:"lifecycle,omitempty"`
@@ -267,6 +274,9 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	WebsiteURL string `json:"websiteUrl,omitempty"`
+	// websiteExposure describes the Ingress or HTTPRoute of the website.
+	// +optional
+	WebsiteExposure *WebsiteExposureStatus `json:"websiteExposure,omitempty"`
 	// keys lists up to 256 keys with permissions or local aliases on the bucket.
 	// +optional
 	// +listType=atomic
@@ -284,10 +294,10 @@ type GarageBucketStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=63
 	ManagedGlobalAliases []string `json:"managedGlobalAliases,omitempty"`
-	// managedSettings lists which of quotas, website and lifecycle the operator clears when they leave the spec.
+	// managedSettings lists which of quotas, website, cors and lifecycle the operator clears when they leave the spec.
 	// +optional
 	// +listType=atomic
-	// +kubebuilder:validation:MaxItems=3
+	// +kubebuilder:validation:MaxItems=4
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=16
 	ManagedSettings []string `json:"managedSettings,omitempty"`
@@ -295,7 +305,7 @@ type GarageBucketStatus struct {
 	// each with a digest of its value in the spec. The operator applies such a setting only after it is edited.
 	// +optional
 	// +listType=atomic
-	// +kubebuilder:validation:MaxItems=3
+	// +kubebuilder:validation:MaxItems=4
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=32
 	BlockedSettings []string `json:"blockedSettings,omitempty"`

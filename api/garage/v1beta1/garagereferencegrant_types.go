@@ -36,7 +36,7 @@ type GarageReferenceGrantList struct {
 	Items           []GarageReferenceGrant `json:"items"`
 }
 
-// GarageReferenceGrantSpec allows every entry of from to refer to every entry of to. Both are mutable.
+// GarageReferenceGrantSpec allows every entry of from to refer to every entry of to. All fields are mutable.
 type GarageReferenceGrantSpec struct {
 	// from lists the objects that may refer to this namespace.
 	// +required
@@ -50,6 +50,15 @@ type GarageReferenceGrantSpec struct {
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:MinItems=1
 	To []GrantTo `json:"to,omitempty"`
+	// websiteHostnames lists the hosts that the GarageBuckets may use in spec.websiteExposure, besides their name under
+	// the cluster's webApi.rootDomain. An entry such as *.example.com covers every name that ends with .example.com.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=253
+	// +kubebuilder:validation:items:Pattern=`^(\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
+	WebsiteHostnames []string `json:"websiteHostnames,omitempty"`
 }
 
 // GrantFrom selects referring objects by kind and namespace.

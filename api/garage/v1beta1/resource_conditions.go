@@ -7,6 +7,8 @@ const (
 	// ConditionEndpointVerified reports whether Garage answers at the endpoint in a GarageKey's Secret. Only keys of a
 	// management handle have it.
 	ConditionEndpointVerified = "EndpointVerified"
+	// ConditionWebsiteExposed reports whether the Ingress or HTTPRoute of a GarageBucket's websiteExposure is in place.
+	ConditionWebsiteExposed = "WebsiteExposed"
 	// ConditionInUse reports whether any object uses a GarageReferenceGrant or GarageAdminToken.
 	ConditionInUse = "InUse"
 )
@@ -31,6 +33,10 @@ const (
 	ReasonBucketNotEmpty = "BucketNotEmpty"
 	// ReasonLifecycleUnsupported (False) means that Garage did not store the lifecycle rules.
 	ReasonLifecycleUnsupported = "LifecycleUnsupported"
+	// ReasonCORSUnsupported (False) means that Garage did not store the CORS rules.
+	ReasonCORSUnsupported = "CORSUnsupported"
+	// ReasonHostnameConflict (False) means that another GarageBucket or an S3 endpoint uses a website's hostname.
+	ReasonHostnameConflict = "HostnameConflict"
 	// ReasonKeyConflict (False) means that the access key ID cannot be imported.
 	ReasonKeyConflict = "KeyConflict"
 	// ReasonSecretNotReady (False) means that the Secret to import is missing or incomplete, or the key's own is taken.

@@ -66,14 +66,15 @@ type NodeVolumeShape struct {
 	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable once the node has started.
 	// +optional
 	Type v1beta2.VolumeType `json:"type,omitempty"`
-	// size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+	// size is the size of the PVC to create, in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
 	// Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	Size *resource.Quantity `json:"size,omitempty"`
 	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. A change applies to new PVCs.
 	// +optional
@@ -87,6 +88,13 @@ type NodeVolumeShape struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName *string `json:"storageClassName,omitempty"`
+	// volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+	// restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
+	VolumeAttributesClassName string `json:"volumeAttributesClassName,omitempty"`
 	// selector restricts the PersistentVolumes that the PVC can bind to. A change applies to new PVCs.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
@@ -106,7 +114,7 @@ type NodeVolumeShape struct {
 // NodeVolume is one volume of a node.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.existingClaim), has(self.size), has(self.type) && self.type == 'EmptyDir'].filter(x, x).size() == 1",message="exactly one of existingClaim, size and type: EmptyDir must be set"
-// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
+// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.volumeAttributesClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="volumeAttributesClassName, storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
 type NodeVolume struct {
 	NodeVolumeShape `json:",inline"`
 }
@@ -114,7 +122,7 @@ type NodeVolume struct {
 // NodeDataPath is one of several disks of a node.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.existingClaim), has(self.size), has(self.type) && self.type == 'EmptyDir'].filter(x, x).size() == 1",message="exactly one of existingClaim, size and type: EmptyDir must be set"
-// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
+// +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.volumeAttributesClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="volumeAttributesClassName, storageClassName, selector, dataSourceRef, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
 // +kubebuilder:validation:XValidation:rule="has(self.size) || has(self.capacity) || (has(self.readOnly) && self.readOnly)",message="capacity is required for a writable path that uses existingClaim or EmptyDir"
 type NodeDataPath struct {
 	// path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or
@@ -129,11 +137,12 @@ type NodeDataPath struct {
 	// capacity is the space that Garage plans to use on this volume, in bytes and in the same format as size. Garage
 	// distributes the node's blocks in proportion to it. Defaults to size. Mutable.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
 	// readOnly stops Garage from writing new blocks to this volume. Defaults to false. Mutable.
 	// +optional

@@ -61,11 +61,12 @@ type RemoteCluster struct {
 	// defaultCapacity has no effect, because each site sets the capacity of its own nodes. It is accepted with a
 	// warning, so that manifests of other operators apply.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	DefaultCapacity *resource.Quantity `json:"defaultCapacity,omitempty"`
 	// connection describes how to reach the site.
 	// +required
@@ -151,6 +152,8 @@ type EndpointMetadata struct {
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
+	// IPFamilySpec selects the IP families of each Service.
+	IPFamilySpec `json:",inline"`
 }
 
 // LoadBalancerEndpoint configures Services of type LoadBalancer.

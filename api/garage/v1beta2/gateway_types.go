@@ -47,7 +47,8 @@ type GatewaySpec struct {
 	// +kubebuilder:validation:Maximum=50
 	Replicas *int32 `json:"replicas,omitempty"`
 	// metadata is the volume for a gateway's node ID, access keys and bucket list. Defaults to a 1Gi PVC, which is
-	// deleted with the gateway. Except for labels and annotations, a change applies only to new gateways.
+	// deleted with the gateway. Except for labels, annotations and volumeAttributesClassName, a change applies only to
+	// new gateways.
 	// +optional
 	Metadata *VolumeConfig `json:"metadata,omitempty"`
 	// pvcRetentionPolicy has no effect, because a gateway stores no objects and its PVC is always deleted with it. It is

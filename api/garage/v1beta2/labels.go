@@ -40,6 +40,9 @@ const (
 	AnnotationClusterUID = "garage.rajsingh.info/cluster-uid"
 	// AnnotationDatabaseEngine records on a PVC the engine that wrote its metadata. Other engines cannot read it.
 	AnnotationDatabaseEngine = "garage.rajsingh.info/database-engine"
+	// AnnotationRequestedClass records on a PVC the VolumeAttributesClass that the operator wrote last, so that it does
+	// not repeat a write that an older API server ignores.
+	AnnotationRequestedClass = "garage.rajsingh.info/requested-attributes-class"
 	// AnnotationDeclaredMetadata records on a PVC which of its labels and annotations come from the spec, so that the
 	// operator can remove them again.
 	AnnotationDeclaredMetadata = "garage.rajsingh.info/declared-metadata"

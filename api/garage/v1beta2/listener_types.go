@@ -1,5 +1,7 @@
 package v1beta2
 
+import corev1 "k8s.io/api/core/v1"
+
 // S3APISpec is the S3 listener.
 type S3APISpec struct {
 	// bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
@@ -214,6 +216,8 @@ type ServiceSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
+	// IPFamilySpec also applies to the Service of the gateways.
+	IPFamilySpec `json:",inline"`
 	// externalTrafficPolicy is Cluster (the default) or Local. Local routes only to Pods on the receiving Kubernetes
 	// node and preserves the client address. It requires type NodePort or LoadBalancer. Mutable.
 	// +optional
@@ -234,4 +238,21 @@ type ServiceSpec struct {
 	// +kubebuilder:validation:items:MaxLength=49
 	// +kubebuilder:validation:items:Pattern=`^[0-9A-Fa-f:.]+/[0-9]{1,3}$`
 	LoadBalancerSourceRanges []string `json:"loadBalancerSourceRanges,omitempty"`
+}
+
+// IPFamilySpec selects the IP families of a Service.
+// +kubebuilder:validation:XValidation:rule="!has(self.ipFamilies) || size(self.ipFamilies) < 2 || has(self.ipFamilyPolicy) && self.ipFamilyPolicy != 'SingleStack'",message="two ipFamilies require ipFamilyPolicy PreferDualStack or RequireDualStack"
+type IPFamilySpec struct {
+	// ipFamilyPolicy is SingleStack (the default), PreferDualStack or RequireDualStack. Mutable.
+	// +optional
+	// +kubebuilder:validation:Enum=SingleStack;PreferDualStack;RequireDualStack
+	IPFamilyPolicy *corev1.IPFamilyPolicy `json:"ipFamilyPolicy,omitempty"`
+	// ipFamilies lists IPv4, IPv6 or both. Kubernetes cannot change the first family of an existing Service.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=2
+	// +kubebuilder:validation:items:Enum=IPv4;IPv6
+	// +kubebuilder:validation:XValidation:rule="size(self) < 2 || self[0] != self[1]",message="must not repeat a family"
+	IPFamilies []corev1.IPFamily `json:"ipFamilies,omitempty"`
 }

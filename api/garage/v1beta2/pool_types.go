@@ -23,16 +23,17 @@ type NodeLocalPoolSpec struct {
 	// +kubebuilder:validation:XValidation:rule="has(self.matchLabels) && size(self.matchLabels) > 0 || has(self.matchExpressions) && size(self.matchExpressions) > 0",message="selector must not be empty"
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
 
-	// capacity is the layout capacity of each member in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
+	// capacity is the layout capacity of each member in bytes, as a number with an optional suffix (k, M, G, T, P, Ki,
 	// Mi, Gi, Ti or Pi). It is a weight, not a quota. The minimum is 1Ki, and the maximum is the sum of the capacities
 	// in dataPaths. Changing it rebalances data.
 	// +required
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
-	// +kubebuilder:validation:XValidation:rule="self.matches('[MGTPi]$') || double(self.find('^[0-9.]+')) * (self.endsWith('k') ? 1000.0 : 1.0) >= 1024.0",message="capacity must be at least 1Ki"
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
+	// +kubebuilder:validation:XValidation:rule="type(self) in [int] ? self >= 1024 : self.endsWith('k') ? !(self in ['1k', '1.0k', '1.02k']) && (!self.startsWith('1.') || self >= '1.024') : self.endsWith('i') || self.endsWith('M') || self.endsWith('G') || self.endsWith('T') || self.endsWith('P') || double(self) >= 1024.0",message="capacity must be at least 1Ki"
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
 
 	// metadata is the directory for each member's node key and metadata database. Its path is immutable.
@@ -116,11 +117,12 @@ type NodeLocalDataPath struct {
 	// capacity sets this disk's share of the member's blocks, in the same format as the pool's capacity. It is required
 	// unless readOnly is true. Mutable.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
 
 	// readOnly stops Garage from writing new blocks to this disk. Defaults to false. Mutable.

@@ -77,46 +77,50 @@ type DatabaseSpec struct {
 	// +optional
 	// +kubebuilder:default=lmdb
 	Engine DatabaseEngine `json:"engine,omitempty"`
-	// lmdbMapSize is the maximum size of the LMDB database in bytes, as a string with an optional suffix (k, M, G, T,
+	// lmdbMapSize is the maximum size of the LMDB database in bytes, as a number with an optional suffix (k, M, G, T,
 	// P, Ki, Mi, Gi, Ti or Pi). Defaults to 1Ti. Changing it restarts the nodes one at a time.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	LMDBMapSize *resource.Quantity `json:"lmdbMapSize,omitempty"`
 	// fjallBlockCacheSize is the size of Fjall's memory cache in bytes, such as 64Mi. Defaults to Fjall's built-in
 	// value. Changing it restarts the nodes one at a time.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	FjallBlockCacheSize *resource.Quantity `json:"fjallBlockCacheSize,omitempty"`
 }
 
 // BlocksSpec configures how Garage splits objects into blocks and stores them.
 // +kubebuilder:validation:MinProperties=1
 type BlocksSpec struct {
-	// size is the block size for new objects in bytes, as a string with an optional suffix (k, M, G, Ki, Mi or Gi).
+	// size is the block size for new objects in bytes, as a number with an optional suffix (k, M, G, Ki, Mi or Gi).
 	// Defaults to 1Mi. Changing it restarts the nodes one at a time.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	Size *resource.Quantity `json:"size,omitempty"`
 	// ramBufferMax limits the memory, in bytes, for blocks waiting to be sent to other nodes. Defaults to 256Mi.
 	// Changing it restarts the nodes one at a time.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	RAMBufferMax *resource.Quantity `json:"ramBufferMax,omitempty"`
 	// maxConcurrentReads limits concurrent block reads per node. It requires Garage 2.1. Defaults to 16. Changing it
 	// restarts the nodes one at a time.
@@ -187,6 +191,7 @@ type WorkersSpec struct {
 
 // LayoutManagementSpec configures how the operator changes the layout.
 // +kubebuilder:validation:MinProperties=1
+// +kubebuilder:validation:XValidation:rule="!has(self.siteRole) || !has(self.readOnly) || self.readOnly == (self.siteRole == 'Follower')",message="siteRole contradicts readOnly; remove one of them"
 type LayoutManagementSpec struct {
 	// autoApply removes the roles in status.pendingGatewayTombstones. Defaults to false. Mutable.
 	// +optional
@@ -201,10 +206,25 @@ type LayoutManagementSpec struct {
 	// that a federation has one layout writer. Defaults to false. Mutable.
 	// +optional
 	ReadOnly *bool `json:"readOnly,omitempty"`
+	// siteRole is Writer (the default) or Follower. Follower is the same as readOnly. Mutable.
+	// +optional
+	SiteRole SiteRole `json:"siteRole,omitempty"`
 	// drain configures how nodes are drained before removal.
 	// +optional
 	Drain *DrainSpec `json:"drain,omitempty"`
 }
+
+// IsReadOnly reports whether the site must not change the layout.
+func (s LayoutManagementSpec) IsReadOnly() bool {
+	return s.SiteRole == SiteRoleFollower || s.ReadOnly != nil && *s.ReadOnly
+}
+
+// SiteRole selects whether a site changes the layout of its federation.
+// +kubebuilder:validation:Enum=Writer;Follower
+type SiteRole string
+
+// SiteRoleFollower applies no layout version and starts no drain.
+const SiteRoleFollower SiteRole = "Follower"
 
 // DrainSpec configures how nodes are drained before removal.
 type DrainSpec struct {

@@ -115,16 +115,17 @@ type VolumeShape struct {
 	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable once nodes have started.
 	// +optional
 	Type VolumeType `json:"type,omitempty"`
-	// size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+	// size is the size of the PVC in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
 	// It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
 	// data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
 	// capacity and defaults to 10Gi.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	Size *resource.Quantity `json:"size,omitempty"`
 	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. A change applies to new PVCs.
 	// +optional
@@ -138,6 +139,13 @@ type VolumeShape struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName *string `json:"storageClassName,omitempty"`
+	// volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+	// restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
+	VolumeAttributesClassName string `json:"volumeAttributesClassName,omitempty"`
 	// selector restricts the PersistentVolumes that the PVC can bind to. A change applies to new PVCs.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
@@ -176,15 +184,15 @@ type DataSourceRef struct {
 // VolumeConfig is the template for one volume of each node.
 // +kubebuilder:validation:MinProperties=1
 // +kubebuilder:validation:XValidation:rule="has(self.type) && self.type == 'EmptyDir' || has(self.size)",message="size is required for a PVC"
-// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set with type: EmptyDir"
+// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.volumeAttributesClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="volumeAttributesClassName, storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type VolumeConfig struct {
 	VolumeShape `json:",inline"`
 }
 
 // DataVolumeConfig configures block storage as either a single volume or one volume per path.
 // +kubebuilder:validation:XValidation:rule="has(self.paths) ? !has(self.size) : has(self.size) || has(self.type) && self.type == 'EmptyDir'",message="exactly one of size and paths must be set"
-// +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="when paths is set, type, storageClassName, selector, dataSourceRef, accessModes, labels and annotations belong in paths[].volume"
-// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set with type: EmptyDir"
+// +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.volumeAttributesClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="when paths is set, type, storageClassName, selector, dataSourceRef, accessModes, labels and annotations belong in paths[].volume, as does volumeAttributesClassName"
+// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.volumeAttributesClassName) || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="volumeAttributesClassName, storageClassName, selector, dataSourceRef, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type DataVolumeConfig struct {
 	VolumeShape `json:",inline"`
 	// paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
@@ -214,11 +222,12 @@ type DataPath struct {
 	// sets the volume's share of the node's blocks and counts toward the layout capacity. Defaults to volume.size.
 	// Changing it rebalances data.
 	// +optional
-	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
+	// +kubebuilder:validation:XValidation:rule="!(type(self) in [int]) || self > 0",message="must be a positive size"
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
 	// readOnly stops Garage from writing new blocks to this volume. Defaults to false. Mutable.
 	// +optional

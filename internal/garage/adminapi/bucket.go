@@ -16,8 +16,9 @@ type Bucket struct {
 	GlobalAliases []string
 	Website       Website
 	Quotas        Quotas
-	// Lifecycle is always empty before Garage 2.3.
+	// Lifecycle and CORS are always empty before Garage 2.3.
 	Lifecycle []LifecycleRule
+	CORS      []CORSRule
 	Keys      []BucketKey
 	// Markers are the bucket's local aliases on marker keys, which are not in Keys. Garage 2.2 reports them only in
 	// ListBuckets, because it omits keys without permissions from other replies.
@@ -73,12 +74,23 @@ type LifecycleFilter struct {
 	ObjectSizeLessThan    int64            `json:",omitempty"`
 }
 
+// CORSRule is an S3 CORS rule. Its JSON field names are those of the S3 API.
+type CORSRule struct {
+	ID             string   `json:",omitempty"`
+	AllowedOrigins []string `json:"AllowedOrigin"`
+	AllowedMethods []string `json:"AllowedMethod"`
+	AllowedHeaders []string `json:"AllowedHeader,omitempty"`
+	ExposeHeaders  []string `json:"ExposeHeader,omitempty"`
+	MaxAgeSeconds  *int64   `json:",omitempty"`
+}
+
 // BucketUpdate replaces the settings that are not nil.
 type BucketUpdate struct {
 	Website *Website `json:"websiteAccess,omitempty"`
 	Quotas  *Quotas  `json:"quotas,omitempty"`
-	// Lifecycle must point to an empty slice, not a nil one, to remove all rules.
+	// Lifecycle and CORS must point to an empty slice, not a nil one, to remove all rules.
 	Lifecycle *[]LifecycleRule `json:"lifecycleRules,omitempty"`
+	CORS      *[]CORSRule      `json:"corsRules,omitempty"`
 }
 
 // Alias is a bucket name. Set either Global, or Local and KeyID.
@@ -109,6 +121,7 @@ func readBucket(o *object) Bucket {
 		UploadBytes:   required[int64](o, "unfinishedMultipartUploadBytes"),
 	}
 	bucket.Lifecycle, _ = maybe[[]LifecycleRule](o, "lifecycleRules").Get()
+	bucket.CORS, _ = maybe[[]CORSRule](o, "corsRules").Get()
 	bucket.Website, _ = maybe[Website](o, "websiteConfig").Get()
 	bucket.Website.Enabled = required[bool](o, "websiteAccess")
 	bucket.Keys = slices.DeleteFunc(bucket.Keys, func(key BucketKey) bool {

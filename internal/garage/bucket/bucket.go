@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/garage/website"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -42,7 +43,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 			Name: v1beta1.KindGarageBucket, Object: &v1beta1.GarageBucket{}, Finalizer: v1beta1.FinalizerBucket,
 			ReadyReason: v1beta1.ReasonBucketReady, ReadyMessage: "The bucket matches the spec.",
 		},
-		Sync: sync, Finalize: finalize,
+		Sync: syncWithRoute, Finalize: finalizeWithRoute,
 		Cluster: func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
 	})
 }
@@ -54,6 +55,24 @@ type syncer struct {
 	// observed is Garage's latest report. isFresh is false if it is from an earlier reconcile.
 	observed adminapi.Bucket
 	isFresh  bool
+}
+
+// syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.
+func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	err := sync(ctx, session, bucket)
+	if resource.IsSkip(err) {
+		return err
+	}
+	return cmp.Or(err, website.Sync(ctx, session, bucket))
+}
+
+// finalizeWithRoute does the same while a deletion waits. Afterwards, the garbage collector deletes the route.
+func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	err := finalize(ctx, session, bucket)
+	if err == nil || resource.IsSkip(err) || bucket.Status.WebsiteExposure == nil {
+		return err
+	}
+	return cmp.Or(err, website.Sync(ctx, session, bucket))
 }
 
 func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {

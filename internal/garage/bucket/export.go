@@ -15,6 +15,7 @@ import (
 )
 
 // SpecOf returns a spec, without a clusterRef, that adopts the bucket and declares its current settings.
+// It leaves out the CORS rules, which applications often set themselves through S3.
 func SpecOf(observed adminapi.Bucket) v1beta1.GarageBucketSpec {
 	spec := v1beta1.GarageBucketSpec{
 		BucketID: observed.ID, GlobalAlias: cmp.Or(observed.GlobalAliases...), DeletionPolicy: v1beta1.DeletionRetain,

@@ -46,9 +46,13 @@ func (s *syncer) configure(ctx context.Context) error {
 	if err := cmp.Or(s.syncMarker(ctx), renamed, blocked); err != nil {
 		return err
 	}
-	if s.pendingUpdate().Lifecycle != nil {
+	switch ignored := s.pendingUpdate(); {
+	case ignored.Lifecycle != nil:
 		return resource.Stalled(v1beta1.ReasonLifecycleUnsupported,
 			"Garage did not store the lifecycle rules. Upgrade to Garage 2.3 or later, or remove spec.lifecycle.")
+	case ignored.CORS != nil:
+		return resource.Stalled(v1beta1.ReasonCORSUnsupported,
+			"Garage did not store the CORS rules. Upgrade to Garage 2.3 or later, or remove spec.cors.")
 	}
 	return nil
 }
@@ -82,7 +86,7 @@ func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
 	if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
 		return err
 	}
-	if !reflect.DeepEqual(s.pendingUpdate(), update) { // older servers ignore lifecycle rules
+	if !reflect.DeepEqual(s.pendingUpdate(), update) { // older servers ignore lifecycle and CORS rules
 		s.Emit("BucketUpdated", "Applied the bucket's %s", msgfmt.Names(s.bucket.Status.ManagedSettings))
 		s.Events.Discard(s.bucket, nil, updateCause, lost)
 	}
@@ -93,6 +97,7 @@ func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
 func fingerprint(spec v1beta1.GarageBucketSpec, setting string) string {
 	values := map[string]any{
 		marker.SettingLifecycle: spec.Lifecycle, marker.SettingQuotas: spec.Quotas, marker.SettingWebsite: spec.Website,
+		marker.SettingCORS: spec.CORS,
 	}
 	return setting + "=" + digest.Of(values[setting])[:12]
 }
@@ -104,6 +109,9 @@ func union(list []string, more ...string) []string {
 // declaredSettings returns the settings in the spec, sorted.
 func declaredSettings(spec v1beta1.GarageBucketSpec) []string {
 	var declared []string
+	if spec.CORS != nil {
+		declared = append(declared, marker.SettingCORS)
+	}
 	if spec.Lifecycle != nil {
 		declared = append(declared, marker.SettingLifecycle)
 	}
@@ -125,13 +133,24 @@ func pendingUpdate(spec v1beta1.GarageBucketSpec, settings []string, observed ad
 	if want := quotas(spec.Quotas); differs(marker.SettingQuotas, want, observed.Quotas) {
 		update.Quotas = &want
 	}
-	if want := website(spec.Website); differs(marker.SettingWebsite, want, observed.Website) {
+	if want := websiteOf(spec.Website); differs(marker.SettingWebsite, want, observed.Website) {
 		update.Website = &want
 	}
 	if want := lifecycle(spec.Lifecycle); differs(marker.SettingLifecycle, want, observed.Lifecycle) {
 		update.Lifecycle = &want
 	}
+	if want := cors(spec.CORS); differs(marker.SettingCORS, want, observed.CORS) {
+		update.CORS = &want
+	}
 	return update
+}
+
+func cors(spec *v1beta1.BucketCORS) []adminapi.CORSRule {
+	rules := []adminapi.CORSRule{}
+	for _, rule := range ptr.Deref(spec, v1beta1.BucketCORS{}).Rules {
+		rules = append(rules, adminapi.CORSRule(rule))
+	}
+	return rules
 }
 
 func quotas(spec *v1beta1.BucketQuotas) adminapi.Quotas {
@@ -145,7 +164,7 @@ func quotas(spec *v1beta1.BucketQuotas) adminapi.Quotas {
 	return want
 }
 
-func website(spec *v1beta1.BucketWebsite) adminapi.Website {
+func websiteOf(spec *v1beta1.BucketWebsite) adminapi.Website {
 	if spec == nil || !spec.Enabled {
 		return adminapi.Website{}
 	}

@@ -112,30 +112,38 @@ func (t Target) IsLocal() bool {
 		len(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).BootstrapPeers) == 0
 }
 
-// front returns the GarageCluster whose servers answer S3 clients.
-func (t Target) front() *v1beta2.GarageCluster { return cmp.Or(t.edge, t.Cluster) }
+// Front returns the GarageCluster whose servers answer S3 clients.
+func (t Target) Front() *v1beta2.GarageCluster { return cmp.Or(t.edge, t.Cluster) }
 
 // DeclaredRegion returns spec.s3Api.region of the GarageCluster that serves S3 clients, or "".
 func (t Target) DeclaredRegion() string {
-	return ptr.Deref(t.front().Spec.S3API, v1beta2.S3APISpec{}).Region
+	return ptr.Deref(t.Front().Spec.S3API, v1beta2.S3APISpec{}).Region
 }
 
 // IsExternal reports whether S3 clients use servers that the operator does not configure.
-func (t Target) IsExternal() bool { return t.front().IsHandle() }
+func (t Target) IsExternal() bool { return t.Front().IsHandle() }
 
 // ServesWebsites reports whether the GarageCluster's web endpoint is enabled.
 func (t Target) ServesWebsites() bool {
-	return ptr.Deref(ptr.Deref(t.front().Spec.WebAPI, v1beta2.WebAPISpec{}).Enabled, true)
+	return ptr.Deref(ptr.Deref(t.Front().Spec.WebAPI, v1beta2.WebAPISpec{}).Enabled, true)
 }
 
 // WebsiteURL returns the URL of a bucket's website, or "" if the cluster serves none or its domain is unknown.
 func (t Target) WebsiteURL(alias string) string {
-	front := t.front()
+	if host := t.WebsiteHost(alias); host != "" {
+		return "http://" + host
+	}
+	return ""
+}
+
+// WebsiteHost returns the host of WebsiteURL.
+func (t Target) WebsiteHost(alias string) string {
+	front := t.Front()
 	domain := strings.TrimPrefix(ptr.Deref(front.Spec.WebAPI, v1beta2.WebAPISpec{}).RootDomain, ".")
 	if !t.ServesWebsites() || domain == "" && t.IsExternal() {
 		return ""
 	}
-	return "http://" + alias + "." + cmp.Or(domain, front.Name+"."+front.Namespace+".svc")
+	return alias + "." + cmp.Or(strings.ToLower(domain), front.Name+"."+front.Namespace+".svc")
 }
 
 // Endpoint returns a client for spec.connectTo.adminApiEndpoint, which must be set. It fails if the token is unusable.

@@ -27,6 +27,7 @@ const (
 	linkBucket     = "bucket:"
 	linkBucketID   = "bucket-id:"
 	linkAlias      = "alias:"
+	linkHostname   = "hostname:"
 	linkAllBuckets = "all-buckets:"
 	linkKey        = "key:"
 	linkKeyID      = "key-id:"
@@ -42,6 +43,9 @@ func WithBucketName(name client.ObjectKey) client.ListOption {
 
 // WithAlias selects the GarageBuckets whose bucket has a global alias.
 func WithAlias(alias string) client.ListOption { return linked(linkAlias + alias) }
+
+// WithHostname selects the GarageBuckets that route a host to their website.
+func WithHostname(host string) client.ListOption { return linked(linkHostname + host) }
 
 // WithKeyID selects the GarageKeys that manage a key.
 func WithKeyID(id string) client.ListOption { return linked(linkKeyID + id) }
@@ -75,6 +79,9 @@ func bucketLinks(bucket *v1beta1.GarageBucket) []string {
 		linkBucket + client.ObjectKeyFromObject(bucket).String(), linkBucketID + bucket.Status.BucketID,
 		linkAlias + bucket.Status.GlobalAlias,
 		linkAllBuckets + bucket.Namespace, linkAllBuckets + bucket.Spec.ClusterRef.Namespace,
+	}
+	for _, host := range ptr.Deref(bucket.Status.WebsiteExposure, v1beta1.WebsiteExposureStatus{}).Hostnames {
+		all = append(all, linkHostname+host)
 	}
 	for key := range DeclaredAccess(bucket) {
 		all = append(all, linkKey+key.String())

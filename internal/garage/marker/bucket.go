@@ -14,12 +14,14 @@ import (
 
 // The settings that a GarageBucket can manage, as in status.managedSettings.
 const (
+	SettingCORS      = "cors"
 	SettingLifecycle = "lifecycle"
 	SettingQuotas    = "quotas"
 	SettingWebsite   = "website"
 )
 
-var settings = []string{SettingLifecycle, SettingQuotas, SettingWebsite}
+// settings are the bits of a marker's last digit, which has room for no more.
+var settings = []string{SettingLifecycle, SettingQuotas, SettingWebsite, SettingCORS}
 
 // A Bucket is a bucket's marker, which is a local alias of the marker key. An alias has at most 63 characters, so the
 // names in it are digests. Buckets are comparable with ==.
@@ -54,11 +56,12 @@ func short(text string) string {
 
 // String returns the local alias.
 func (b Bucket) String() string {
-	return fmt.Sprintf("%s%s-%s-%s%07s%d",
+	return fmt.Sprintf("%s%s-%s-%s%07s%x",
 		b.installation, b.Identity, b.Holder, b.alias, strconv.FormatInt(b.Serial, 36), b.settings)
 }
 
-var bucketPattern = regexp.MustCompile(`^([0-9a-f]{6})([0-9a-f]{32})-([0-9a-f]{8})-([0-9a-f]{6})([0-9a-z]{7})([0-7])$`)
+var bucketPattern = regexp.MustCompile(
+	`^([0-9a-f]{6})([0-9a-f]{32})-([0-9a-f]{8})-([0-9a-f]{6})([0-9a-z]{7})([0-9a-f])$`)
 
 // OfBucket returns the bucket's latest marker, which is zero if it has none.
 func OfBucket(bucket adminapi.Bucket) (latest Bucket) {
@@ -69,7 +72,7 @@ func OfBucket(bucket adminapi.Bucket) (latest Bucket) {
 		}
 		marked := Bucket{installation: parts[1], Identity: parts[2], Holder: parts[3], alias: parts[4]}
 		marked.Serial, _ = strconv.ParseInt(parts[5], 36, 64) // the pattern admits only digits
-		marked.settings, _ = strconv.ParseInt(parts[6], 8, 64)
+		marked.settings, _ = strconv.ParseInt(parts[6], 16, 64)
 		if marked.Serial > latest.Serial || marked.Serial == latest.Serial && marked.Holder > latest.Holder {
 			latest = marked
 		}
@@ -97,6 +100,7 @@ func (b Bucket) Settings() (managed []string) {
 			managed = append(managed, setting)
 		}
 	}
+	slices.Sort(managed)
 	return managed
 }
 

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/equality"
+
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
@@ -59,6 +61,16 @@ func OverwrittenSettings(bucket adminapi.Bucket, update adminapi.BucketUpdate) l
 	if has := bucket.Website; update.Website != nil && has.Enabled && has != *update.Website {
 		lost = append(lost, loss.Whole("setting",
 			fmt.Sprintf("website={indexDocument: %.64q, errorDocument: %.64q}", has.IndexDocument, has.ErrorDocument)))
+	}
+	return append(lost, overwrittenRules(bucket, update)...)
+}
+
+func overwrittenRules(bucket adminapi.Bucket, update adminapi.BucketUpdate) (lost loss.Loss) {
+	for _, rule := range bucket.CORS {
+		same := func(other adminapi.CORSRule) bool { return equality.Semantic.DeepEqual(rule, other) }
+		if update.CORS != nil && !slices.ContainsFunc(*update.CORS, same) {
+			lost = append(lost, loss.Whole("CORS rule", fmt.Sprintf("%.64s", cmp.Or(rule.ID, "without an ID"))))
+		}
 	}
 	for _, rule := range bucket.Lifecycle {
 		same := func(other adminapi.LifecycleRule) bool { return reflect.DeepEqual(rule, other) }

@@ -37,6 +37,8 @@ func TestGaragePoolValidation(t *testing.T) {
 		"no data":        {pool(fields{"data": nil}), "exactly one of data and dataPaths"},
 		"both data":      {pool(fields{"dataPaths": []any{hostDisk("/a", "/a")}}), "exactly one of data and dataPaths"},
 		"empty selector": {pool(fields{"selector": object{}}), "selector must not be empty"},
+		"number":         {changes: pool(fields{"capacity": int64(1024)})},
+		"small number":   {pool(fields{"capacity": int64(1023)}), "capacity must be at least 1Ki"},
 		"1k":             {pool(fields{"capacity": "1k"}), "capacity must be at least 1Ki"},
 		"1024":           {pool(fields{"capacity": "1024"}), ""},
 		"root":           {pool(fields{"data": hostDir("/", nil)}), "hostPath"},

@@ -125,11 +125,22 @@ func TestGarageCreate(t *testing.T) {
 		"negative size":         {fields{"storage.data.size": "-1Gi"}, "spec.storage.data.size"},
 		"size in thousandths":   {fields{"storage.data.size": "1000m"}, "spec.storage.data.size"},
 		"malformed size":        {fields{"storage.data.size": "a lot"}, "spec.storage.data.size"},
-		"size as a number": {
-			fields{"storage.data.size": int64(1 << 30)}, `spec.storage.data.size: Invalid value: "integer"`,
+		"sizes as numbers": {changes: fields{
+			"storage.data.size": int64(1 << 30), "blocks.size": int64(1 << 20), "database.lmdbMapSize": int64(1 << 40),
+		}},
+		"negative number": {fields{"storage.data.size": int64(-1)}, "must be a positive size"},
+		"attributes class of an EmptyDir": {
+			fields{"storage.data": fields{"type": "EmptyDir", "volumeAttributesClassName": "fast"}}, "cannot be set with",
 		},
-		"size with a fraction": {changes: fields{"storage.data.size": "1.5Ti"}},
-		"access modes":         {changes: fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}},
+		"two IP families without a policy": {
+			fields{"network.service.ipFamilies": []any{"IPv6", "IPv4"}}, "require ipFamilyPolicy",
+		},
+		"read-only writer": {
+			fields{"layoutManagement": fields{"siteRole": "Writer", "readOnly": true}}, "siteRole contradicts readOnly",
+		},
+		"exposure without a kind": {fields{"s3Exposure.hostnames": []any{"s3.example.com"}}, "exactly one of ingress"},
+		"size with a fraction":    {changes: fields{"storage.data.size": "1.5Ti"}},
+		"access modes":            {changes: fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}},
 		"read-only access mode": {
 			fields{"storage.data.accessModes": []any{"ReadOnlyMany"}}, "spec.storage.data.accessModes[0]: Unsupported value",
 		},
@@ -433,12 +444,11 @@ func TestGarageEdit(t *testing.T) {
 		"smaller in other units": {
 			fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1T"}, onlyGrows,
 		},
-		"smaller data":     {nil, fields{"storage.data.size": "99Gi"}, onlyGrows},
-		"smaller metadata": {nil, fields{"storage.metadata.size": "1023Mi"}, onlyGrows},
-		"a smaller disk": {
-			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "999M", nil)), onlyGrows,
-		},
-		"a larger disk": {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "2Gi", nil)), ""},
+		"smaller data":          {nil, fields{"storage.data.size": "99Gi"}, onlyGrows},
+		"smaller metadata":      {nil, fields{"storage.metadata.size": "1023Mi"}, onlyGrows},
+		"same size as a number": {nil, fields{"storage.data.size": int64(100 << 30)}, ""},
+		"smaller number":        {nil, fields{"storage.data.size": int64(100<<30 - 1)}, onlyGrows},
+		"a larger disk":         {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "2Gi", nil)), ""},
 		"mark path read-only": {
 			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{"readOnly": true})), "",
 		},

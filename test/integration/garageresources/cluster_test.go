@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestHandleReportsItsConnection(t *testing.T) {
@@ -149,4 +151,21 @@ func TestServiceMonitor(t *testing.T) {
 
 	f.apply(clusterKind, "garage", base)
 	f.awaitGone("ServiceMonitor", "garage")
+}
+
+func TestVolumeAttributesClassChangesWithoutRestart(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	pod := read(f, "garage-storage-0-0", &corev1.Pod{}).UID
+	for _, class := range []string{"fast", "slow"} {
+		f.patch(f.object(clusterKind, "garage"), `{"spec":{"storage":{"data":{"volumeAttributesClassName":"`+class+`"}}}}`)
+		f.Eventually(func() *string {
+			return read(f, "data-garage-storage-0-0", &corev1.PersistentVolumeClaim{}).Spec.VolumeAttributesClassName
+		}).Should(gomega.HaveValue(gomega.Equal(class)))
+		f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
+	}
+	f.Expect(read(f, "garage-storage-0-0", &corev1.Pod{}).UID).To(gomega.Equal(pod))
 }

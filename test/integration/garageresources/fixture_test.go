@@ -186,6 +186,7 @@ func (f *fixture) useServer(server *realgarage.Server) {
 func (f *fixture) object(kind, name string) *unstructured.Unstructured {
 	version := map[string]string{
 		clusterKind: v1beta2.GroupVersion.String(), "Secret": "v1", "ServiceMonitor": "monitoring.coreos.com/v1",
+		routeKind: "gateway.networking.k8s.io/v1", "Ingress": "networking.k8s.io/v1",
 	}[kind]
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": cmp.Or(version, v1beta1.GroupVersion.String()), "kind": kind,

@@ -102,6 +102,81 @@ spec:
                 x-kubernetes-validations:
                 - message: clusterRef is immutable
                   rule: self == oldSelf
+              cors:
+                description: cors allows requests from browsers on other origins.
+                  It requires Garage 2.3 or later.
+                properties:
+                  rules:
+                    description: rules replace all CORS rules of the bucket. The first
+                      rule that matches a request applies.
+                    items:
+                      description: CORSRule allows browsers on other origins to send
+                        requests to the S3 and web endpoints.
+                      properties:
+                        allowedHeaders:
+                          description: allowedHeaders lists the request headers that
+                            a browser may send, or * for all.
+                          items:
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[-A-Za-z0-9_.*]+$
+                            type: string
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        allowedMethods:
+                          description: allowedMethods lists HTTP methods such as GET
+                            and PUT, or * for all.
+                          items:
+                            maxLength: 16
+                            minLength: 1
+                            pattern: ^([A-Z]+|\*)$
+                            type: string
+                          maxItems: 16
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        allowedOrigins:
+                          description: allowedOrigins lists origins such as https://app.example.com,
+                            or * for all.
+                          items:
+                            maxLength: 300
+                            minLength: 1
+                            type: string
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        exposeHeaders:
+                          description: exposeHeaders lists the response headers that
+                            scripts may read, such as ETag.
+                          items:
+                            maxLength: 255
+                            minLength: 1
+                            pattern: ^[-A-Za-z0-9_.*]+$
+                            type: string
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        id:
+                          description: id is a name for the rule.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        maxAgeSeconds:
+                          description: maxAgeSeconds is how long a browser may cache
+                            the response to a preflight request.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                      required:
+                      - allowedMethods
+                      - allowedOrigins
+                      type: object
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               deletionPolicy:
                 default: Retain
                 description: |-
@@ -312,6 +387,150 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              websiteExposure:
+                description: |-
+                  websiteExposure publishes the website through an Ingress or HTTPRoute named <name>-website, while website.enabled
+                  is true.
+                properties:
+                  backendRef:
+                    description: backendRef replaces the cluster's Service as the
+                      backend. It must serve the cluster's web port.
+                    properties:
+                      group:
+                        description: group defaults to the core API group.
+                        maxLength: 253
+                        minLength: 0
+                        type: string
+                      kind:
+                        description: kind defaults to Service.
+                        maxLength: 63
+                        minLength: 0
+                        type: string
+                      name:
+                        description: name is the name of the backend.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      namespace:
+                        description: namespace defaults to that of the GarageBucket.
+                          An Ingress cannot use another.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  gateway:
+                    description: gateway creates a Gateway API HTTPRoute.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: annotations are added to the object.
+                        maxProperties: 64
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: labels are added to the object.
+                        maxProperties: 64
+                        type: object
+                      parentRefs:
+                        description: parentRefs are the Gateways that the HTTPRoute
+                          attaches to.
+                        items:
+                          description: ParentReference is an entry in the parentRefs
+                            of an HTTPRoute.
+                          properties:
+                            group:
+                              description: group defaults to gateway.networking.k8s.io.
+                              maxLength: 253
+                              type: string
+                            kind:
+                              description: kind defaults to Gateway.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: name is the name of the Gateway.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            namespace:
+                              description: namespace defaults to that of the HTTPRoute.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            port:
+                              description: port selects the listeners on one port.
+                              format: int32
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                            sectionName:
+                              description: sectionName selects one listener by name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - parentRefs
+                    type: object
+                  hostnames:
+                    description: |-
+                      hostnames are the hosts to route. Defaults to the global alias followed by the cluster's webApi.rootDomain.
+                      An Ingress supports only that name and the global alias itself. Outside the GarageCluster's namespace, any other
+                      name than the default must be in the websiteHostnames of a GarageReferenceGrant.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: set
+                  ingress:
+                    description: ingress creates an Ingress.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: annotations are added to the object.
+                        maxProperties: 64
+                        type: object
+                      ingressClassName:
+                        description: ingressClassName is the IngressClass. Defaults
+                          to the default IngressClass.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: labels are added to the object.
+                        maxProperties: 64
+                        type: object
+                      tlsSecretName:
+                        description: tlsSecretName names the Secret with a certificate
+                          for all hostnames. By default, the Ingress has no TLS.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: the backendRef of an Ingress must be a Service
+                  rule: '!has(self.ingress) || !has(self.backendRef) || (!has(self.backendRef.group)
+                    || size(self.backendRef.group) == 0) && (!has(self.backendRef.kind)
+                    || self.backendRef.kind in ["", ''Service''])'
+                - message: exactly one of ingress and gateway must be set
+                  rule: has(self.ingress) != has(self.gateway)
             required:
             - clusterRef
             type: object
@@ -328,7 +547,7 @@ spec:
                   maxLength: 32
                   minLength: 1
                   type: string
-                maxItems: 3
+                maxItems: 4
                 type: array
                 x-kubernetes-list-type: atomic
               bucketId:
@@ -485,13 +704,13 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               managedSettings:
-                description: managedSettings lists which of quotas, website and lifecycle
-                  the operator clears when they leave the spec.
+                description: managedSettings lists which of quotas, website, cors
+                  and lifecycle the operator clears when they leave the spec.
                 items:
                   maxLength: 16
                   minLength: 1
                   type: string
-                maxItems: 3
+                maxItems: 4
                 type: array
                 x-kubernetes-list-type: atomic
               observedGeneration:
@@ -543,6 +762,32 @@ spec:
                 description: websiteEnabled reports whether the bucket is served as
                   a website.
                 type: boolean
+              websiteExposure:
+                description: websiteExposure describes the Ingress or HTTPRoute of
+                  the website.
+                properties:
+                  hostnames:
+                    description: hostnames are the routed hosts. No other GarageBucket
+                      can use them.
+                    items:
+                      maxLength: 320
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  name:
+                    description: name is the object's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  type:
+                    description: type is Ingress or HTTPRoute.
+                    enum:
+                    - Ingress
+                    - HTTPRoute
+                    type: string
+                type: object
               websiteUrl:
                 description: websiteUrl is the website's URL. Its host must be routed
                   to the cluster's web port.

@@ -193,15 +193,21 @@ spec:
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$
-                    type: string
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be a positive size
+                      rule: '!(type(self) in [int]) || self > 0'
                   size:
                     description: |-
-                      size is the block size for new objects in bytes, as a string with an optional suffix (k, M, G, Ki, Mi or Gi).
+                      size is the block size for new objects in bytes, as a number with an optional suffix (k, M, G, Ki, Mi or Gi).
                       Defaults to 1Mi. Changing it restarts the nodes one at a time.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$
-                    type: string
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be a positive size
+                      rule: '!(type(self) in [int]) || self > 0'
                   useLocalTZ:
                     description: |-
                       useLocalTZ runs lifecycle rules at midnight in the node's time zone instead of UTC. Defaults to false. Changing
@@ -325,15 +331,21 @@ spec:
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                    type: string
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be a positive size
+                      rule: '!(type(self) in [int]) || self > 0'
                   lmdbMapSize:
                     description: |-
-                      lmdbMapSize is the maximum size of the LMDB database in bytes, as a string with an optional suffix (k, M, G, T,
+                      lmdbMapSize is the maximum size of the LMDB database in bytes, as a number with an optional suffix (k, M, G, T,
                       P, Ki, Mi, Gi, Ti or Pi). Defaults to 1Ti. Changing it restarts the nodes one at a time.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                    type: string
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be a positive size
+                      rule: '!(type(self) in [int]) || self > 0'
                 type: object
                 x-kubernetes-validations:
                 - message: fjallBlockCacheSize requires engine fjall
@@ -1118,7 +1130,8 @@ spec:
                   metadata:
                     description: |-
                       metadata is the volume for a gateway's node ID, access keys and bucket list. Defaults to a 1Gi PVC, which is
-                      deleted with the gateway. Except for labels and annotations, a change applies only to new gateways.
+                      deleted with the gateway. Except for labels, annotations and volumeAttributesClassName, a change applies only to
+                      new gateways.
                     minProperties: 1
                     properties:
                       accessModes:
@@ -1200,14 +1213,17 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                          size is the size of the PVC in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
                           It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
                           data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
                           capacity and defaults to 10Gi.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                        type: string
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size
+                          rule: '!(type(self) in [int]) || self > 0'
                       storageClassName:
                         description: |-
                           storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -1221,15 +1237,25 @@ spec:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
+                      volumeAttributesClassName:
+                        description: |-
+                          volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                          restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: size is required for a PVC
                       rule: has(self.type) && self.type == 'EmptyDir' || has(self.size)
-                    - message: 'storageClassName, selector, dataSourceRef, accessModes,
-                        labels and annotations cannot be set with type: EmptyDir'
+                    - message: 'volumeAttributesClassName, storageClassName, selector,
+                        dataSourceRef, accessModes, labels and annotations cannot
+                        be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
-                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
-                        || has(self.labels) || has(self.annotations))'
+                        || has(self.volumeAttributesClassName) || has(self.selector)
+                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                        || has(self.annotations))'
                   nodeSelector:
                     additionalProperties:
                       type: string
@@ -1738,7 +1764,18 @@ spec:
                       readOnly stops the operator from applying layout versions and starting drains. Set it at all sites but one, so
                       that a federation has one layout writer. Defaults to false. Mutable.
                     type: boolean
+                  siteRole:
+                    description: siteRole is Writer (the default) or Follower. Follower
+                      is the same as readOnly. Mutable.
+                    enum:
+                    - Writer
+                    - Follower
+                    type: string
                 type: object
+                x-kubernetes-validations:
+                - message: siteRole contradicts readOnly; remove one of them
+                  rule: '!has(self.siteRole) || !has(self.readOnly) || self.readOnly
+                    == (self.siteRole == ''Follower'')'
               layoutPolicy:
                 default: Auto
                 description: |-
@@ -1970,6 +2007,32 @@ spec:
                         - Cluster
                         - Local
                         type: string
+                      ipFamilies:
+                        description: ipFamilies lists IPv4, IPv6 or both. Kubernetes
+                          cannot change the first family of an existing Service.
+                        items:
+                          description: |-
+                            IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                            to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                          enum:
+                          - IPv4
+                          - IPv6
+                          type: string
+                        maxItems: 2
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: must not repeat a family
+                          rule: size(self) < 2 || self[0] != self[1]
+                      ipFamilyPolicy:
+                        description: ipFamilyPolicy is SingleStack (the default),
+                          PreferDualStack or RequireDualStack. Mutable.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
                       labels:
                         additionalProperties:
                           type: string
@@ -2013,6 +2076,10 @@ spec:
                         type LoadBalancer
                       rule: '!(has(self.loadBalancerIP) || has(self.loadBalancerSourceRanges))
                         || self.type == ''LoadBalancer'''
+                    - message: two ipFamilies require ipFamilyPolicy PreferDualStack
+                        or RequireDualStack
+                      rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
+                        has(self.ipFamilyPolicy) && self.ipFamilyPolicy != ''SingleStack'''
                 type: object
               publicEndpoint:
                 description: |-
@@ -2028,6 +2095,32 @@ spec:
                         description: annotations are added to each Service.
                         maxProperties: 64
                         type: object
+                      ipFamilies:
+                        description: ipFamilies lists IPv4, IPv6 or both. Kubernetes
+                          cannot change the first family of an existing Service.
+                        items:
+                          description: |-
+                            IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                            to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                          enum:
+                          - IPv4
+                          - IPv6
+                          type: string
+                        maxItems: 2
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: must not repeat a family
+                          rule: size(self) < 2 || self[0] != self[1]
+                      ipFamilyPolicy:
+                        description: ipFamilyPolicy is SingleStack (the default),
+                          PreferDualStack or RequireDualStack. Mutable.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
                       labels:
                         additionalProperties:
                           type: string
@@ -2040,6 +2133,11 @@ spec:
                           site with one node. The publicEndpoint of a GarageNode is always its own.
                         type: boolean
                     type: object
+                    x-kubernetes-validations:
+                    - message: two ipFamilies require ipFamilyPolicy PreferDualStack
+                        or RequireDualStack
+                      rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
+                        has(self.ipFamilyPolicy) && self.ipFamilyPolicy != ''SingleStack'''
                   nodePort:
                     description: nodePort configures Services of type NodePort. Each
                       node gets its own.
@@ -2070,6 +2168,32 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: atomic
+                      ipFamilies:
+                        description: ipFamilies lists IPv4, IPv6 or both. Kubernetes
+                          cannot change the first family of an existing Service.
+                        items:
+                          description: |-
+                            IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                            to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                          enum:
+                          - IPv4
+                          - IPv6
+                          type: string
+                        maxItems: 2
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: must not repeat a family
+                          rule: size(self) < 2 || self[0] != self[1]
+                      ipFamilyPolicy:
+                        description: ipFamilyPolicy is SingleStack (the default),
+                          PreferDualStack or RequireDualStack. Mutable.
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
                       labels:
                         additionalProperties:
                           type: string
@@ -2079,6 +2203,11 @@ spec:
                     required:
                     - externalAddresses
                     type: object
+                    x-kubernetes-validations:
+                    - message: two ipFamilies require ipFamilyPolicy PreferDualStack
+                        or RequireDualStack
+                      rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
+                        has(self.ipFamilyPolicy) && self.ipFamilyPolicy != ''SingleStack'''
                   type:
                     description: type is LoadBalancer or NodePort.
                     enum:
@@ -2155,7 +2284,10 @@ spec:
                       maxLength: 20
                       minLength: 1
                       pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                      type: string
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must be a positive size
+                        rule: '!(type(self) in [int]) || self > 0'
                     name:
                       description: name identifies the site in the status.
                       maxLength: 63
@@ -2269,6 +2401,118 @@ spec:
                     pattern: ^\.?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$
                     type: string
                 type: object
+              s3Exposure:
+                description: s3Exposure publishes the S3 endpoint through an Ingress
+                  or HTTPRoute named <name>-s3. Mutable.
+                properties:
+                  gateway:
+                    description: gateway creates a Gateway API HTTPRoute.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: annotations are added to the object.
+                        maxProperties: 64
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: labels are added to the object.
+                        maxProperties: 64
+                        type: object
+                      parentRefs:
+                        description: parentRefs are the Gateways that the HTTPRoute
+                          attaches to.
+                        items:
+                          description: ParentReference is an entry in the parentRefs
+                            of an HTTPRoute.
+                          properties:
+                            group:
+                              description: group defaults to gateway.networking.k8s.io.
+                              maxLength: 253
+                              type: string
+                            kind:
+                              description: kind defaults to Gateway.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: name is the name of the Gateway.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            namespace:
+                              description: namespace defaults to that of the HTTPRoute.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            port:
+                              description: port selects the listeners on one port.
+                              format: int32
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                            sectionName:
+                              description: sectionName selects one listener by name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - parentRefs
+                    type: object
+                  hostnames:
+                    description: hostnames are the hosts to route. For virtual-hosted-style
+                      requests, add *.<s3Api.rootDomain>.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^(\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  ingress:
+                    description: ingress creates an Ingress.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: annotations are added to the object.
+                        maxProperties: 64
+                        type: object
+                      ingressClassName:
+                        description: ingressClassName is the IngressClass. Defaults
+                          to the default IngressClass.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: labels are added to the object.
+                        maxProperties: 64
+                        type: object
+                      tlsSecretName:
+                        description: tlsSecretName names the Secret with a certificate
+                          for all hostnames. By default, the Ingress has no TLS.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    type: object
+                required:
+                - hostnames
+                type: object
+                x-kubernetes-validations:
+                - message: exactly one of ingress and gateway must be set
+                  rule: has(self.ingress) != has(self.gateway)
               security:
                 description: security relaxes Garage's built-in security checks. Changing
                   it restarts the nodes one at a time.
@@ -2890,7 +3134,10 @@ spec:
                               maxLength: 20
                               minLength: 1
                               pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                              type: string
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: must be a positive size
+                                rule: '!(type(self) in [int]) || self > 0'
                             path:
                               description: |-
                                 path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or
@@ -2997,14 +3244,17 @@ spec:
                                   x-kubernetes-map-type: atomic
                                 size:
                                   description: |-
-                                    size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                                    size is the size of the PVC in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
                                     It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
                                     data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
                                     capacity and defaults to 10Gi.
                                   maxLength: 20
                                   minLength: 1
                                   pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                                  type: string
+                                  x-kubernetes-int-or-string: true
+                                  x-kubernetes-validations:
+                                  - message: must be a positive size
+                                    rule: '!(type(self) in [int]) || self > 0'
                                 storageClassName:
                                   description: |-
                                     storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -3019,6 +3269,14 @@ spec:
                                   - PersistentVolumeClaim
                                   - EmptyDir
                                   type: string
+                                volumeAttributesClassName:
+                                  description: |-
+                                    volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                                    restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                                  type: string
                               type: object
                               x-kubernetes-validations:
                               - message: volume.size is required
@@ -3026,13 +3284,14 @@ spec:
                               - message: size is required for a PVC
                                 rule: has(self.type) && self.type == 'EmptyDir' ||
                                   has(self.size)
-                              - message: 'storageClassName, selector, dataSourceRef,
-                                  accessModes, labels and annotations cannot be set
-                                  with type: EmptyDir'
+                              - message: 'volumeAttributesClassName, storageClassName,
+                                  selector, dataSourceRef, accessModes, labels and
+                                  annotations cannot be set with type: EmptyDir'
                                 rule: '!has(self.type) || self.type != ''EmptyDir''
-                                  || !(has(self.storageClassName) || has(self.selector)
-                                  || has(self.dataSourceRef) || has(self.accessModes)
-                                  || has(self.labels) || has(self.annotations))'
+                                  || !(has(self.storageClassName) || has(self.volumeAttributesClassName)
+                                  || has(self.selector) || has(self.dataSourceRef)
+                                  || has(self.accessModes) || has(self.labels) ||
+                                  has(self.annotations))'
                           required:
                           - path
                           - volume
@@ -3079,14 +3338,17 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                          size is the size of the PVC in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
                           It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
                           data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
                           capacity and defaults to 10Gi.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                        type: string
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size
+                          rule: '!(type(self) in [int]) || self > 0'
                       storageClassName:
                         description: |-
                           storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -3100,6 +3362,14 @@ spec:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
+                      volumeAttributesClassName:
+                        description: |-
+                          volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                          restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: exactly one of size and paths must be set
@@ -3107,15 +3377,18 @@ spec:
                         has(self.type) && self.type == ''EmptyDir'''
                     - message: when paths is set, type, storageClassName, selector,
                         dataSourceRef, accessModes, labels and annotations belong
-                        in paths[].volume
+                        in paths[].volume, as does volumeAttributesClassName
                       rule: '!has(self.paths) || !(has(self.type) || has(self.storageClassName)
-                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
-                        || has(self.labels) || has(self.annotations))'
-                    - message: 'storageClassName, selector, dataSourceRef, accessModes,
-                        labels and annotations cannot be set with type: EmptyDir'
+                        || has(self.volumeAttributesClassName) || has(self.selector)
+                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                        || has(self.annotations))'
+                    - message: 'volumeAttributesClassName, storageClassName, selector,
+                        dataSourceRef, accessModes, labels and annotations cannot
+                        be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
-                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
-                        || has(self.labels) || has(self.annotations))'
+                        || has(self.volumeAttributesClassName) || has(self.selector)
+                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                        || has(self.annotations))'
                   dataFsync:
                     description: |-
                       dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to false. Changing it restarts the
@@ -3435,14 +3708,17 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                          size is the size of the PVC in bytes, as a number with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
                           It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
                           data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
                           capacity and defaults to 10Gi.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                        type: string
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a positive size
+                          rule: '!(type(self) in [int]) || self > 0'
                       storageClassName:
                         description: |-
                           storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
@@ -3456,15 +3732,25 @@ spec:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
+                      volumeAttributesClassName:
+                        description: |-
+                          volumeAttributesClassName is the VolumeAttributesClass of the PVC. A change applies to bound PVCs without a
+                          restart. Removing it leaves their class unchanged. It requires Kubernetes 1.34.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: size is required for a PVC
                       rule: has(self.type) && self.type == 'EmptyDir' || has(self.size)
-                    - message: 'storageClassName, selector, dataSourceRef, accessModes,
-                        labels and annotations cannot be set with type: EmptyDir'
+                    - message: 'volumeAttributesClassName, storageClassName, selector,
+                        dataSourceRef, accessModes, labels and annotations cannot
+                        be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
-                        || has(self.selector) || has(self.dataSourceRef) || has(self.accessModes)
-                        || has(self.labels) || has(self.annotations))'
+                        || has(self.volumeAttributesClassName) || has(self.selector)
+                        || has(self.dataSourceRef) || has(self.accessModes) || has(self.labels)
+                        || has(self.annotations))'
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
@@ -3501,17 +3787,22 @@ spec:
                       properties:
                         capacity:
                           description: |-
-                            capacity is the layout capacity of each member in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
+                            capacity is the layout capacity of each member in bytes, as a number with an optional suffix (k, M, G, T, P, Ki,
                             Mi, Gi, Ti or Pi). It is a weight, not a quota. The minimum is 1Ki, and the maximum is the sum of the capacities
                             in dataPaths. Changing it rebalances data.
                           maxLength: 20
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                          type: string
+                          x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
+                          - message: must be a positive size
+                            rule: '!(type(self) in [int]) || self > 0'
                           - message: capacity must be at least 1Ki
-                            rule: 'self.matches(''[MGTPi]$'') || double(self.find(''^[0-9.]+''))
-                              * (self.endsWith(''k'') ? 1000.0 : 1.0) >= 1024.0'
+                            rule: 'type(self) in [int] ? self >= 1024 : self.endsWith(''k'')
+                              ? !(self in [''1k'', ''1.0k'', ''1.02k'']) && (!self.startsWith(''1.'')
+                              || self >= ''1.024'') : self.endsWith(''i'') || self.endsWith(''M'')
+                              || self.endsWith(''G'') || self.endsWith(''T'') || self.endsWith(''P'')
+                              || double(self) >= 1024.0'
                         data:
                           description: |-
                             data is the directory for data blocks, mounted at /data/data. Set exactly one of data and dataPaths. Its path is
@@ -3561,7 +3852,10 @@ spec:
                                 maxLength: 20
                                 minLength: 1
                                 pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
-                                type: string
+                                x-kubernetes-int-or-string: true
+                                x-kubernetes-validations:
+                                - message: must be a positive size
+                                  rule: '!(type(self) in [int]) || self > 0'
                               hostPath:
                                 description: |-
                                   hostPath is an absolute path without . or .. segments. It must not overlap the pool's other directories, and the
@@ -5192,6 +5486,9 @@ spec:
                 because one zone identifies a site
               rule: '!has(self.remoteClusters) || size(self.remoteClusters) == 0 ||
                 has(self.storage) && has(self.zone) && !has(self.zoneFrom)'
+            - message: s3Exposure requires storage or gateway, because a management
+                handle has no Service
+              rule: '!has(self.s3Exposure) || has(self.storage) || has(self.gateway)'
             - message: publicEndpoint requires storage; for gateways, set gateway.rpcPublicAddr
               rule: '!has(self.publicEndpoint) || has(self.storage)'
             - message: 'deletionPolicy Drain requires remoteClusters, replication.consistencyMode:
@@ -6468,14 +6765,16 @@ spec:
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
             || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.metadata)
             || !has(oldSelf.spec.storage.metadata) || !has(self.spec.storage.metadata.size)
-            || !has(oldSelf.spec.storage.metadata.size) || double(self.spec.storage.metadata.size.find(''^[0-9.]+''))
+            || !has(oldSelf.spec.storage.metadata.size) || (type(self.spec.storage.metadata.size)
+            == int ? double(self.spec.storage.metadata.size) : double(self.spec.storage.metadata.size.find(''^[0-9.]+''))
             * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[self.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]
-            >= double(oldSelf.spec.storage.metadata.size.find(''^[0-9.]+'')) * {"":
+            ''Pi'': 1125899906842624.0}[self.spec.storage.metadata.size.find(''[a-zA-Z]*$'')])
+            >= (type(oldSelf.spec.storage.metadata.size) == int ? double(oldSelf.spec.storage.metadata.size)
+            : double(oldSelf.spec.storage.metadata.size.find(''^[0-9.]+'')) * {"":
             1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
             1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]'
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find(''[a-zA-Z]*$'')])'
         - message: storage.data cannot be removed or change type once nodes have started,
             because they would lose their data
           rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
@@ -6488,14 +6787,16 @@ spec:
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
             || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
             || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.size)
-            || !has(oldSelf.spec.storage.data.size) || double(self.spec.storage.data.size.find(''^[0-9.]+''))
+            || !has(oldSelf.spec.storage.data.size) || (type(self.spec.storage.data.size)
+            == int ? double(self.spec.storage.data.size) : double(self.spec.storage.data.size.find(''^[0-9.]+''))
             * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[self.spec.storage.data.size.find(''[a-zA-Z]*$'')]
-            >= double(oldSelf.spec.storage.data.size.find(''^[0-9.]+'')) * {"": 1.0,
+            ''Pi'': 1125899906842624.0}[self.spec.storage.data.size.find(''[a-zA-Z]*$'')])
+            >= (type(oldSelf.spec.storage.data.size) == int ? double(oldSelf.spec.storage.data.size)
+            : double(oldSelf.spec.storage.data.size.find(''^[0-9.]+'')) * {"": 1.0,
             ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
             1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')]'
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')])'
         - message: storage.data.paths cannot be added, changed, reordered or removed
             once nodes have started; increase a size, mark a path readOnly, or create
             a new GarageCluster
@@ -6513,20 +6814,6 @@ spec:
             oldSelf.spec.storage.data.paths.all(q, p.path != q.path || (has(p.volume.type)
             && p.volume.type == ''EmptyDir'') == (has(q.volume.type) && q.volume.type
             == ''EmptyDir'')))'
-        - message: storage.data.paths[].volume.size cannot decrease, because PVCs
-            cannot shrink; move the data to nodes with smaller volumes instead
-          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
-            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
-            || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.paths)
-            || !has(oldSelf.spec.storage.data.paths) || self.spec.storage.data.paths.all(p,
-            oldSelf.spec.storage.data.paths.all(q, p.path != q.path || !has(p.volume.size)
-            || !has(q.volume.size) || double(p.volume.size.find(''^[0-9.]+'')) * {"":
-            1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
-            1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[p.volume.size.find(''[a-zA-Z]*$'')] >= double(q.volume.size.find(''^[0-9.]+''))
-            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-            ''Pi'': 1125899906842624.0}[q.volume.size.find(''[a-zA-Z]*$'')]))'
         - message: name must be at most 41 characters, so that the names and labels
             derived from it fit in 63
           rule: size(self.metadata.name) <= 41

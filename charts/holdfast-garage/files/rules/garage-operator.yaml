@@ -27,11 +27,18 @@
   verbs: [list, watch]
 - apiGroups: [garage.rajsingh.info]
   resources: [garagebuckets/status, garagekeys/status, garageadmintokens/status, garagereferencegrants/status,
-    garagekeys/finalizers, garageadmintokens/finalizers]
+    garagebuckets/finalizers, garagekeys/finalizers, garageadmintokens/finalizers]
   verbs: [update]
 # Used only with spec.monitoring.
 - apiGroups: [monitoring.coreos.com]
   resources: [servicemonitors]
+  verbs: [get, create, patch, delete]
+# Used only with s3Exposure and websiteExposure.
+- apiGroups: [networking.k8s.io]
+  resources: [ingresses]
+  verbs: [get, create, patch, delete]
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [httproutes]
   verbs: [get, create, patch, delete]
 # The labels of a namespace are read for a grant's namespaceSelector. In a Role, this covers only its own namespace.
 - apiGroups: [""]

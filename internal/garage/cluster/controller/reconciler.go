@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -92,6 +93,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		steps.runHandle(stepCtx)
 	} else {
 		out.report.Monitoring = monitoring.Sync(stepCtx, env, cluster)
+		out.report.S3Exposure = exposure.SyncS3(stepCtx, env, cluster)
 		steps.run(stepCtx)
 	}
 	out.proceed(recovery.RefuseRunning(stepCtx, env, steps.snap))

@@ -21,7 +21,8 @@ const (
 )
 
 // ReadOnlyReason is the explanation of GateWritable.
-const ReadOnlyReason = "spec.layoutManagement.readOnly is true; unset it once no other site is changing the layout"
+const ReadOnlyReason = "spec.layoutManagement.readOnly is true, or siteRole is Follower; " +
+	"unset it once no other site is changing the layout"
 
 var (
 	writable = gates.Check[view]{

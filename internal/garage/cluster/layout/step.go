@@ -53,7 +53,7 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		Request:    c.Request,
 		Fenced:     fencedNodes(snap.Cluster),
 
-		ReadOnly:         ptr.Deref(snap.Cluster.Spec.LayoutManagement.ReadOnly, false),
+		ReadOnly:         snap.Cluster.Spec.LayoutManagement.IsReadOnly(),
 		OwnerTags:        ownerTags(snap),
 		RemoveTombstones: ptr.Deref(snap.Cluster.Spec.LayoutManagement.AutoApply, false),
 	}

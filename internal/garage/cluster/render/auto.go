@@ -14,6 +14,9 @@ import (
 
 // AutoNodes returns the GarageNodes that the operator should create, by ordinal. With the Manual policy there are none.
 func (p *Plan) AutoNodes() ([]*v1beta1.GarageNode, error) {
+	if err := p.checkGatewaySource(); err != nil {
+		return nil, err
+	}
 	var out []*v1beta1.GarageNode
 	for ordinal := range int(Replicas(p.cluster)) {
 		node, err := p.AutoNode(ordinal)
@@ -159,7 +162,7 @@ func nodeShape(shape v1beta2.VolumeShape) v1beta1.NodeVolumeShape {
 	out := v1beta1.NodeVolumeShape{
 		Type: shape.Type, Size: wholeBytes(shape.Size), AccessModes: shape.AccessModes,
 		StorageClassName: shape.StorageClassName, Selector: shape.Selector, DataSourceRef: shape.DataSourceRef,
-		Labels: shape.Labels, Annotations: shape.Annotations,
+		VolumeAttributesClassName: shape.VolumeAttributesClassName, Labels: shape.Labels, Annotations: shape.Annotations,
 	}
 	if shape.Type == v1beta2.VolumeTypeEmptyDir {
 		out.Size = nil

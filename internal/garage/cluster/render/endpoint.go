@@ -47,6 +47,7 @@ func (p *Plan) PublicEndpoint(node *v1beta1.GarageNode) PublicEndpoint {
 	if spec.NodePort.BasePort > 0 {
 		out.Service.Spec.Ports[0].NodePort = spec.NodePort.BasePort + int32(ordinal)
 	}
+	setIPFamilies(out.Service, custom.IPFamilySpec)
 	out.Service.Labels = podspec.Overlay(custom.Labels, out.Service.Labels)
 	out.Service.Labels[v1beta2.LabelPublicEndpoint] = "true"
 	out.Service.Annotations = podspec.Overlay(custom.Annotations, nil)

@@ -75,6 +75,7 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 	if !p.cluster.IsEdge() {
 		service := &corev1.Service{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"}, ObjectMeta: p.meta(name)}
 		service.Spec.Selector = inTier(selectServing(p.cluster.Name), v1beta2.TierGateway)
+		setIPFamilies(service, deref(deref(p.cluster.Spec.Network).Service).IPFamilySpec)
 		for _, l := range p.listeners.all() {
 			if l.name != PortRPC {
 				service.Spec.Ports = append(service.Spec.Ports, servicePort(l))

@@ -95,3 +95,9 @@ func (l listeners) all() []listener {
 	}
 	return out
 }
+
+// S3Port returns the port number of the S3 API.
+func (p *Plan) S3Port() int32 { return p.listeners.s3.port }
+
+// WebPort returns the port number of the websites, or 0 if they are disabled.
+func (p *Plan) WebPort() int32 { return deref(p.listeners.web).port }

@@ -41,6 +41,7 @@ func (p *Plan) service() *corev1.Service {
 			LoadBalancerSourceRanges: spec.LoadBalancerSourceRanges,
 		},
 	}
+	setIPFamilies(out, spec.IPFamilySpec)
 	out.Labels = podspec.Overlay(spec.Labels, out.Labels)
 	out.Annotations = podspec.Overlay(spec.Annotations, nil)
 	for _, l := range p.listeners.all() {
@@ -51,6 +52,11 @@ func (p *Plan) service() *corev1.Service {
 		out.Spec.Ports = append(out.Spec.Ports, servicePort(l))
 	}
 	return out
+}
+
+func setIPFamilies(service *corev1.Service, spec v1beta2.IPFamilySpec) {
+	spec = *spec.DeepCopy()
+	service.Spec.IPFamilyPolicy, service.Spec.IPFamilies = spec.IPFamilyPolicy, spec.IPFamilies
 }
 
 // headless returns the Service that gives each Pod a DNS name. It includes unready Pods, so that peers and the operator

@@ -63,13 +63,34 @@ func (p *Plan) checkSources(storage *v1beta1.NodeStorage) error {
 		return nil
 	}
 	for _, shape := range shapesOf(storage) {
-		if source := shape.DataSourceRef; source != nil && !strings.Contains(source.Name, ordinalMark) &&
-			(source.Kind == "VolumeSnapshot" || source.Kind == "PersistentVolumeClaim") {
+		if source := shape.DataSourceRef; isOneVolume(source) && !strings.Contains(source.Name, ordinalMark) {
 			return refuse("spec.storage", "dataSourceRef %s would give every node the same volume; put %s in its name",
 				source.Name, ordinalMark)
 		}
 	}
 	return nil
+}
+
+// checkGatewaySource rejects a source that would give a gateway the node ID of another gateway or of a storage node.
+func (p *Plan) checkGatewaySource() error {
+	const field = "spec.gateway.metadata"
+	source, gateways := deref(deref(p.cluster.Spec.Gateway).Metadata).DataSourceRef, len(GatewayNames(p.cluster))
+	if !isOneVolume(source) || gateways == 0 || p.cluster.Status.LayoutVersion != nil {
+		return nil
+	}
+	storage := deref(deref(p.cluster.Spec.Storage.Metadata).DataSourceRef)
+	switch {
+	case storage.Kind == source.Kind && storage.Name == source.Name:
+		return refuse(field, "dataSourceRef %s would give a gateway the ID of a storage node; remove it", source.Name)
+	case gateways > 1 && !strings.Contains(source.Name, ordinalMark):
+		return refuse(field, "dataSourceRef %s would give every gateway the same node ID; put %s in its name",
+			source.Name, ordinalMark)
+	}
+	return nil
+}
+
+func isOneVolume(source *v1beta2.DataSourceRef) bool {
+	return source != nil && (source.Kind == "VolumeSnapshot" || source.Kind == "PersistentVolumeClaim")
 }
 
 func dataSource(source *v1beta2.DataSourceRef) *corev1.TypedObjectReference {

@@ -64,3 +64,18 @@ func TestUnstartedNodeKeepsItsDataSources(t *testing.T) {
 		}
 	}
 }
+
+func TestGatewaysCannotCloneANodeID(t *testing.T) {
+	for name, want := range map[string]string{
+		"gateway-{ordinal}": "", "gateway": "every gateway the same node ID", "storage-{ordinal}": "ID of a storage node",
+	} {
+		_, err := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
+			spec.Storage.Metadata.DataSourceRef = &v1beta2.DataSourceRef{Kind: "VolumeSnapshot", Name: "storage-{ordinal}"}
+			spec.Gateway = &v1beta2.GatewaySpec{Metadata: spec.Storage.Metadata.DeepCopy()}
+			spec.Gateway.Metadata.DataSourceRef.Name = name
+		})).AutoNodes()
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", name, err, want)
+		}
+	}
+}

@@ -218,6 +218,9 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 				},
 			},
 		})
+		if class := disk.shape.VolumeAttributesClassName; class != "" {
+			out[len(out)-1].Spec.VolumeAttributesClassName = &class
+		}
 	}
 	return out
 }

@@ -88,7 +88,8 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 			ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(), r.diskPressure(nodes),
 		}, r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
-			r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost())...))
+			r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost(),
+			r.S3Exposure)...))
 	return next
 }
 

@@ -71,6 +71,8 @@ type Report struct {
 	HandleReason string
 	// Monitoring has the MonitoringReady condition, if monitoring is enabled.
 	Monitoring []metav1.Condition
+	// S3Exposure has the S3Exposed condition, if spec.s3Exposure is set.
+	S3Exposure []metav1.Condition
 	// ScaleSelector selects the Pods that the scale subresource counts.
 	ScaleSelector string
 	// CurrentSnapshot names the current credential Secret, or is "" until it exists. DeletedSnapshots names earlier

@@ -52,7 +52,7 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 	}
 	templates := desired.Spec.VolumeClaimTemplates
 	if live, exists := node.Workload.(statefulset.Workload); exists {
-		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(a.Spec, b.Spec) }
+		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(b.Spec, a.Spec) }
 		return !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, templates, same) ||
 			slices.ContainsFunc(node.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
 				return deletedUnbound(pvc, node.Name(), templates)
@@ -110,10 +110,12 @@ func deletedUnbound(pvc corev1.PersistentVolumeClaim, node string, templates []c
 	return neverBound(pvc) && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
 }
 
-func sameRequest(a, b corev1.PersistentVolumeClaimSpec) bool {
-	return ptr.Equal(a.StorageClassName, b.StorageClassName) && slices.Equal(a.AccessModes, b.AccessModes) &&
-		equality.Semantic.DeepEqual(a.DataSourceRef, b.DataSourceRef) &&
-		equality.Semantic.DeepEqual(a.Selector, b.Selector) && equality.Semantic.DeepEqual(a.Resources, b.Resources)
+// sameRequest ignores a missing VolumeAttributesClass, because an API server without that feature drops the field.
+func sameRequest(want, has corev1.PersistentVolumeClaimSpec) bool {
+	return ptr.Equal(want.StorageClassName, has.StorageClassName) && slices.Equal(want.AccessModes, has.AccessModes) &&
+		(has.VolumeAttributesClassName == nil || ptr.Equal(want.VolumeAttributesClassName, has.VolumeAttributesClassName)) &&
+		equality.Semantic.DeepEqual(want.DataSourceRef, has.DataSourceRef) &&
+		equality.Semantic.DeepEqual(want.Selector, has.Selector) && equality.Semantic.DeepEqual(want.Resources, has.Resources)
 }
 
 // discardPVC stops protecting a PVC, and deletes it if it never bound.

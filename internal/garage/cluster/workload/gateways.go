@@ -68,11 +68,12 @@ func GatewayBudget(snap observe.Snapshot) *policyv1.PodDisruptionBudget {
 	return budgetIn(gatewayObjects(snap))
 }
 
-// startedStorage returns the storage of a gateway that has started. Only its PVC's labels and annotations change.
+// startedStorage returns the storage of a gateway that has started. Only its PVC's mutable settings change.
 func startedStorage(desired *v1beta1.GarageNode, current observe.Node) *v1beta1.NodeStorage {
 	storage, wanted := current.GarageNode.Spec.Storage.DeepCopy(), desired.Spec.Storage.Metadata
 	if storage != nil && storage.Metadata.Size != nil {
 		storage.Metadata.Labels, storage.Metadata.Annotations = wanted.Labels, wanted.Annotations
+		storage.Metadata.VolumeAttributesClassName = wanted.VolumeAttributesClassName
 	}
 	return storage
 }

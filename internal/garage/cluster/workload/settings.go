@@ -164,11 +164,14 @@ func syncPVCMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) (
 	return warnings, nil
 }
 
-// PreviewPVCMetadata returns the PVCs whose labels or annotations would change.
+// PreviewPVCMetadata returns the PVCs whose labels, annotations or VolumeAttributesClass would change.
 func PreviewPVCMetadata(snap observe.Snapshot) (steps preview.Steps) {
 	for _, v := range existingVolumes(snap) {
 		if _, changed := v.desiredMetadata(); changed {
 			steps.Add(preview.Update, "labels and annotations change without a restart", v.pvc.Name)
+		}
+		if class, _ := v.pendingClass(); class != "" {
+			steps.Add(preview.Update, "the VolumeAttributesClass changes without a restart", v.pvc.Name)
 		}
 	}
 	return steps

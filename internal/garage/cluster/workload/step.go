@@ -204,9 +204,13 @@ func Run(
 	if err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+	unapplied, err := syncVolumeAttributes(ctx, env, snap)
+	if err != nil {
+		return plan, step.Fail(snap.Cluster, err)
+	}
 	return plan, step.Outcome{
 		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0,
-		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), rejected),
+		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), rejected, unapplied),
 	}
 }
 

@@ -23,7 +23,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 		BlockSize:        snap.Plan.BlockSize(),
 		AssumeConsistent: policy == v1beta2.UnverifiedPeersAssumeConsistent,
 		SiteProblem:      layout.SiteProblem(snap),
-		ReadOnly:         ptr.Deref(snap.Cluster.Spec.LayoutManagement.ReadOnly, false),
+		ReadOnly:         snap.Cluster.Spec.LayoutManagement.IsReadOnly(),
 		Journal:          JournalFromStatus(snap.Cluster.Status.StorageDrain),
 	}
 	in.Gone = isSourceGone(snap.Nodes, in.Journal)

@@ -25,7 +25,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -229,7 +228,7 @@ func refusal(snap observe.Snapshot) string {
 	switch spec := snap.Cluster.Spec; {
 	case spec.DeletionPolicy != v1beta2.DeletionPolicyDrain || !snap.Cluster.IsFederated():
 		return "it requires spec.deletionPolicy Drain and another site in spec.remoteClusters"
-	case ptr.Deref(spec.LayoutManagement.ReadOnly, false):
+	case spec.LayoutManagement.IsReadOnly():
 		return layout.ReadOnlyReason
 	}
 	return layout.SiteProblem(snap)

@@ -51,6 +51,9 @@ func TestSpecMustAllowTheRetirement(t *testing.T) {
 		"allowed":   {func(*snapshot) {}, ""},
 		"no policy": {func(s *snapshot) { s.Cluster.Spec.DeletionPolicy = "" }, "spec.deletionPolicy"},
 		"only site": {func(s *snapshot) { s.Cluster.Spec.RemoteClusters = nil }, "spec.remoteClusters"},
+		"follower": {
+			func(s *snapshot) { s.Cluster.Spec.LayoutManagement.SiteRole = v1beta2.SiteRoleFollower }, layout.ReadOnlyReason,
+		},
 		"read-only": {func(s *snapshot) { s.Cluster.Spec.LayoutManagement.ReadOnly = new(true) }, layout.ReadOnlyReason},
 		"suspended": {func(s *snapshot) { s.Nodes[0].GarageNode.Spec.Maintenance.Suspended = new(true) }, "suspended"},
 	} {

@@ -1,0 +1,61 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+)
+
+// pendingClass returns the VolumeAttributesClass to write to the PVC, or else a warning if it is not in effect.
+// Kubernetes accepts a change only on a bound PVC.
+func (v volume) pendingClass() (class, warning string) {
+	want, has := ptr.Deref(v.template.Spec.VolumeAttributesClassName, ""), v.pvc.Spec.VolumeAttributesClassName
+	switch modification := v.pvc.Status.ModifyVolumeStatus; {
+	case want == "" || v.pvc.Status.Phase != corev1.ClaimBound || v.node.Suspended() != "":
+	case has == nil && v.pvc.Annotations[v1beta2.AnnotationRequestedClass] == want:
+		return "", fmt.Sprintf("Kubernetes ignored the VolumeAttributesClass of PVC %s; upgrade to 1.34, and then "+
+			"remove the PVC's annotation %s", v.pvc.Name, v1beta2.AnnotationRequestedClass)
+	case ptr.Deref(has, "") != want:
+		return want, ""
+	case modification != nil && modification.Status != corev1.PersistentVolumeClaimModifyVolumeInProgress:
+		return "", fmt.Sprintf("The change of PVC %s to VolumeAttributesClass %s is %s; check that the class exists "+
+			"and that the CSI driver accepts it", v.pvc.Name, want, modification.Status)
+	}
+	return "", ""
+}
+
+// syncVolumeAttributes applies the declared VolumeAttributesClass to existing PVCs, which a StatefulSet does not do. A
+// rejected change is only a warning.
+func syncVolumeAttributes(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
+	for _, v := range existingVolumes(snap) {
+		class, warning := v.pendingClass()
+		if warning != "" {
+			warnings = append(warnings, warning)
+		}
+		if class == "" {
+			continue
+		}
+		switch err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
+			pvc.Spec.VolumeAttributesClassName = &class
+			metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationRequestedClass, class)
+		}); {
+		case apierrors.IsInvalid(err) || apierrors.IsForbidden(err):
+			warnings = append(warnings, "Cannot change the VolumeAttributesClass of PVC "+v.pvc.Name+": "+err.Error())
+		case err != nil:
+			return nil, fmt.Errorf("changing the VolumeAttributesClass of PVC %s: %w", v.pvc.Name, err)
+		default:
+			env.Events.Action(v.node.GarageNode, v.pvc, "VolumeAttributesRequested", "Update",
+				"Requested VolumeAttributesClass "+class+" for PVC "+v.pvc.Name)
+		}
+	}
+	return warnings, nil
+}

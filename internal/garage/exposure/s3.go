@@ -1,0 +1,61 @@
+package exposure
+
+import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+)
+
+// SyncS3 creates, updates or deletes the route of spec.s3Exposure. It returns the S3Exposed condition, or nothing if
+// there is no route. A failure never stops the reconcile.
+func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) []metav1.Condition {
+	reported := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionS3Exposed)
+	spec, wanted := cluster.Spec.S3Exposure, ""
+	if len(spec.Hostnames) > 0 {
+		wanted = KindOf(spec.Route)
+	} else if reported == nil {
+		return nil
+	}
+	writer := Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: cluster.Name + "-s3"}
+	plan, err := render.Listeners(cluster)
+	isSettled := reported != nil && reported.ObservedGeneration == cluster.Generation &&
+		reported.Reason != v1beta2.ReasonExposureFailed
+	if err == nil && (wanted == "" || !isSettled) {
+		err = writer.RemoveOthers(ctx, wanted)
+	}
+	result := metav1.Condition{Type: v1beta2.ConditionS3Exposed, Status: metav1.ConditionFalse}
+	switch {
+	case err != nil:
+		result.Reason, result.Message = v1beta2.ReasonExposureFailed, err.Error()
+	case wanted == "":
+		return nil
+	default:
+		result.Reason, result.Message = writer.Apply(ctx, Route{
+			Route: spec.Route, Hostnames: spec.Hostnames,
+			Backend: v1beta1.BackendReference{Name: Service(cluster)}, Port: plan.S3Port(),
+		})
+	}
+	if result.Reason == v1beta2.ReasonExposed {
+		result.Status = metav1.ConditionTrue
+	}
+	return []metav1.Condition{result}
+}
+
+// RemoveOthers deletes the owner's objects of every kind but the given one, which may be empty.
+func (w Writer) RemoveOthers(ctx context.Context, keep string) error {
+	for _, kind := range []string{KindIngress, KindHTTPRoute} {
+		if kind == keep {
+			continue
+		}
+		if err := w.Remove(ctx, kind); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,272 @@
+// Package website decides which hostnames a GarageBucket may route to its website, and keeps its Ingress or HTTPRoute.
+//
+// It sends no request to Garage, so a withdrawn grant takes effect during an outage. status.websiteExposure is written
+// before the route. It tells what to delete, and reserves the hostnames against other GarageBuckets.
+package website
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// routePoll is the retry interval while a route is not in place. Routes are not watched.
+const routePoll = 10 * time.Second
+
+// errUndecided leaves the route as it is. The bucket's own reconcile reports the cause.
+var errUndecided = errors.New("the bucket or its cluster is not known")
+
+// A site is the state of one reconcile.
+type site struct {
+	*managed.Session
+	bucket *v1beta1.GarageBucket
+	writer exposure.Writer
+	target connect.Target
+}
+
+// Sync makes the route match spec.websiteExposure, and sets the WebsiteExposed condition. A hostname that is refused is
+// left out, so that the others stay online.
+func Sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
+	const condition = v1beta1.ConditionWebsiteExposed
+	s := &site{Session: session, bucket: bucket, writer: exposure.Writer{
+		Applier: session.Applier, Events: session.Events, Owner: bucket, Name: bucket.Name + "-website",
+	}}
+	if bucket.Spec.WebsiteExposure == nil {
+		s.RemoveConditions(condition)
+		return s.removeRecorded(ctx, "")
+	}
+	message, err := s.expose(ctx)
+	if problem, ok := errors.AsType[*resource.Problem](err); ok {
+		s.SetCondition(condition, false, problem.Reason, problem.Message)
+	} else if err == nil {
+		s.SetCondition(condition, true, v1beta2.ReasonExposed, message)
+	} else if errors.Is(err, errUndecided) {
+		return nil
+	}
+	return err
+}
+
+func (s *site) expose(ctx context.Context) (message string, _ error) {
+	route, refused := s.plan(ctx)
+	if err := resource.IgnoreProblem(refused); err != nil {
+		return "", err
+	}
+	kind := exposure.KindOf(s.bucket.Spec.WebsiteExposure.Route)
+	if len(route.Hostnames) == 0 { // a restored route is not in the status
+		return "", cmp.Or(s.writer.Remove(ctx, kind), s.removeRecorded(ctx, ""), refused)
+	}
+	if err := s.removeRecorded(ctx, kind); err != nil {
+		return "", err
+	}
+	reason, message, err := s.write(ctx, route)
+	if err != nil {
+		return "", err
+	}
+	if refused == nil && reason != v1beta2.ReasonExposed {
+		refused = resource.Waiting(reason, "%s", message).After(routePoll)
+	}
+	return message, refused
+}
+
+// write records and applies the route. If an update that drops a hostname fails, it deletes the route, because a
+// tenant could otherwise keep a withdrawn hostname by making its spec invalid.
+func (s *site) write(ctx context.Context, route exposure.Route) (reason, message string, err error) {
+	status, before := &s.bucket.Status, s.routedHosts()
+	next := &v1beta1.WebsiteExposureStatus{
+		Type: exposure.KindOf(route.Route), Name: s.writer.Name, Hostnames: route.Hostnames,
+	}
+	drops := slices.ContainsFunc(before, func(host string) bool { return !slices.Contains(route.Hostnames, host) })
+	if !drops && len(before) < len(route.Hostnames) {
+		status.WebsiteExposure = next
+		if err := s.SaveStatus(ctx); err != nil {
+			return "", "", err
+		}
+	}
+	if reason, message = s.writer.Apply(ctx, route); drops && reason == v1beta2.ReasonExposureFailed {
+		return reason, message, s.removeRecorded(ctx, "")
+	}
+	status.WebsiteExposure = next
+	return reason, message, nil
+}
+
+func (s *site) routedHosts() []string {
+	return ptr.Deref(s.bucket.Status.WebsiteExposure, v1beta1.WebsiteExposureStatus{}).Hostnames
+}
+
+// removeRecorded deletes the route in the status, unless it has the given kind.
+func (s *site) removeRecorded(ctx context.Context, keep string) error {
+	recorded := s.bucket.Status.WebsiteExposure
+	if recorded == nil || recorded.Type == keep {
+		return nil
+	}
+	err := s.writer.Remove(ctx, recorded.Type)
+	if err == nil {
+		s.bucket.Status.WebsiteExposure = nil
+	}
+	return err
+}
+
+// plan returns the route with the permitted hostnames, and a Problem if anything was refused.
+func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
+	spec := s.bucket.Spec.WebsiteExposure
+	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef); err != nil {
+		return route, err
+	}
+	s.target, err = connect.Resolve(ctx, s.Client, managed.Locate(s.bucket, s.bucket.Spec.ClusterRef))
+	if err != nil || s.bucket.Status.WebsiteEnabled == nil {
+		return route, errUndecided
+	}
+	front := s.target.Front()
+	listeners, err := render.Listeners(front)
+	if err := cmp.Or(err, s.checkWebsite(), s.checkBackend()); err != nil {
+		return route, err
+	}
+	route = exposure.Route{Route: spec.Route, Backend: spec.BackendRef, Port: listeners.WebPort()}
+	if route.Backend.Name == "" {
+		route.Backend = v1beta1.BackendReference{Namespace: front.Namespace, Name: exposure.Service(front)}
+	}
+	return s.addHosts(ctx, route)
+}
+
+func (s *site) addHosts(ctx context.Context, route exposure.Route) (exposure.Route, error) {
+	alias := s.bucket.Status.GlobalAlias
+	hosts, own := s.bucket.Spec.WebsiteExposure.Hostnames, cmp.Or(s.target.WebsiteHost(alias), alias)
+	if len(hosts) == 0 {
+		hosts = []string{own}
+	}
+	var refused error
+	for _, host := range hosts {
+		problem := s.checkHost(ctx, host)
+		if err := resource.IgnoreProblem(problem); err != nil {
+			return route, err
+		}
+		if refused = cmp.Or(refused, problem); problem != nil {
+			continue
+		}
+		if route.Hostnames = append(route.Hostnames, host); s.aliasOf(host) != alias {
+			route.RewriteHost = own
+		}
+	}
+	return route, refused
+}
+
+func (s *site) isTenant() bool { return s.bucket.Namespace != s.target.Cluster.Namespace }
+
+// aliasOf returns the global alias that Garage looks up for a Host header.
+func (s *site) aliasOf(host string) string { return strings.TrimSuffix(host, s.target.WebsiteHost("")) }
+
+func (s *site) checkWebsite() error {
+	switch status := s.bucket.Status; {
+	case !ptr.Deref(status.WebsiteEnabled, false):
+		return resource.Waiting(v1beta1.ReasonWebsiteNotServed,
+			"The bucket is not a website. Set spec.website.enabled to true, or remove spec.websiteExposure.")
+	case !s.target.ServesWebsites():
+		return resource.Waiting(v1beta1.ReasonWebsiteNotServed,
+			"The website is not served. Set spec.webApi.enabled of the GarageCluster to true.")
+	case status.GlobalAlias == "":
+		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "Waiting for the bucket to get its global alias.")
+	}
+	return nil
+}
+
+func (s *site) checkBackend() error {
+	spec, namespace := s.bucket.Spec.WebsiteExposure, s.bucket.Namespace
+	var problem string
+	switch {
+	case len(s.writer.Name) > validation.DNS1123SubdomainMaxLength:
+		problem = "The GarageBucket's name is too long for that of a route. Use at most 245 characters."
+	case spec.Ingress != nil && (s.isTenant() || cmp.Or(spec.BackendRef.Namespace, namespace) != namespace):
+		problem = "An Ingress cannot reach a Service in another namespace. Use spec.websiteExposure.gateway."
+	case spec.BackendRef.Name == "" && s.target.IsExternal():
+		problem = "A management handle has no Service. Set spec.websiteExposure.backendRef."
+	default:
+		return nil
+	}
+	return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", problem)
+}
+
+func (s *site) checkHost(ctx context.Context, host string) error {
+	alias := s.bucket.Status.GlobalAlias
+	if s.bucket.Spec.WebsiteExposure.Ingress != nil && s.aliasOf(host) != alias {
+		return resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage would not find the bucket under the host %s, and an "+
+			"Ingress cannot rewrite it. Set spec.globalAlias to that host, or use spec.websiteExposure.gateway.", host)
+	}
+	if err := s.authorizeHost(ctx, host); err != nil {
+		return err
+	}
+	return s.checkUnused(ctx, host)
+}
+
+// authorizeHost returns a Problem if a tenant wants a host outside the cluster's domain that no grant gives it. A
+// global alias proves nothing, because the tenant chooses it.
+func (s *site) authorizeHost(ctx context.Context, host string) error {
+	if !s.isTenant() || host == s.target.WebsiteHost(s.bucket.Status.GlobalAlias) {
+		return nil
+	}
+	var grants v1beta1.GarageReferenceGrantList
+	if err := s.Client.List(ctx, &grants, client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	ref := managed.Reference(v1beta1.KindGarageBucket, s.bucket, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef)
+	for i := range grants.Items {
+		if grant := &grants.Items[i]; policy.CoversHost(grant.Spec.WebsiteHostnames, host) {
+			if allowed, err := s.Allows(ctx, grant, ref); allowed || err != nil {
+				return err
+			}
+		}
+	}
+	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The hostname %s is not permitted. Add it to "+
+		"spec.websiteHostnames of the GarageReferenceGrant in namespace %s.", host, ref.ToNamespace)
+}
+
+// checkUnused returns a Problem if the host belongs to the S3 endpoint or another bucket. The GarageBucket that routes
+// a host keeps it. If two took it at the same moment, the older one does.
+func (s *site) checkUnused(ctx context.Context, host string) error {
+	var routing v1beta1.GarageBucketList
+	if err := s.Client.List(ctx, &routing, managed.WithHostname(host), client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	holds := slices.Contains(s.routedHosts(), host)
+	isTaken := slices.ContainsFunc(routing.Items, func(other v1beta1.GarageBucket) bool {
+		age := other.CreationTimestamp.Compare(s.bucket.CreationTimestamp.Time)
+		return other.UID != s.bucket.UID && (!holds || cmp.Or(age, cmp.Compare(other.UID, s.bucket.UID)) < 0)
+	})
+	if alias := s.aliasOf(host); !holds && alias != host && alias != s.bucket.Status.GlobalAlias {
+		named, err := s.namedBuckets(ctx, alias)
+		if err != nil {
+			return err
+		}
+		isTaken = isTaken || len(named) > 0
+	}
+	if isTaken || policy.CoversHost(s.s3Hostnames(), host) {
+		return resource.Waiting(v1beta1.ReasonHostnameConflict,
+			"The hostname %s belongs to another bucket or to the S3 endpoint. Choose another.", host)
+	}
+	return nil
+}
+
+// namedBuckets returns the cluster's GarageBuckets with a global alias. The session may not have connected.
+func (s *site) namedBuckets(ctx context.Context, alias string) ([]v1beta1.GarageBucket, error) {
+	s.Target = s.target
+	return s.ListBuckets(ctx, managed.WithAlias(alias))
+}
+
+func (s *site) s3Hostnames() []string {
+	return slices.Concat(s.target.Cluster.Spec.S3Exposure.Hostnames, s.target.Front().Spec.S3Exposure.Hostnames)
+}

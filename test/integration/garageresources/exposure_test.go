@@ -1,0 +1,210 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	networkingv1 "k8s.io/api/networking/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const httpRouteCRD = `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: httproutes.gateway.networking.k8s.io
+  annotations: {api-approved.kubernetes.io: "unapproved, for tests"}
+spec:
+  group: gateway.networking.k8s.io
+  scope: Namespaced
+  names: {kind: HTTPRoute, plural: httproutes}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+`
+
+const routeKind = "HTTPRoute"
+
+func (f *fixture) installHTTPRoutes() {
+	f.must(client.IgnoreAlreadyExists(f.env.Client.Create(f.Context(), env.Decode(f.T, []byte(httpRouteCRD))[0])))
+}
+
+// routeSpec returns the spec of an HTTPRoute as JSON, or null if it does not exist.
+func (f *fixture) routeSpec(name string) string {
+	route := f.object(routeKind, name)
+	_ = f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(route), route) // the CRD may not be served yet
+	spec, err := json.Marshal(route.Object["spec"])
+	f.must(err)
+	return string(spec)
+}
+
+// reportRoute does what the controller of the Gateway "public" does.
+func (f *fixture) reportRoute(name, condition string) {
+	f.Helper()
+	patch := `{"status":{"parents":[{"parentRef":{"name":"public"},"conditions":[` + condition + `]}]}}`
+	f.must(f.env.Client.Status().Patch(f.Context(), f.object(routeKind, name),
+		client.RawPatch(types.MergePatchType, []byte(patch))))
+}
+
+// send returns the web endpoint's response to a request from a browser on another origin.
+func (f *fixture) send(method, host string) (status int, header http.Header) {
+	f.Helper()
+	request, err := http.NewRequestWithContext(f.Context(), method, "http://"+f.web+"/", nil)
+	f.must(err)
+	request.Host = host
+	request.Header = http.Header{"Origin": {"https://app.example"}, "Access-Control-Request-Method": {"GET"}}
+	response, err := http.DefaultClient.Do(request)
+	f.must(err)
+	f.must(response.Body.Close())
+	return response.StatusCode, response.Header
+}
+
+func TestCORS(t *testing.T) {
+	t.Parallel()
+	const site = "website: {enabled: true}, "
+	f := startHandle(t, 0)
+	f.ready(bucketKind, "photos", site+`cors: {rules: [{id: app, allowedOrigins: ["https://app.example"],
+		allowedMethods: [GET, PUT], exposeHeaders: [ETag], maxAgeSeconds: 0}]}`)
+	status, header := f.send(http.MethodOptions, "photos.web.example")
+	f.Expect(status).To(gomega.Equal(http.StatusOK))
+	f.Expect(header.Get("Access-Control-Allow-Origin")).To(gomega.Equal("https://app.example"))
+
+	// The marker remembers that the rules were managed, so a recreated GarageBucket without them removes them.
+	f.deleteAndWait(bucketKind, "photos")
+	f.ready(bucketKind, "photos", site)
+	status, _ = f.send(http.MethodOptions, "photos.web.example")
+	f.Expect(status).To(gomega.Equal(http.StatusForbidden))
+}
+
+func TestWebsiteHostnamesOfTenants(t *testing.T) {
+	t.Parallel()
+	const (
+		exposed = v1beta1.ConditionWebsiteExposed
+		grant   = "from: [{kind: GarageBucket, namespaceSelector: {}}], websiteHostnames: [%s]"
+		site    = `website: {enabled: true}, websiteExposure: {hostnames: [%s], backendRef: {name: web},
+			gateway: {parentRefs: [{name: public}], labels: {%s}}}`
+	)
+	f := startHandle(t, 2)
+	alice, eve := f.tenant(1), f.tenant(2)
+	f.installHTTPRoutes()
+	f.apply(grantKind, "tenants", grant, `"*.example"`)
+	alice.apply(bucketKind, "shop", site, "shop.example", "")
+	f.Eventually(alice.routeSpec).WithArguments("shop-website").Should(gomega.MatchJSON(`{
+		"hostnames": ["shop.example"], "parentRefs": [{"name": "public"}],
+		"rules": [{"backendRefs": [{"name": "web", "port": 3902}],
+			"filters": [{"type": "URLRewrite", "urlRewrite": {"hostname": "shop.web.example"}}]}]}`))
+	alice.reportRoute("shop-website", `{"type":"ResolvedRefs","status":"False","reason":"RefNotPermitted"}`)
+	alice.requestDriftCheck(bucketKind, "shop")
+	f.Eventually(func() string { return alice.condition(bucketKind, "shop", v1beta1.ConditionReady).Message }).
+		Should(gomega.ContainSubstring("ReferenceGrant"))
+	alice.reportRoute("shop-website", `{"type":"Accepted","status":"True"}`)
+	alice.requestDriftCheck(bucketKind, "shop")
+	alice.await(bucketKind, "shop", v1beta1.ReasonBucketReady)
+
+	for _, c := range []struct{ host, reason string }{
+		{"shop.example", v1beta1.ReasonHostnameConflict},
+		{"shop.web.example", v1beta1.ReasonHostnameConflict},
+		{"bank.test", v1beta1.ReasonReferenceNotPermitted},
+	} {
+		eve.apply(bucketKind, "bait", "globalAlias: bank.test, "+site, "eve.example, "+c.host, "")
+		f.Expect(eve.awaitCondition(bucketKind, "bait", exposed, c.reason)).To(gomega.ContainSubstring(c.host))
+		f.Expect(eve.bucket("bait").WebsiteExposure.Hostnames).To(gomega.ConsistOf("eve.example"))
+		f.Expect(eve.routeSpec("bait-website")).To(gomega.ContainSubstring(`"hostnames":["eve.example"]`))
+	}
+
+	// A label that Kubernetes rejects does not keep a withdrawn hostname routed.
+	eve.apply(bucketKind, "bait", "globalAlias: bank.test, "+site, "eve.example, bank.test.web.example", "a: b/c")
+	eve.awaitCondition(bucketKind, "bait", exposed, v1beta2.ReasonExposureFailed)
+	f.apply(grantKind, "tenants", grant, "shop.example")
+	eve.awaitGone(routeKind, "bait-website")
+	f.Expect(alice.exists(routeKind, "shop-website")).To(gomega.BeTrue())
+	f.delete(grantKind, "tenants")
+	alice.awaitGone(routeKind, "shop-website")
+}
+
+func TestIngressesOfCluster(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const s3 = `, s3Exposure: {hostnames: [s3.example, "*.s3.example"], %s}`
+	var requests env.Requests
+	f := newFixture(t, 0)
+	f.startOperator(requests.Through, nil)
+	f.startCluster(1)
+	f.installHTTPRoutes()
+	f.apply(clusterKind, "garage", clusterSpec+s3, 1, 1, "ingress: {ingressClassName: edge, tlsSecretName: tls}")
+	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	ingress := read(f, "garage-s3", &networkingv1.Ingress{}).Spec
+	f.Expect(ingress.IngressClassName).To(gomega.HaveValue(gomega.Equal("edge")))
+	f.Expect(ingress.TLS).To(gomega.Equal([]networkingv1.IngressTLS{
+		{Hosts: []string{"s3.example", "*.s3.example"}, SecretName: "tls"},
+	}))
+	f.Expect(ingress.Rules[1].HTTP.Paths[0].Backend.Service).To(gomega.Equal(&networkingv1.IngressServiceBackend{
+		Name: "garage", Port: networkingv1.ServiceBackendPort{Number: 3900},
+	}))
+
+	const site = "globalAlias: www.example, website: {enabled: true}, websiteExposure: {ingress: {}, hostnames: [%s]}"
+	f.apply(bucketKind, "site", site, "other.example")
+	f.await(bucketKind, "site", v1beta1.ReasonInvalidSpec)
+	f.apply(bucketKind, "squatter", strings.Replace(site, "www", "a.s3", 1), "a.s3.example")
+	f.await(bucketKind, "squatter", v1beta1.ReasonHostnameConflict)
+	f.ready(bucketKind, "site", site, "www.example")
+	f.ready(keyKind, "app", "bucketPermissions: [{bucketRef: {name: site}, write: true}]")
+	f.must(f.s3("app", "www.example").put("index.html", "hello"))
+	rule := read(f, "site-website", &networkingv1.Ingress{}).Spec.Rules[0]
+	f.Expect(rule.HTTP.Paths[0].Backend.Service.Port.Number).To(gomega.BeEquivalentTo(3902))
+	status, _ := f.send(http.MethodGet, rule.Host)
+	f.Expect(status).To(gomega.Equal(http.StatusOK))
+
+	f.apply(clusterKind, "garage", clusterSpec+s3, 1, 1, "gateway: {parentRefs: [{name: public}]}")
+	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonRouteNotAccepted)
+	f.Expect(f.exists("Ingress", "garage-s3")).To(gomega.BeFalse())
+	requests.Take()
+	f.reportRoute("garage-s3", `{"type":"Accepted","status":"True"}`)
+	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	f.ready(bucketKind, "site", "quotas: {maxObjects: 5}, "+site, "www.example")
+	f.Expect(requests.Take()).NotTo(gomega.Or(gomega.HaveKey(env.Request{Verb: "patch", Resource: "httproutes"}),
+		gomega.HaveKey(env.Request{Verb: "patch", Resource: "ingresses"})))
+
+	f.apply(clusterKind, "garage", clusterSpec, 1, 1)
+	f.ready(bucketKind, "site", "globalAlias: www.example")
+	f.awaitGone(routeKind, "garage-s3")
+	f.Expect(f.exists("Ingress", "site-website")).To(gomega.BeFalse())
+}
+
+func TestRouteNeedsTheUsersOwnPermission(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	env.Policy(t, f.env.Client, f.namespace, "garage.rajsingh.info_exposure.yaml")
+	user, err := client.New(f.env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"*"}, Verbs: []string{"*"}},
+		{APIGroups: []string{"gateway.networking.k8s.io"}, Resources: []string{"httproutes"}, Verbs: []string{"create"}},
+	}}), client.Options{})
+	f.must(err)
+	patch := func(kind, spec string) error {
+		return user.Patch(t.Context(), f.object(kind, "garage"),
+			client.RawPatch(types.MergePatchType, []byte(`{"spec":`+spec+`}`)), client.DryRunAll)
+	}
+	rejected := failWith("requires the permission to create")
+	f.apply(bucketKind, "garage", "websiteExposure: {ingress: {}}")
+	f.apply(clusterKind, "garage", "storage: {replicas: 0}")
+	f.Eventually(patch).WithArguments(bucketKind, `{"websiteExposure":{"hostnames":["a.example"]}}`).Should(rejected)
+	f.Expect(patch(clusterKind, `{"s3Exposure":{"hostnames":["a.example"],"ingress":{}}}`)).To(rejected)
+	f.must(patch(bucketKind, `{"globalAlias":"renamed"}`))
+	f.must(patch(bucketKind, `{"websiteExposure":null}`))
+	f.must(patch(bucketKind, `{"websiteExposure":{"ingress":null,"gateway":{"parentRefs":[{"name":"public"}]}}}`))
+}
