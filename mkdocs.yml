@@ -119,6 +119,7 @@ nav:
       - reference/nats-permissions.md
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
+      - reference/backup-format.md
       - reference/destructive-actions.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md

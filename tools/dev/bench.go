@@ -66,6 +66,22 @@ var goals = map[string]float64{
 	"Buckets rss-MiB":                        66.8, // 70 MB
 	"CRD/GarageCluster bytes":                262_144,
 	"CRD/GarageNode bytes":                   262_144,
+
+	"BackupStream time/stock":                1.25, // 0.8 times the throughput
+	"BackupStream backup-MiB":                256,
+	"BackupStream verify-MiB":                256,
+	"BackupStream restore-MiB":               256,
+	"BackupBucket/small time/stock":          1.25,
+	"BackupBucket/small backup-MiB":          256,
+	"BackupBucket/small verify-MiB":          256,
+	"BackupBucket/small restore-MiB":         256,
+	"BackupBucket/small unchanged-MiB":       256,
+	"BackupBucket/small prune-MiB":           256,
+	"BackupBucket/small unchanged-downloads": 0,
+	"BackupBucket/large time/stock":          1.25,
+	"BackupBucket/large backup-MiB":          256,
+	"BackupBucket/large verify-MiB":          256,
+	"BackupBucket/large restore-MiB":         256,
 }
 
 // benchCommand runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // putMultipart writes an object whose ETag is not the MD5 of its content.
@@ -51,10 +52,14 @@ func TestEveryKeyAndHeaderIsRestored(t *testing.T) {
 	})
 	source.putMultipart("large", random(9<<20))
 	want := source.contents()
-	for name, destination := range map[string]task.Destination{
-		"volume": directory(t, ""), "encrypted-volume": directory(t, "secret"),
-		"bucket": g.bucket("plain").asDestination(""), "encrypted-bucket": g.bucket("encrypted").asDestination("secret"),
-	} {
+	destinations := map[string]task.Destination{
+		"volume": directory(t, ""), "encrypted-bucket": g.bucket("encrypted").asDestination("secret"),
+	}
+	if tier.Full() {
+		destinations["encrypted-volume"] = directory(t, "secret")
+		destinations["bucket"] = g.bucket("plain").asDestination("")
+	}
+	for name, destination := range destinations {
 		s, target := schedule{Destination: destination, garage: source.asSource()}, g.bucket("from-"+name)
 		s.backUpAndVerify(t, 1)
 		equal(t, "settings", string(succeed(t, s.task(task.Inspect, 0)).Items[0].Settings), `{"a":1}`)

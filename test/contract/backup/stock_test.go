@@ -1,0 +1,114 @@
+//go:build integration
+
+package backup
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/rclone/rclone/fs/config/obscure"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// shell runs a script that can call stock rclone and nats, and returns its output.
+func shell(tb testing.TB, script string, env ...string) string {
+	tb.Helper()
+	path := os.Getenv("PATH")
+	for _, variable := range []string{"HOLDFAST_RCLONE", "HOLDFAST_NATS_CLI"} {
+		if os.Getenv(variable) == "" {
+			tb.Fatalf("%s is not set", variable)
+		}
+		path = filepath.Dir(os.Getenv(variable)) + ":" + path
+	}
+	cmd := exec.CommandContext(tb.Context(), "bash", "-euo", "pipefail", "-c", script)
+	cmd.Dir = tb.TempDir()
+	cmd.Env = append(env, "PATH="+path, "HOME="+cmd.Dir)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		tb.Fatalf("%s\n%v: %s", script, err, out)
+	}
+	return string(out)
+}
+
+func (b *bucket) asRemote(name string) (env []string) {
+	for _, setting := range []string{
+		"TYPE=s3", "PROVIDER=Other", "ENDPOINT=" + b.Endpoint, "REGION=" + b.Region, "ACCESS_KEY_ID=" + b.AccessKeyID,
+		"SECRET_ACCESS_KEY=" + b.SecretAccessKey,
+	} {
+		env = append(env, "RCLONE_CONFIG_"+name+"_"+setting)
+	}
+	return env
+}
+
+func (a *account) asContext() []string {
+	return []string{"NATS_URL=" + a.Servers[0], "NATS_USER=" + a.Username, "NATS_PASSWORD=" + a.Password}
+}
+
+// The test runs the commands of the documentation.
+func TestStockToolsRestore(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	script := ""
+	page := string(must(os.ReadFile("../../../docs/reference/backup-format.md")))
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
+		script += block[1]
+	}
+	g, accounts := startGarage(t), startNATS(t, "", 1)
+	fillOrders(accounts[0], 1)
+	must(accounts[0].CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "busy"}))
+	write := func(count int) {
+		accounts[0].publish(count, func(i int) (string, []byte) { return fmt.Sprint("$KV.busy.", count-i), random(10_000) })
+	}
+	write(2000)
+	for i, password := range []string{"", "secret"} {
+		name := cmp.Or(password, "plain")
+		source, backups, target := g.bucket("source-"+name), g.bucket("backups-"+name), g.bucket("target-"+name)
+		s := schedule{Destination: backups.asDestination(password), garage: source.asSource()}
+		for _, key := range []string{"changed", "deleted", "#kept", " a folder/é [1]* ", "two//slashes"} {
+			source.put(key, "one")
+		}
+		s.backUpAndVerify(t, 1)
+		source.put("changed", "two")
+		source.remove("deleted")
+		s.nats = accounts[0].pausing(t, false, 256<<10, func() { write(10) }).asSource()
+		s.backUpAndVerify(t, 2)
+		succeed(t, s.keepLast(1))
+		source.put("changed", "three")
+		s.nats = nil
+		succeed(t, s.task(task.Backup, 3))
+
+		env := slices.Concat(backups.asRemote("DESTINATION"), target.asRemote("TARGET"), accounts[1+i].asContext(), []string{
+			"RCLONE_CONFIG_BACKUP_TYPE=" + []string{"alias", "crypt"}[i],
+			"RCLONE_CONFIG_BACKUP_REMOTE=destination:" + backups.name + "/" + s.Path,
+			"RCLONE_CONFIG_BACKUP_PASSWORD=" + obscure.MustObscure(password),
+			"RUN=" + runName(2), "BUCKET=main/" + source.name, "TARGET=" + target.name,
+		})
+		out := shell(t, script, append(env, "STREAM=app/ORDERS")...)
+		expectOrders(t, accounts[0], accounts[1+i])
+		for _, want := range []string{runName(2) + "/verified.json", runName(3) + "/manifest.json", `"two//slashes"`} {
+			if !strings.Contains(out, want) {
+				t.Errorf("the output lacks %s:\n%s", want, out)
+			}
+		}
+		hashed := fmt.Sprintf("backup:runs/%s/buckets/$BUCKET/hashed/%x", runName(1), sha256.Sum256([]byte("two//slashes")))
+		shell(t, script+"rclone copyto "+hashed+" target:$TARGET/hashed", append(env, "STREAM=app/KV_busy")...)
+		equal(t, "keys", accounts[1+i].info("KV_busy").State.NumSubjects, 2000)
+		got := map[string]string{}
+		for _, key := range target.keys() {
+			got[key] = string(target.get(key))
+		}
+		equal(t, "objects", got,
+			map[string]string{"changed": "two", "#kept": "one", " a folder/é [1]* ": "one", "hashed": "one"})
+	}
+}
