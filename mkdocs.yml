@@ -112,6 +112,7 @@ nav:
       - how-to/gitops.md
       - how-to/backups.md
       - how-to/disaster-recovery.md
+      - troubleshooting/backup.md
   - Reference:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md

@@ -14,7 +14,7 @@ crds:
 
 policies:
   # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
-  # They limit the controller's writes to its own Secrets, Jobs and NatsUsers.
+  # They keep the controller from creating ServiceAccount token Secrets.
   install: true
 
 # The program in the Jobs, which run in the namespace of each backup or restore.

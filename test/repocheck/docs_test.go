@@ -138,6 +138,7 @@ var pages = map[string][]string{
 	"docs/troubleshooting/jetstream.md": {"api/nats/jetstream/v1beta1"},
 	"docs/troubleshooting/nats-auth.md": {"api/nats/auth/v1beta1"},
 
+	"docs/troubleshooting/backup.md": {"api/backup/v1alpha1"},
 	"docs/troubleshooting/nats.md":   {"api/nats/cluster/v1beta1"},
 	"docs/troubleshooting/garage.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
 }

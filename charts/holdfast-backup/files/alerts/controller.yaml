@@ -25,3 +25,13 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot proceed: {{ $labels.reason }}.
+- alert: HoldfastBackupNotPruned
+  expr: |
+    max by (namespace, name, reason) (
+      holdfast_backup_condition{kind="HoldfastBackupSchedule", type="Pruned", status="False"}
+    )
+  for: 1h
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      Schedule {{ $labels.namespace }}/{{ $labels.name }} cannot remove old runs: {{ $labels.reason }}.

@@ -1,0 +1,266 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// A restore is one reconcile of a HoldfastRestore, which passes through Inspecting and Running, and perhaps Blocked.
+type restore struct {
+	operation
+	object *v1alpha1.HoldfastRestore
+}
+
+func (c *Controller) startRestore(s *resource.Session, object *v1alpha1.HoldfastRestore) resource.Handler {
+	r := &restore{operation: c.operation(s, v1alpha1.KindRestore, object, &object.Status.OperationStatus), object: object}
+	return r.handler(r.step, func() string {
+		if object.Spec.DryRun {
+			return "Nothing was restored. status.runs lists the runs, and status.items the contents of the selected one."
+		}
+		return fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
+	})
+}
+
+func (r *restore) step(ctx context.Context) error {
+	spec := r.object.Spec
+	job := jobs.Spec{Template: spec.Job, Destination: spec.Destination, Folder: spec.Path}
+	if spec.ScheduleName != "" && r.Status.Job.UID == "" {
+		schedule, err := r.schedule(ctx, spec.ScheduleName)
+		if err != nil {
+			return err
+		}
+		job.Destination, job.Folder = schedule.Spec.Destination, folderOf(r.OwnerID, schedule)
+		if digest.Of(spec.Job) == digest.Of(v1alpha1.JobTemplate{}) {
+			job.Template = schedule.Spec.Job
+		}
+	}
+	switch r.Status.Phase { //nolint:exhaustive // the others are final, or those of a backup
+	case v1alpha1.PhaseRunning:
+		return r.restore(ctx, job)
+	case v1alpha1.PhaseBlocked:
+		return r.awaitConsent()
+	}
+	return r.inspect(ctx, job)
+}
+
+// inspect selects the run, and keeps its contents in a Secret, because they can be too large for the status.
+func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
+	r.Status.Phase, r.Status.StartedAt = v1alpha1.PhaseInspecting, cmp.Or(r.Status.StartedAt, r.now())
+	job.Operation, job.Complete = task.Inspect, func(_ context.Context, t *task.Task) error {
+		t.Run = cmp.Or(r.Status.Run, r.object.Spec.Run)
+		return nil
+	}
+	before := r.Status.Job
+	result, err := r.run(ctx, job)
+	if result == nil {
+		return err
+	}
+	if r.choose(result); r.Status.Phase.IsFinal() {
+		return nil
+	}
+	encoded, err := task.Encode(*result)
+	if err := cmp.Or(err, r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)); err != nil {
+		r.Status.Job = before
+		return err
+	}
+	r.Status.Phase = v1alpha1.PhaseRunning
+	return nil
+}
+
+// choose records the run and what is selected from it. It finishes the restore if it cannot or need not continue.
+func (r *restore) choose(found *task.Result) {
+	spec, isPinned := r.object.Spec, r.object.Spec.Run != "" || r.Status.Run != ""
+	r.Status.Runs = convertRuns(found.Runs)
+	r.recordItems(found.Items)
+	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
+	switch fuller := fullerRun(found.Runs, found.Run); {
+	case found.Failure != nil:
+		r.Status.Failure = describe(found.Failure)
+		r.finish()
+	case spec.DryRun:
+		r.Status.Run = found.Run
+		r.finish()
+	case found.Run == "":
+		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified run in this folder. Check the prefix and the "+
+			"path, or create a HoldfastRestore whose spec.run is one of status.runs.")
+	case fuller != "" && !isPinned:
+		r.fail(v1alpha1.ReasonRunAmbiguous, "The newest verified run, %s, has less than half the messages and objects of "+
+			"%s. Create a HoldfastRestore whose spec.run is the one that you want.", found.Run, fuller)
+	case invalid != nil:
+		r.fail(resource.ReasonOf(invalid), "%v", invalid)
+	default:
+		r.Status.Run = found.Run
+		r.recordItems(selected)
+	}
+}
+
+// contents returns the result of inspect, and the routes that follow from it.
+func (r *restore) contents(ctx context.Context) (task.Result, []route, error) {
+	var secret corev1.Secret
+	if err := r.Live.Get(ctx, client.ObjectKey{Namespace: r.object.Namespace, Name: r.Name("run")}, &secret); err != nil {
+		return task.Result{}, nil, err
+	}
+	found, err := task.Decode[task.Result](secret.Data[jobs.TaskKey])
+	if err != nil {
+		return found, nil, fmt.Errorf("reading Secret %s: %w", secret.Name, err)
+	}
+	routes, _, err := planRestore(r.object.Spec, r.object.Namespace, found.Items)
+	return found, routes, err
+}
+
+func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
+	found, routes, err := r.contents(ctx)
+	if apierrors.IsNotFound(err) { // the Secret was deleted, or the status was restored without it
+		r.Status.Phase, r.Status.Job = v1alpha1.PhaseInspecting, v1alpha1.JobStatus{Serial: r.Status.Job.Serial + 1}
+		return nil
+	} else if err != nil {
+		return err
+	}
+	job.Operation = task.Restore
+	job.Complete = func(ctx context.Context, t *task.Task) error { return r.addTargets(ctx, t, routes) }
+	before := r.Status.Job
+	result, err := r.run(ctx, job)
+	switch {
+	case result == nil:
+		return err
+	case result.Failure == nil:
+		if err := r.restoreSettings(ctx, routes, runOf(found.Runs, r.Status.Run)); err != nil {
+			r.Status.Job = before // the next reconcile reads the result again
+			return err
+		}
+		r.finish()
+	case result.Failure.Reason == task.WouldOverwrite:
+		r.Status.Job.Interruptions = before.Interruptions // the next Job still resumes
+		r.block(result.Conflicts)
+	default:
+		r.Status.Failure = describe(result.Failure)
+		r.finish()
+	}
+	return nil
+}
+
+// token depends on the UID, so that neither a manifest nor a copy of the object can carry an acknowledgement.
+func (r *restore) token() string {
+	return digest.Of([]any{r.object.UID, r.object.Status.Conflicts})[:12]
+}
+
+func (r *restore) isAcknowledged() bool {
+	return r.object.Annotations[v1alpha1.AnnotationOverwrite] == r.token()
+}
+
+// block adds the conflicts to those that are known, which makes an earlier acknowledgement invalid.
+func (r *restore) block(conflicts []task.Item) {
+	status := &r.object.Status
+	if len(conflicts) == 0 || len(status.Conflicts)+len(conflicts) > v1alpha1.MaxConflicts {
+		r.fail(v1alpha1.ReasonWouldOverwrite, "Too many targets have data. Restore a smaller selection.")
+		return
+	}
+	status.Conflicts = append(status.Conflicts, convertItems(conflicts, len(conflicts))...)
+	status.Phase, status.OverwriteToken = v1alpha1.PhaseBlocked, r.token()
+}
+
+func (r *restore) awaitConsent() error {
+	var names []string
+	var lost loss.Loss
+	for _, item := range r.object.Status.Conflicts {
+		names = append(names, strings.ToLower(item.Kind)+" "+item.Name)
+		what := "the contents of stream"
+		if item.Kind == string(task.Bucket) {
+			what = "the objects with restored keys in bucket"
+		}
+		lost = append(lost, loss.Whole(what, item.Name))
+	}
+	if r.object.Status.OverwriteToken = r.token(); !r.isAcknowledged() {
+		return resource.Stalled(v1alpha1.ReasonWouldOverwrite, "The restore would overwrite data in %s. Delete it and "+
+			"restore under another name, or acknowledge with: kubectl annotate -n %s holdfastrestore %s --overwrite %s=%s",
+			msgfmt.Names(names), r.object.Namespace, r.object.Name, v1alpha1.AnnotationOverwrite, r.token())
+	}
+	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", lost)
+	r.Status.Phase = v1alpha1.PhaseRunning
+	return nil
+}
+
+// addTargets resolves every target before it issues any credential. Only acknowledged conflicts may be overwritten.
+func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
+	t.Run, t.RestoreID, t.Resume = r.Status.Run, string(r.object.UID), r.Status.Job.Interruptions > 0
+	var issue []func() error
+	isAcknowledged := r.isAcknowledged()
+	for _, route := range routes {
+		for i, target := range route.targets {
+			isTarget := func(item v1alpha1.Item) bool {
+				return item.Kind == string(route.kind) && item.Source == route.source && item.Name == target.As
+			}
+			route.targets[i].Overwrite = isAcknowledged && slices.ContainsFunc(r.object.Status.Conflicts, isTarget)
+		}
+		add, err := r.resolve(ctx, t, route)
+		if err != nil {
+			return err
+		}
+		issue = append(issue, add)
+	}
+	for _, add := range issue {
+		if err := add(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resolve checks that the route is permitted, and returns the function that adds it to the task.
+func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func() error, error) {
+	if route.kind == task.Stream {
+		account, err := r.Account(ctx, route.to)
+		return func() error {
+			connection, err := r.Login(ctx, account, route.targets)
+			t.NATS = append(t.NATS, task.NATS{Source: route.source, Connection: connection, Streams: route.targets})
+			return err
+		}, err
+	}
+	cluster, buckets, err := r.buckets(ctx, route)
+	return func() error {
+		key, err := cluster.Key(ctx, buckets, true)
+		t.Garage = append(t.Garage, task.Garage{Source: route.source, S3: key, Buckets: sources.Targets(buckets)})
+		return err
+	}, err
+}
+
+func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, []sources.Bucket, error) {
+	cluster, err := r.Cluster(ctx, route.to)
+	if err != nil {
+		return nil, nil, err
+	}
+	buckets, err := cluster.Prepare(ctx, route.targets)
+	return cluster, buckets, err
+}
+
+func (r *restore) restoreSettings(ctx context.Context, routes []route, run task.Run) error {
+	for _, route := range routes {
+		if route.kind != task.Bucket {
+			continue
+		}
+		cluster, buckets, err := r.buckets(ctx, route)
+		if err == nil {
+			err = cluster.RestoreSettings(ctx, buckets, run.Started)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,232 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	_ "time/tzdata" // the image need not have time zones
+
+	"github.com/robfig/cron/v3"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// historyLimit is the number of finished HoldfastBackups that a schedule keeps of those that it created.
+const historyLimit = 10
+
+// scheduleEvents reports a failed backup and a destination in the same cluster as warnings.
+func scheduleEvents(_, next []metav1.Condition) events.Rules {
+	rules := events.Rules{}
+	for _, condition := range next {
+		if condition.Type == v1alpha1.ConditionStalled {
+			continue
+		}
+		if rules.Types = append(rules.Types, condition.Type); condition.Status == metav1.ConditionFalse {
+			rules.Warnings = append(rules.Warnings, condition.Reason)
+		}
+	}
+	return rules
+}
+
+// A scheduler is one reconcile of a HoldfastBackupSchedule.
+type scheduler struct {
+	sources.Access
+	gauges gauges
+	object *v1alpha1.HoldfastBackupSchedule
+}
+
+func (c *Controller) startSchedule(s *resource.Session, object *v1alpha1.HoldfastBackupSchedule) resource.Handler {
+	access := sources.Access{Session: s, Pool: c.pool, Owner: object, Kind: v1alpha1.KindBackup}
+	return resource.Handler{Sync: (&scheduler{Access: access, gauges: c.gauges, object: object}).sync}
+}
+
+func (s *scheduler) sync(ctx context.Context) error {
+	spec, status := s.object.Spec, &s.object.Status
+	backups, err := s.backups(ctx)
+	if err != nil {
+		return err
+	}
+	status.Path, status.NextScheduleTime = folderOf(s.OwnerID, s.object), nil
+	s.summarize(backups)
+	next, invalid := parseSchedule(spec, s.Clock.Now())
+	var overdue time.Time
+	if next != nil && !spec.Suspend && s.object.DeletionTimestamp == nil {
+		overdue = next(next(cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time))
+		err = s.trigger(ctx, next, backups)
+	}
+	s.gauges.record(client.ObjectKeyFromObject(s.object), status.LastVerified, overdue)
+	if err := cmp.Or(invalid, err, s.trimHistory(ctx, backups), s.check(ctx)); err != nil {
+		return err
+	}
+	switch {
+	case spec.Suspend:
+		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonSuspended, "Scheduled backups are suspended.")
+	case next == nil:
+		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonOnDemand, "Create a HoldfastBackup to back up.")
+	default:
+		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonScheduled, "Backups run on schedule.")
+	}
+	return nil
+}
+
+// parseSchedule returns the function that gives the first run after a time, or nil if the spec has no schedule.
+func parseSchedule(spec v1alpha1.HoldfastBackupScheduleSpec, now time.Time) (func(time.Time) time.Time, error) {
+	invalid := func(format string, args ...any) (func(time.Time) time.Time, error) {
+		return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, format, args...)
+	}
+	if at, why := jobs.Validate(spec.Job); why != "" {
+		return invalid("%s is invalid: %s", at, why)
+	}
+	if spec.Schedule == "" {
+		return nil, nil //nolint:nilnil // documented above
+	}
+	zone, err := time.LoadLocation(spec.TimeZone)
+	if err != nil || spec.TimeZone == "Local" {
+		return invalid("spec.timeZone %q is unknown. Use a name such as Europe/Berlin.", spec.TimeZone)
+	}
+	if strings.Contains(spec.Schedule, "TZ=") || strings.Contains(spec.Schedule, "@every") {
+		return invalid("spec.schedule supports neither TZ= nor @every. Use five fields, and spec.timeZone.")
+	}
+	parsed, err := cron.ParseStandard(spec.Schedule)
+	if err != nil {
+		return invalid("spec.schedule is invalid: %v.", err)
+	}
+	if parsed.Next(now).IsZero() {
+		return invalid("spec.schedule names a date that does not occur. Correct it.")
+	}
+	return func(after time.Time) time.Time { return parsed.Next(after.In(zone)) }, nil
+}
+
+// backups returns the schedule's HoldfastBackups, oldest first.
+func (s *scheduler) backups(ctx context.Context) ([]v1alpha1.HoldfastBackup, error) {
+	var list v1alpha1.HoldfastBackupList
+	err := s.Client.List(ctx, &list, client.InNamespace(s.object.Namespace))
+	backups := slices.DeleteFunc(list.Items, func(backup v1alpha1.HoldfastBackup) bool {
+		return backup.Spec.ScheduleName != s.object.Name || backup.DeletionTimestamp != nil
+	})
+	began := func(backup v1alpha1.HoldfastBackup) time.Time {
+		return cmp.Or(backup.Status.StartedAt, &backup.CreationTimestamp).Time
+	}
+	slices.SortFunc(backups, func(a, b v1alpha1.HoldfastBackup) int {
+		return cmp.Or(began(a).Compare(began(b)), cmp.Compare(a.Name, b.Name))
+	})
+	return backups, err
+}
+
+// summarize copies the outcome of the latest backups to the status, where it outlives their objects.
+func (s *scheduler) summarize(backups []v1alpha1.HoldfastBackup) {
+	status := &s.object.Status
+	for _, backup := range backups {
+		done := backup.Status
+		if done.StartedAt == nil || done.StartedAt.Before(status.LastVerified.StartedAt) {
+			continue
+		}
+		if meta.IsStatusConditionTrue(done.Conditions, v1alpha1.ConditionVerified) {
+			status.LastVerified = v1alpha1.Run{Name: done.Run, StartedAt: done.StartedAt, Verified: true, Totals: done.Total}
+		}
+		if !done.Phase.IsFinal() {
+			continue
+		}
+		s.SetCondition(v1alpha1.ConditionLastBackupSucceeded, done.Phase == v1alpha1.PhaseCompleted,
+			cmp.Or(done.Failure.Reason, v1alpha1.ReasonCompleted),
+			fmt.Sprintf("HoldfastBackup %s: %s", backup.Name, cmp.Or(done.Failure.Message, "The run is verified.")))
+		if pruned := meta.FindStatusCondition(done.Conditions, v1alpha1.ConditionPruned); pruned != nil {
+			s.SetCondition(pruned.Type, pruned.Status == metav1.ConditionTrue, pruned.Reason, pruned.Message)
+		}
+		if len(done.Runs) > 0 {
+			status.Runs = done.Runs
+		}
+	}
+}
+
+// trigger creates one backup for all runs that are due, as soon as no other is unfinished.
+func (s *scheduler) trigger(
+	ctx context.Context, next func(time.Time) time.Time, backups []v1alpha1.HoldfastBackup,
+) error {
+	status, now := &s.object.Status, s.Clock.Now()
+	due := next(cmp.Or(status.LastScheduleTime, &s.object.CreationTimestamp).Time)
+	// The name follows from the saved status, so a crash or a stale cache creates no second backup.
+	name := fmt.Sprintf("%s-%d", s.object.Name, due.Unix()/60)
+	isBusy := slices.ContainsFunc(backups, func(backup v1alpha1.HoldfastBackup) bool {
+		return !backup.Status.Phase.IsFinal() && backup.Name != name
+	})
+	if !due.After(now) && !isBusy {
+		backup := &v1alpha1.HoldfastBackup{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: s.object.Namespace, Name: name, Labels: map[string]string{v1alpha1.LabelSchedule: s.object.Name},
+				Annotations: map[string]string{v1alpha1.AnnotationScheduleUID: string(s.object.UID)},
+				OwnerReferences: []metav1.OwnerReference{{
+					APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.KindSchedule, Name: s.object.Name,
+					UID: s.object.UID, Controller: new(true),
+				}},
+			},
+			Spec: v1alpha1.HoldfastBackupSpec{ScheduleName: s.object.Name},
+		}
+		if err := s.Client.Create(ctx, backup); client.IgnoreAlreadyExists(err) != nil {
+			return err
+		} else if err == nil {
+			s.Emit("BackupCreated", "Created HoldfastBackup %s", name)
+		}
+		status.LastScheduleTime, due = new(metav1.NewTime(now.Truncate(time.Minute))), next(now)
+	}
+	if status.NextScheduleTime = new(metav1.NewTime(due)); due.After(now) {
+		s.RequeueAfter(due.Sub(now))
+	}
+	return nil
+}
+
+// trimHistory deletes Kubernetes objects only. The runs stay at the destination.
+func (s *scheduler) trimHistory(ctx context.Context, backups []v1alpha1.HoldfastBackup) error {
+	finished := slices.DeleteFunc(slices.Clone(backups), func(backup v1alpha1.HoldfastBackup) bool {
+		return !backup.Status.Phase.IsFinal() || backup.Labels[v1alpha1.LabelSchedule] != s.object.Name
+	})
+	for i, backup := range finished {
+		if i >= len(finished)-historyLimit && backup.Status.Failure.Reason != v1alpha1.ReasonSkipped {
+			continue
+		}
+		if err := s.Client.Delete(ctx, &backup, client.Preconditions{UID: &backup.UID}); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check reports what would block the next backup, without contacting a server.
+func (s *scheduler) check(ctx context.Context) error {
+	spec, status := s.object.Spec, &s.object.Status
+	accounts, natsErr := s.Accounts(ctx, spec.Sources.NATS)
+	clusters, garageErr := s.Clusters(ctx, spec.Sources.Garage)
+	if garageErr == nil {
+		reason, message := sources.Locality(spec.Destination, clusters)
+		s.SetCondition(v1alpha1.ConditionDestinationExternal, reason == v1alpha1.ReasonExternal, reason, message)
+	}
+	if err := cmp.Or(natsErr, garageErr); err != nil {
+		return err
+	}
+	status.Sources = nil
+	add := func(kind string, name client.ObjectKey) {
+		ref := v1alpha1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
+		status.Sources = append(status.Sources, v1alpha1.SourceReference{Kind: kind, ObjectReference: ref})
+	}
+	for _, cluster := range clusters {
+		add("GarageCluster", cluster.Name)
+	}
+	for _, account := range accounts[:min(len(accounts), v1alpha1.MaxItems-len(clusters))] {
+		add("NatsConnection", account.Name)
+	}
+	if len(status.Sources) == 0 {
+		return resource.Waiting(v1alpha1.ReasonNothingSelected, "No NatsConnection matches spec.sources.")
+	}
+	_, err := s.Destination(ctx, spec.Destination, status.Path)
+	return err
+}

@@ -1,0 +1,122 @@
+package controller
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// A route leads the selected items of one source to a NatsConnection or a GarageCluster.
+type route struct {
+	kind      task.Kind
+	source    string
+	to        v1alpha1.ObjectReference
+	selection v1alpha1.Selection
+	rename    []v1alpha1.Rename
+	targets   []task.Target
+}
+
+// routesOf returns the routes that the spec declares, or else one for each source of the items.
+func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []route) {
+	for _, t := range spec.NATS {
+		routes = append(routes, route{
+			kind: task.Stream, source: cmp.Or(t.Source, t.ConnectionRef.Name), to: t.ConnectionRef,
+			selection: t.Streams, rename: t.Rename,
+		})
+	}
+	for _, t := range spec.Garage {
+		routes = append(routes, route{
+			kind: task.Bucket, source: cmp.Or(t.Source, t.ClusterRef.Name), to: t.ClusterRef,
+			selection: t.Buckets, rename: t.Rename,
+		})
+	}
+	if len(routes) > 0 {
+		return routes
+	}
+	for _, item := range items {
+		if !slices.ContainsFunc(routes, func(r route) bool { return r.kind == item.Kind && r.source == item.Source }) {
+			routes = append(routes, route{kind: item.Kind, source: item.Source, to: v1alpha1.ObjectReference{Name: item.Source}})
+		}
+	}
+	return routes
+}
+
+// planRestore returns the routes with their targets, and the selected items. An entry of the spec that selects nothing
+// is an error, because the restore would look complete without the data that the user expects.
+func planRestore(
+	spec v1alpha1.HoldfastRestoreSpec, namespace string, items []task.Item,
+) (routes []route, selected []task.Item, _ error) {
+	routes, taken := routesOf(spec, items), map[string]bool{}
+	for i := range routes {
+		r := &routes[i]
+		for _, item := range items {
+			if item.Kind != r.kind || item.Source != r.source || !task.Selection(r.selection).Matches(item.Name) {
+				continue
+			}
+			target := task.Target{Name: item.Name, As: r.nameOf(item.Name), Settings: item.Settings}
+			place := fmt.Sprintf("%s %s in %s/%s", r.kind, target.As, cmp.Or(r.to.Namespace, namespace), r.to.Name)
+			// A conflict does not name its server, so one acknowledgement would cover two targets with the same origin.
+			origin := fmt.Sprint(r.kind, "/", r.source, "/", target.As)
+			if taken[place] || taken[origin] {
+				return nil, nil, resource.Stalled(v1alpha1.ReasonInvalidSpec,
+					"%s collides with another target. Rename it, or use two HoldfastRestores.", place)
+			}
+			taken[place], taken[origin] = true, true
+			r.targets, selected = append(r.targets, target), append(selected, item)
+		}
+		if err := r.checkUsed(); err != nil {
+			return nil, nil, err
+		}
+	}
+	if len(selected) == 0 {
+		return nil, nil, resource.Stalled(v1alpha1.ReasonNothingSelected, "The run has no streams and no buckets.")
+	}
+	return routes, selected, nil
+}
+
+func (r *route) nameOf(name string) string {
+	for _, rename := range r.rename {
+		if rename.From == name {
+			return rename.To
+		}
+	}
+	return name
+}
+
+func (r *route) checkUsed() error {
+	patterns := append(slices.Clone(r.selection.Include), "*")
+	for _, rename := range r.rename {
+		patterns = append(patterns, rename.From)
+	}
+	for _, pattern := range patterns {
+		selection := task.Selection{Include: []string{pattern}}
+		if !slices.ContainsFunc(r.targets, func(target task.Target) bool { return selection.Matches(target.Name) }) {
+			return resource.Stalled(v1alpha1.ReasonNothingSelected, "No selected %s of source %s matches %s. "+
+				"See status.items for the contents of the run.", r.kind, r.source, pattern)
+		}
+	}
+	return nil
+}
+
+// fullerRun returns the newest verified run with over twice the entries of the named one, or "". After a loss, the
+// schedule may have backed up the empty servers before the user restores.
+func fullerRun(runs []task.Run, name string) string {
+	chosen := runOf(runs, name)
+	for _, run := range slices.Backward(runs) {
+		if run.Verified && run.Entries > 2*chosen.Entries {
+			return run.Name
+		}
+	}
+	return ""
+}
+
+func runOf(runs []task.Run, name string) task.Run {
+	if i := slices.IndexFunc(runs, func(run task.Run) bool { return run.Name == name }); i >= 0 {
+		return runs[i]
+	}
+	return task.Run{}
+}

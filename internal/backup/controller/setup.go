@@ -1,0 +1,112 @@
+// Package controller reconciles HoldfastBackupSchedules, HoldfastBackups and HoldfastRestores. It never touches the
+// data or the destination: package jobs runs the agent for that.
+package controller
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// Owner is the controller's field owner and the source of its events.
+const Owner = "backup-controller"
+
+// retryPeriod is the longest interval while an object waits for a source or a Secret, which are not watched.
+const retryPeriod = 10 * time.Second
+
+// ManagerOptions returns the options that the controller needs from its manager.
+func ManagerOptions() manager.Options {
+	return manager.Options{
+		FieldOwner:  Owner,
+		AccessProbe: v1alpha1.GroupVersion.WithResource("holdfastbackupschedules").GroupResource(),
+		Cached: manager.Cached(v1alpha1.LabelOperation,
+			[]client.Object{&v1alpha1.HoldfastBackupSchedule{}, &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{}},
+			[]client.Object{&batchv1.Job{}, &corev1.Pod{}}),
+	}
+}
+
+// A Controller reconciles the three kinds.
+type Controller struct {
+	// Agent.Logs defaults to the API server.
+	Agent        jobs.Agent
+	OwnerID      owner.ID
+	ResyncPeriod time.Duration
+	Registry     prometheus.Registerer
+	Clock        clock.PassiveClock
+
+	pool   *connect.Pool
+	gauges gauges
+	// starting keeps two backups of one schedule from both finding that none runs.
+	starting sync.Mutex
+}
+
+// Setup registers the reconcilers with the manager.
+func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
+	core, err := corev1client.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
+	if err != nil {
+		return err
+	}
+	if c.Agent.Logs == nil {
+		c.Agent.Logs = func(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) (io.ReadCloser, error) {
+			return core.Pods(pod.Namespace).GetLogs(pod.Name, options).Stream(ctx)
+		}
+	}
+	c.pool, c.gauges = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), nil), newGauges(c.Registry)
+	env := resource.Env{
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: c.Clock, OwnerID: c.OwnerID,
+		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
+		Metrics:      metrics.New(c.Registry, "holdfast_backup"),
+		ResyncPeriod: c.ResyncPeriod, RetryPeriod: min(c.ResyncPeriod, retryPeriod),
+		FailureReason: v1alpha1.ReasonReconcileFailed,
+	}
+	watch := func(kind client.Object) *builder.Builder {
+		options.RateLimiter = manager.RateLimiter()
+		return builder.ControllerManagedBy(mgr).WithOptions(options).
+			For(kind, builder.WithPredicates(manager.IgnoreStatusUpdates))
+	}
+	schedule := &v1alpha1.HoldfastBackupSchedule{}
+	backup, restore := &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{}
+	return errors.Join(
+		watch(schedule).Watches(backup, handler.EnqueueRequestsFromMapFunc(scheduleOf)).
+			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackupSchedule]{
+				Name: v1alpha1.KindSchedule, Object: schedule, Start: c.startSchedule, Forget: c.gauges.forget,
+				EventRules: scheduleEvents,
+			})),
+		watch(backup).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindBackup)).
+			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackup]{
+				Name: v1alpha1.KindBackup, Object: backup, Start: c.startBackup, Finalizer: v1alpha1.Finalizer,
+			})),
+		watch(restore).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindRestore)).
+			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastRestore]{
+				Name: v1alpha1.KindRestore, Object: restore, Start: c.startRestore, Finalizer: v1alpha1.Finalizer,
+			})),
+	)
+}
+
+func scheduleOf(_ context.Context, object client.Object) []reconcile.Request {
+	name := object.(*v1alpha1.HoldfastBackup).Spec.ScheduleName
+	return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: object.GetNamespace(), Name: name}}}
+}

@@ -1,0 +1,312 @@
+// Package jobs runs the Jobs of a backup or a restore, one at a time, and reads their results.
+//
+// # Crash safety
+//
+// A Job's name follows from the owner's UID and status.job.serial, so it is created once. The serial advances in the
+// status write that records the result, and only Jobs with a lower serial are deleted. A Job that ends or disappears
+// without a result is an interruption, and never a success.
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+const (
+	// poll is the interval between reads of a running Job's progress.
+	poll = 3 * time.Second
+	// progressLines is the end of the log in which the latest progress is expected.
+	progressLines = 20
+	maxLogBytes   = 64 << 20
+	// logPatience is how long the log of an ended Pod can be unreadable before its result counts as lost.
+	logPatience = 5 * time.Minute
+)
+
+// An Agent is the program in the Jobs.
+type Agent struct {
+	Image      string
+	PullPolicy corev1.PullPolicy
+	// Logs opens the log of a Pod.
+	Logs func(context.Context, *corev1.Pod, *corev1.PodLogOptions) (io.ReadCloser, error)
+}
+
+// A Runner runs the Jobs of one object during one reconcile.
+type Runner struct {
+	sources.Access
+	Agent
+}
+
+// A Spec describes a Job.
+type Spec struct {
+	Operation   task.Operation
+	Template    v1alpha1.JobTemplate
+	Destination v1alpha1.Destination
+	Folder      string
+	// Complete adds what is particular to the operation. It is called until the Job exists, and must be idempotent.
+	Complete func(context.Context, *task.Task) error
+}
+
+// Run starts or observes the current Job. It returns a problem until the Job has ended. The caller must then record the
+// result in the status, in which Run has advanced to the next Job.
+func (r Runner) Run(ctx context.Context, spec Spec) (task.Result, error) {
+	state := &r.Status.Job
+	state.Name = r.Name(strconv.Itoa(int(state.Serial)))
+	job, err := r.find(ctx)
+	if apierrors.IsNotFound(err) && state.UID == "" {
+		job, err = r.start(ctx, spec)
+	}
+	result := failed(task.Interrupted, "The Job was deleted")
+	if err == nil {
+		state.UID = string(job.UID)
+		result, err = r.observe(ctx, job)
+	} else if state.UID != "" {
+		err = client.IgnoreNotFound(err)
+	}
+	if err == nil {
+		*state = v1alpha1.JobStatus{Serial: state.Serial + 1, Interruptions: state.Interruptions}
+	}
+	return result, err
+}
+
+// Name returns the name of one of the owner's objects. No other owner, and no copy of this one, has the same.
+func (r Runner) Name(suffix string) string {
+	prefix := strings.ReplaceAll(fmt.Sprintf("%.30s", r.Owner.GetName()), ".", "-")
+	return prefix + "-" + digest.Of(r.Owner.GetUID())[:8] + "-" + suffix
+}
+
+// EnqueueOwner maps a Pod to the object of the given kind whose Job it belongs to. The Job itself does not change when
+// the agent exits beside a sidecar.
+func EnqueueOwner(cache client.Reader, kind string) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, pod client.Object) []reconcile.Request {
+		job := &batchv1.Job{}
+		name := client.ObjectKey{Namespace: pod.GetNamespace(), Name: pod.GetLabels()[batchv1.JobNameLabel]}
+		_ = cache.Get(ctx, name, job) // polling makes up for a missed event
+		if owner := metav1.GetControllerOf(job); owner != nil && owner.Kind == kind {
+			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: job.Namespace, Name: owner.Name}}}
+		}
+		return nil
+	})
+}
+
+func failed(reason task.Reason, message string) task.Result {
+	return task.Result{Failure: &task.Failure{Reason: reason, Message: message}}
+}
+
+func (r Runner) find(ctx context.Context) (*batchv1.Job, error) {
+	job, name := &batchv1.Job{}, client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: r.Status.Job.Name}
+	err := r.Client.Get(ctx, name, job)
+	if apierrors.IsNotFound(err) {
+		err = r.Live.Get(ctx, name, job)
+	}
+	if err == nil && !metav1.IsControlledBy(job, r.Owner) {
+		return nil, resource.Stalled(v1alpha1.ReasonJobPending, "Job %s belongs to another object. Delete it.", job.Name)
+	}
+	return job, err
+}
+
+func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
+	if at, why := Validate(spec.Template); why != "" {
+		return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "%s is invalid: %s", at, why)
+	}
+	if err := r.CheckCurrent(ctx); err != nil { // an old status would repeat a Job that was already deleted
+		return nil, err
+	}
+	t := task.Task{
+		Operation: spec.Operation, ScratchDir: scratchDir, Workers: int(cmp.Or(spec.Template.Workers, defaultWorkers)),
+	}
+	var err error
+	if t.Destination, err = r.Destination(ctx, spec.Destination, spec.Folder); err != nil {
+		return nil, err
+	}
+	if t.Destination.S3 == nil {
+		t.Destination.Directory = volumeDir
+	}
+	if err := spec.Complete(ctx, &t); err != nil {
+		return nil, err
+	}
+	encoded, err := task.Encode(t)
+	r.Status.Progress = v1alpha1.Progress{}
+	if err := cmp.Or(err, r.SaveStatus(ctx)); err != nil {
+		return nil, err
+	}
+	if err := r.Store(ctx, r.Metadata(r.Status.Job.Name, spec.Operation), encoded); err != nil {
+		return nil, err
+	}
+	job := r.render(spec)
+	if err := r.Client.Create(ctx, job); err != nil {
+		return nil, fmt.Errorf("creating Job %s: %w", job.Name, err)
+	}
+	r.Emit("JobCreated", "Created Job %s for the operation %s", job.Name, spec.Operation)
+	return job, nil
+}
+
+// Store creates a Secret with the value under TaskKey, in place of an earlier one of the owner.
+func (r Runner) Store(ctx context.Context, metadata metav1.ObjectMeta, value []byte) error {
+	if err := r.deleteSecret(ctx, metadata.Name); err != nil {
+		return err
+	}
+	secret := &corev1.Secret{ObjectMeta: metadata, Immutable: new(true), Data: map[string][]byte{TaskKey: value}}
+	return r.Client.Create(ctx, secret)
+}
+
+func (r Runner) deleteSecret(ctx context.Context, name string) error {
+	secret := &corev1.Secret{}
+	err := r.Live.Get(ctx, client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: name}, secret)
+	if err == nil && metav1.IsControlledBy(secret, r.Owner) {
+		err = r.Client.Delete(ctx, secret, client.Preconditions{UID: &secret.UID})
+	}
+	return client.IgnoreNotFound(err)
+}
+
+func (r Runner) observe(ctx context.Context, job *batchv1.Job) (task.Result, error) {
+	ended := endOf(job)
+	pod, err := r.podOf(ctx, job, ended != nil)
+	switch {
+	case err != nil:
+		return task.Result{}, err
+	case ended != nil && ended.Reason == batchv1.JobReasonDeadlineExceeded:
+		return failed(v1alpha1.ReasonTimedOut, "The Job did not finish within spec.job.timeoutMinutes"), nil
+	case pod != nil && pods.TaskEnded(pod, Container):
+		return r.resultOf(ctx, pod)
+	case ended != nil:
+		return failed(task.Interrupted, "The Job's Pod was deleted"), nil
+	}
+	if err := r.Recheck(ctx); resource.ReasonOf(err) == v1alpha1.ReasonReferenceNotPermitted {
+		return failed(v1alpha1.ReasonReferenceNotPermitted, err.Error()), nil
+	}
+	return task.Result{}, r.describe(ctx, job, pod).After(poll)
+}
+
+func endOf(job *batchv1.Job) *batchv1.JobCondition {
+	endings := []batchv1.JobConditionType{batchv1.JobComplete, batchv1.JobFailed, batchv1.JobFailureTarget}
+	for _, condition := range job.Status.Conditions {
+		if slices.Contains(endings, condition.Type) && condition.Status == corev1.ConditionTrue {
+			return &condition
+		}
+	}
+	return nil
+}
+
+// podOf returns the Job's Pod, or nil. The cache can learn of a Job's end before that of its Pod.
+func (r Runner) podOf(ctx context.Context, job *batchv1.Job, hasEnded bool) (*corev1.Pod, error) {
+	var reader client.Reader = r.Client
+	if hasEnded {
+		reader = r.Live
+	}
+	var list corev1.PodList
+	err := reader.List(ctx, &list, client.InNamespace(job.Namespace),
+		client.MatchingLabels{labelOwner: string(r.Owner.GetUID())})
+	for i := range list.Items {
+		if metav1.IsControlledBy(&list.Items[i], job) {
+			return &list.Items[i], nil
+		}
+	}
+	return nil, err
+}
+
+// describe explains what a Job is doing, and records its progress.
+func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod) *resource.Problem {
+	var why string
+	switch agent := pods.Container(pod, Container); {
+	case pod == nil:
+		why = pods.CreateFailure(ctx, r.Live, job)
+	case agent == nil || agent.State.Running == nil:
+		why = pods.Explain(ctx, r.Live, pod)
+	default:
+		if report, _ := r.read(ctx, pod, new(int64(progressLines))); report.Progress != nil {
+			r.recordProgress(*report.Progress)
+		}
+		return resource.Waiting(v1alpha1.ReasonJobRunning, "Job %s is running.", job.Name)
+	}
+	if why != "" {
+		return resource.Waiting(v1alpha1.ReasonJobPending, "The Pod of Job %s has not started: %s.", job.Name, why)
+	}
+	return resource.Waiting(v1alpha1.ReasonJobPending, "Waiting for the Pod of Job %s to start.", job.Name)
+}
+
+func (r Runner) recordProgress(p task.Progress) {
+	r.Status.Progress = v1alpha1.Progress{
+		Done: int64(max(p.Done, 0)), Total: int64(max(p.Total, 0)), Bytes: max(p.Bytes, 0),
+	}
+}
+
+func (r Runner) read(ctx context.Context, pod *corev1.Pod, tail *int64) (task.Report, error) {
+	log, err := r.Logs(ctx, pod, &corev1.PodLogOptions{
+		Container: Container, TailLines: tail, LimitBytes: new(int64(maxLogBytes)),
+	})
+	if err != nil {
+		return task.Report{}, fmt.Errorf("reading the log of Pod %s: %w", pod.Name, err)
+	}
+	defer log.Close()
+	return task.Read(log)
+}
+
+func (r Runner) resultOf(ctx context.Context, pod *corev1.Pod) (task.Result, error) {
+	agent := pods.Container(pod, Container)
+	if agent == nil || agent.State.Terminated == nil {
+		return failed(task.Interrupted, "The Pod ended: "+pods.NotReadyReason(pod)), nil
+	}
+	report, err := r.read(ctx, pod, nil)
+	if report.Progress != nil {
+		r.recordProgress(*report.Progress)
+	}
+	switch exit := agent.State.Terminated; {
+	case err != nil && r.Clock.Since(exit.FinishedAt.Time) < logPatience && pod.Status.Reason == "":
+		return task.Result{}, resource.Waiting(v1alpha1.ReasonJobRunning, "Waiting for the result: %v.", err).After(poll)
+	case report.Result != nil && (report.Result.Failure != nil || exit.ExitCode == 0):
+		return *report.Result, nil
+	}
+	why := cmp.Or(pods.TaskProblem(pod, Container), "its log is missing or incomplete")
+	return failed(task.Interrupted, "The Pod ended without a result: "+why), nil
+}
+
+// Cleanup deletes the Jobs whose results are recorded, or all Jobs, with their Secrets, and revokes their credentials.
+// The status must be saved. It returns a problem while a credential remains.
+func (r Runner) Cleanup(ctx context.Context, all bool) error {
+	current := r.Status.Job.Name
+	if all {
+		current = ""
+	}
+	unrevoked := r.Revoke(ctx, current)
+	var list batchv1.JobList
+	if err := r.Client.List(ctx, &list, client.InNamespace(r.Owner.GetNamespace()),
+		client.MatchingLabels{labelOwner: string(r.Owner.GetUID())}); err != nil {
+		return err
+	}
+	for _, job := range list.Items {
+		serial, _ := strconv.Atoi(job.Labels[labelSerial])
+		if !metav1.IsControlledBy(&job, r.Owner) || !all && serial >= int(r.Status.Job.Serial) {
+			continue
+		}
+		err := r.deleteSecret(ctx, job.Name)
+		if err == nil {
+			err = r.Client.Delete(ctx, &job, client.PropagationPolicy(metav1.DeletePropagationBackground))
+		}
+		// Deleting a watched namespace removes the controller's Role first. The garbage collector then takes over.
+		if client.IgnoreNotFound(err) != nil && (!all || !apierrors.IsForbidden(err)) {
+			return err
+		}
+	}
+	return unrevoked
+}

@@ -1,0 +1,102 @@
+package jobs
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+const (
+	// Container is the name of the agent's container, and TaskKey is the key of the task in the Job's Secret.
+	Container = "agent"
+	TaskKey   = "task.json.gz"
+
+	labelOwner  = "backup.holdfast.dev/owner-uid"
+	labelSerial = "backup.holdfast.dev/serial"
+
+	taskDir, scratchDir, volumeDir = "/task", "/scratch", "/destination"
+
+	user           = 65532
+	defaultMinutes = 360
+	defaultWorkers = 4
+)
+
+// Timeout returns how long a Job may take.
+func Timeout(template v1alpha1.JobTemplate) time.Duration {
+	return time.Duration(cmp.Or(template.TimeoutMinutes, defaultMinutes)) * time.Minute
+}
+
+// Validate returns the path and the description of an error that the API server would find only in a Job, or "".
+func Validate(template v1alpha1.JobTemplate) (at, why string) {
+	at, why = podspec.CheckMetadata(
+		"spec.job.podLabels", "spec.job.podAnnotations", template.PodLabels, template.PodAnnotations)
+	if why == "" && template.Resources != nil {
+		return podspec.CheckResources("spec.job.resources", *template.Resources)
+	}
+	return at, why
+}
+
+// Metadata returns the metadata of an object that the owner controls.
+func (r Runner) Metadata(name string, operation task.Operation) metav1.ObjectMeta {
+	return metav1.ObjectMeta{
+		Namespace: r.Owner.GetNamespace(), Name: name,
+		Labels: map[string]string{
+			"app.kubernetes.io/name": "backup-agent", v1alpha1.LabelOperation: string(operation),
+			labelOwner: string(r.Owner.GetUID()), labelSerial: strconv.Itoa(int(r.Status.Job.Serial)),
+		},
+		OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: v1alpha1.GroupVersion.String(), Kind: r.Kind, Name: r.Owner.GetName(), UID: r.Owner.GetUID(),
+			Controller: new(true),
+		}},
+	}
+}
+
+// render returns a Job that runs its Pod once. The controller retries with a new Job, which gets new credentials.
+func (r Runner) render(spec Spec) *batchv1.Job {
+	template, metadata := spec.Template, r.Metadata(r.Status.Job.Name, spec.Operation)
+	agent := corev1.Container{
+		Name: Container, Image: r.Image, ImagePullPolicy: r.PullPolicy, Args: []string{taskDir + "/" + TaskKey},
+		Env: []corev1.EnvVar{{Name: "TMPDIR", Value: scratchDir}, {Name: "HOME", Value: scratchDir}},
+		Resources: *cmp.Or(template.Resources, &corev1.ResourceRequirements{Requests: corev1.ResourceList{
+			corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("256Mi"),
+		}}),
+		SecurityContext: podspec.Restricted(), TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+		VolumeMounts: []corev1.VolumeMount{
+			{Name: "task", MountPath: taskDir, ReadOnly: true}, {Name: "scratch", MountPath: scratchDir},
+		},
+	}
+	pod := corev1.PodSpec{
+		RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
+		SecurityContext: podspec.Unprivileged(user), NodeSelector: template.NodeSelector,
+		Tolerations: template.Tolerations, ImagePullSecrets: template.ImagePullSecrets,
+		Volumes: []corev1.Volume{
+			{Name: "task", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: metadata.Name}}},
+			{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		},
+	}
+	if template.AssignedUID {
+		pod.SecurityContext.RunAsUser, pod.SecurityContext.RunAsGroup, pod.SecurityContext.FSGroup = nil, nil, nil
+	}
+	if claim := spec.Destination.PersistentVolumeClaim.ClaimName; claim != "" {
+		agent.VolumeMounts = append(agent.VolumeMounts, corev1.VolumeMount{Name: "destination", MountPath: volumeDir})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "destination", VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
+		}})
+	}
+	pod.Containers = []corev1.Container{agent}
+	return &batchv1.Job{ObjectMeta: metadata, Spec: batchv1.JobSpec{
+		BackoffLimit: new(int32(0)), ActiveDeadlineSeconds: new(int64(Timeout(template).Seconds())),
+		Template: corev1.PodTemplateSpec{Spec: pod, ObjectMeta: metav1.ObjectMeta{
+			Labels: podspec.Overlay(template.PodLabels, metadata.Labels), Annotations: template.PodAnnotations,
+		}},
+	}}
+}

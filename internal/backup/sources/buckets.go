@@ -1,0 +1,277 @@
+package sources
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// A Bucket is a bucket that the owner may read or, in a restore, write.
+type Bucket struct {
+	task.Target
+
+	id string
+	// isUnnamed is true if the bucket has no global alias. The Job's key then gets a local one.
+	isUnnamed bool
+	// observed and declared are the bucket in Garage and the spec of its GarageBucket. Only a restore has them.
+	observed adminapi.Bucket
+	declared garagev1beta1.GarageBucketSpec
+}
+
+// Targets returns the buckets as a Job needs them.
+func Targets(buckets []Bucket) (targets []task.Target) {
+	for _, bucket := range buckets {
+		targets = append(targets, bucket.Target)
+	}
+	return targets
+}
+
+// settings is what a backup stores about a bucket.
+type settings struct {
+	Website   adminapi.Website         `json:"website,omitzero"`
+	Quotas    adminapi.Quotas          `json:"quotas,omitzero"`
+	Lifecycle []adminapi.LifecycleRule `json:"lifecycle,omitempty"`
+	// Marker names the GarageBucket that managed the bucket.
+	Marker string `json:"marker,omitempty"`
+}
+
+func (c *Cluster) isTenant() bool { return c.Name.Namespace != c.access.Owner.GetNamespace() }
+
+// resources returns the GarageBuckets of the owner's namespace that are in this cluster. An ID in the status of any
+// other means nothing: a tenant can point its own GarageCluster at a server that reports any ID.
+func (c *Cluster) resources(ctx context.Context, selector labels.Selector) ([]garagev1beta1.GarageBucket, error) {
+	var list garagev1beta1.GarageBucketList
+	if err := c.access.Live.List(ctx, &list, client.InNamespace(c.access.Owner.GetNamespace()),
+		client.MatchingLabelsSelector{Selector: selector}); err != nil {
+		return nil, err
+	}
+	var found []garagev1beta1.GarageBucket
+	leadsHere := map[client.ObjectKey]bool{c.Name: true}
+	for _, bucket := range list.Items {
+		name := managed.Locate(&bucket, bucket.Spec.ClusterRef)
+		if _, known := leadsHere[name]; !known && name.Namespace == c.Name.Namespace {
+			target, err := connect.Find(ctx, c.access.Live, name)
+			if err != nil && !errors.Is(err, connect.ErrClusterGone) {
+				return nil, err
+			}
+			leadsHere[name] = err == nil && target.Cluster.UID == c.Target.Cluster.UID
+		}
+		if leadsHere[name] {
+			found = append(found, bucket)
+		}
+	}
+	return found, nil
+}
+
+// Select returns the buckets that a backup reads, with their settings. It leaves out the destination itself.
+func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to task.Destination) ([]Bucket, error) {
+	candidates, err := c.candidates(ctx, source)
+	if err != nil {
+		return nil, c.explain(err)
+	}
+	var buckets []Bucket
+	for _, listed := range candidates {
+		bucket := Bucket{id: listed.ID, isUnnamed: len(listed.GlobalAliases) == 0}
+		bucket.Name = cmp.Or(cmp.Or(listed.GlobalAliases...), "unnamed-"+listed.ID[:min(len(listed.ID), 16)])
+		if !task.Selection(source.Buckets).Matches(bucket.Name) {
+			continue
+		}
+		// A tenant can make the reply too large. Its objects are then backed up without settings.
+		observed, err := c.garage.GetBucket(ctx, listed.ID)
+		if errors.Is(err, adminapi.ErrNoSuchBucket) || isDestination(observed, to) {
+			continue
+		} else if adminapi.IgnoreTooLarge(err) != nil {
+			return nil, c.explain(err)
+		}
+		saved := settings{Website: observed.Website, Quotas: observed.Quotas, Lifecycle: observed.Lifecycle}
+		if marked := marker.OfBucket(listed); marked.Identity != "" {
+			saved.Marker = marked.String()
+		}
+		if bucket.Settings, err = json.Marshal(saved); err != nil {
+			return nil, err
+		}
+		buckets = append(buckets, bucket)
+	}
+	return buckets, nil
+}
+
+func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) ([]adminapi.Bucket, error) {
+	all, err := c.garage.ListBuckets(ctx)
+	if err != nil || !c.isTenant() && source.BucketSelector == nil {
+		return all, err
+	}
+	selector, err := parseSelector(source.BucketSelector)
+	if err != nil {
+		return nil, err
+	}
+	own, err := c.resources(ctx, selector)
+	ids := map[string]bool{}
+	for _, bucket := range own {
+		ids[bucket.Status.BucketID] = true
+	}
+	return slices.DeleteFunc(all, func(bucket adminapi.Bucket) bool { return !ids[bucket.ID] }), err
+}
+
+// isDestination recognizes the destination by its key, because its endpoint can be any address of the cluster.
+func isDestination(bucket adminapi.Bucket, to task.Destination) bool {
+	return to.S3 != nil && slices.ContainsFunc(bucket.Keys, func(key adminapi.BucketKey) bool {
+		return key.ID == to.S3.AccessKeyID &&
+			slices.Contains(slices.Concat(bucket.GlobalAliases, key.LocalAliases), to.Bucket)
+	})
+}
+
+// Prepare returns the buckets that a restore writes to, and creates those that are missing.
+func (c *Cluster) Prepare(ctx context.Context, targets []task.Target) ([]Bucket, error) {
+	own, err := c.resources(ctx, labels.Everything())
+	if err != nil {
+		return nil, err
+	}
+	var buckets []Bucket
+	for _, target := range targets {
+		bucket, manager := Bucket{Target: target}, managerOf(own, target.As)
+		if bucket.observed, err = c.ensureBucket(ctx, target, manager); err != nil {
+			return nil, c.explain(err)
+		}
+		if bucket.id = bucket.observed.ID; manager != nil {
+			bucket.declared = manager.Spec
+		}
+		buckets = append(buckets, bucket)
+	}
+	return buckets, nil
+}
+
+// managerOf returns the GarageBucket that declares the alias, or nil. It prefers one that has a bucket.
+func managerOf(own []garagev1beta1.GarageBucket, alias string) (manager *garagev1beta1.GarageBucket) {
+	for i, bucket := range own {
+		if cmp.Or(bucket.Spec.GlobalAlias, bucket.Name) == alias && (manager == nil || bucket.Status.BucketID != "") {
+			manager = &own[i]
+		}
+	}
+	return manager
+}
+
+func (c *Cluster) ensureBucket(
+	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
+) (adminapi.Bucket, error) {
+	// The answer is the same whether or not another tenant has a bucket of that name.
+	denied := resource.Waiting(v1alpha1.ReasonReferenceNotPermitted, "This namespace can restore only into its own "+
+		"buckets. Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket.", target.As, c.Name)
+	if c.isTenant() && (manager == nil || manager.Status.BucketID == "") {
+		return adminapi.Bucket{}, denied
+	}
+	observed, err := c.garage.GetBucketByAlias(ctx, target.As)
+	switch {
+	case errors.Is(err, adminapi.ErrNoSuchBucket):
+		return c.createBucket(ctx, target, manager)
+	case err == nil && c.isTenant() && observed.ID != manager.Status.BucketID &&
+		marker.OfBucket(observed).Identity != c.markerOf(manager, target.As).Identity:
+		return adminapi.Bucket{}, denied
+	}
+	return observed, err
+}
+
+func (c *Cluster) markerOf(manager *garagev1beta1.GarageBucket, alias string) marker.Bucket {
+	identity := c.access.OwnerID.Of(garagev1beta1.KindGarageBucket, manager)
+	return marker.NewBucket(identity, marker.Holder(manager), alias, manager.Status.ManagedSettings)
+}
+
+// createBucket creates the bucket together with the marker by which its GarageBucket takes it back.
+func (c *Cluster) createBucket(
+	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
+) (created adminapi.Bucket, err error) {
+	var marked marker.Bucket
+	if manager != nil {
+		if err := c.checkLost(ctx, manager); err != nil {
+			return created, err
+		}
+		marked = c.markerOf(manager, target.As)
+	} else if target.As == target.Name { // only the cluster's own namespace gets here, so the marker can be trusted
+		marked = marker.OfBucket(adminapi.Bucket{Markers: []adminapi.Alias{{Local: settingsOf(target).Marker}}})
+	}
+	if marked.Identity == "" {
+		created, err = c.garage.CreateBucket(ctx, target.As)
+	} else {
+		marked.Serial = c.access.Clock.Now().Unix()
+		err = managed.NewInventory().WithMarkerKey(ctx, c.garage, func(key string) (err error) {
+			created, err = c.garage.CreateBucket(ctx, target.As, adminapi.Alias{KeyID: key, Local: marked.String()})
+			return err
+		})
+	}
+	if err == nil {
+		c.access.Emit("BucketCreated", "Created bucket %s in GarageCluster %s", target.As, c.Name)
+	}
+	return created, err
+}
+
+// checkLost returns a problem unless the GarageBucket has lost its bucket, and its namespace may create another.
+func (c *Cluster) checkLost(ctx context.Context, manager *garagev1beta1.GarageBucket) error {
+	var err error
+	if manager.Status.BucketID != "" {
+		_, err = c.garage.GetBucket(ctx, manager.Status.BucketID)
+	}
+	if errors.Is(err, adminapi.ErrNoSuchBucket) {
+		return c.access.authorizeCluster(ctx, garagev1beta1.KindGarageBucket, c.Name)
+	}
+	return cmp.Or(err, notReady("Waiting for GarageBucket %s to create or rename its bucket.", manager.Name))
+}
+
+func settingsOf(target task.Target) (saved settings) {
+	if json.Unmarshal(target.Settings, &saved) != nil {
+		return settings{}
+	}
+	return saved
+}
+
+// RestoreSettings applies the settings from a backup that began at the given time. Call it after the objects are
+// restored, because a quota could refuse them.
+func (c *Cluster) RestoreSettings(ctx context.Context, buckets []Bucket, began time.Time) error {
+	for _, bucket := range buckets {
+		if update := bucket.missingSettings(began); update != (adminapi.BucketUpdate{}) {
+			if _, err := c.garage.UpdateBucket(ctx, bucket.id, update); err != nil {
+				return c.explain(err)
+			}
+			c.access.Emit("SettingsRestored", "Restored the settings of bucket %s", bucket.As)
+		}
+	}
+	return nil
+}
+
+// missingSettings returns the saved settings that neither the bucket nor its GarageBucket has. A bucket from before the
+// backup keeps its own. A copy under another name is not published, and its objects do not expire.
+func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) {
+	saved, has := settingsOf(b.Target), b.observed
+	if has.Created.Before(began) {
+		return update
+	}
+	if b.As != b.Name {
+		saved = settings{Quotas: saved.Quotas}
+	}
+	update.Quotas = ifMissing(saved.Quotas, saved.Quotas != adminapi.Quotas{},
+		b.declared.Quotas != nil || has.Quotas != adminapi.Quotas{})
+	update.Website = ifMissing(saved.Website, saved.Website.Enabled, b.declared.Website != nil || has.Website.Enabled)
+	update.Lifecycle = ifMissing(saved.Lifecycle, len(saved.Lifecycle) > 0,
+		b.declared.Lifecycle != nil || len(has.Lifecycle) > 0)
+	return update
+}
+
+func ifMissing[T any](saved T, wasSet, isSet bool) *T {
+	if wasSet && !isSet {
+		return &saved
+	}
+	return nil
+}

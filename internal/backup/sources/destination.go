@@ -1,0 +1,92 @@
+package sources
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"path"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// Destination reads the Secrets of a destination, in which folder is a schedule's. The caller mounts a PVC.
+func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, folder string) (task.Destination, error) {
+	to := task.Destination{Path: path.Join(spec.Prefix, folder), Bucket: spec.S3.Bucket}
+	var failure error
+	// The keys are fixed, so that a spec cannot send another kind of secret to an endpoint of its choice.
+	read := func(name string, keys ...string) string {
+		var secret corev1.Secret
+		if name == "" || failure != nil {
+			return ""
+		}
+		failure = a.readLocal(ctx, "Secret", name, &secret)
+		for _, key := range keys {
+			if value := strings.TrimRight(string(secret.Data[key]), "\r\n"); value != "" {
+				return value
+			}
+		}
+		failure = cmp.Or[error](failure, resource.Waiting(v1alpha1.ReasonDestinationNotReady,
+			"Secret %s has no key %s.", name, strings.Join(keys, " or ")))
+		return ""
+	}
+	if claim := spec.PersistentVolumeClaim.ClaimName; claim != "" {
+		failure = a.readLocal(ctx, "PVC", claim, &corev1.PersistentVolumeClaim{})
+	} else {
+		to.S3 = &task.S3{
+			Endpoint: spec.S3.Endpoint, Region: cmp.Or(spec.S3.Region, "us-east-1"), VirtualHosted: spec.S3.VirtualHosted,
+			AccessKeyID:     read(spec.S3.CredentialsSecretName, "access-key-id", "AWS_ACCESS_KEY_ID"),
+			SecretAccessKey: read(spec.S3.CredentialsSecretName, "secret-access-key", "AWS_SECRET_ACCESS_KEY"),
+			CA:              []byte(read(spec.S3.CASecretName, "ca.crt")),
+		}
+	}
+	to.Password = read(spec.Encryption.SecretName, "password")
+	return to, failure
+}
+
+func (a Access) readLocal(ctx context.Context, kind, name string, into client.Object) error {
+	err := a.Live.Get(ctx, client.ObjectKey{Namespace: a.Owner.GetNamespace(), Name: name}, into)
+	if apierrors.IsNotFound(err) {
+		return resource.Waiting(v1alpha1.ReasonDestinationNotReady, "%s %s does not exist.", kind, name)
+	}
+	return err
+}
+
+// Locality returns the reason and the message of the condition DestinationExternal. It judges by the address only.
+func Locality(spec v1alpha1.Destination, clusters []*Cluster) (reason, message string) {
+	const advice = " Use a destination elsewhere, or copy the backups there."
+	if spec.S3.Endpoint == "" {
+		return v1alpha1.ReasonInSameCluster,
+			"The destination is a PVC, which can be lost with this Kubernetes cluster." + advice
+	}
+	host := hostOf(spec.S3.Endpoint)
+	for _, cluster := range clusters {
+		if source := hostOf(cluster.Target.S3); host == source || host+".svc" == source {
+			return v1alpha1.ReasonInSourceCluster,
+				"The destination is in GarageCluster " + cluster.Name.String() + ", which it backs up." + advice
+		}
+	}
+	if strings.HasSuffix(host, ".svc") || !strings.ContainsAny(host, ".:") {
+		return v1alpha1.ReasonInSameCluster,
+			"The destination is a Service, which can be lost with this Kubernetes cluster." + advice
+	}
+	return v1alpha1.ReasonExternal, "The destination's address is neither that of a source nor that of a Service."
+}
+
+// hostOf returns the host name in a URL, without the cluster's domain.
+func hostOf(endpoint string) string {
+	parsed, err := url.Parse(endpoint)
+	if err != nil {
+		return endpoint
+	}
+	if service, _, found := strings.Cut(parsed.Hostname(), ".svc."); found {
+		return service + ".svc"
+	}
+	return parsed.Hostname()
+}

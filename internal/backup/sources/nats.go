@@ -1,0 +1,218 @@
+package sources
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+)
+
+// An Account is a NatsConnection that the owner may use.
+type Account struct {
+	// Name is that of the NatsConnection, and Select has the streams that a backup selects.
+	Name   client.ObjectKey
+	Select task.Selection
+
+	settings task.Connection
+	// managed is the NatsAccount in which a temporary user can be created, or zero.
+	managed authv1beta1.AccountReference
+}
+
+// Accounts returns the accounts that a schedule selects.
+func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (accounts []Account, _ error) {
+	for _, source := range sources {
+		refs, err := a.selectConnections(ctx, source)
+		if err != nil {
+			return nil, err
+		}
+		for _, ref := range refs {
+			if slices.ContainsFunc(accounts, func(other Account) bool { return other.Name.Name == ref.Name }) {
+				return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "spec.sources.nats selects two NatsConnections "+
+					"named %s, or one twice. Remove one entry, or move it to another schedule.", ref.Name)
+			}
+			account, err := a.Account(ctx, ref)
+			if err != nil {
+				return nil, err
+			}
+			account.Select = task.Selection(source.Streams)
+			accounts = append(accounts, account)
+		}
+	}
+	return accounts, nil
+}
+
+func (a Access) selectConnections(
+	ctx context.Context, source v1alpha1.NATSSource,
+) (refs []v1alpha1.ObjectReference, _ error) {
+	if source.ConnectionSelector == nil {
+		return append(refs, source.ConnectionRef), nil
+	}
+	selector, err := parseSelector(source.ConnectionSelector)
+	if err != nil {
+		return nil, err
+	}
+	var list natsv1beta1.NatsConnectionList
+	namespace := a.Owner.GetNamespace()
+	err = a.Live.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
+	for _, connection := range list.Items {
+		refs = append(refs, v1alpha1.ObjectReference{Name: connection.Name})
+	}
+	return refs, explainRead(err, natsv1beta1.KindNatsConnection, namespace)
+}
+
+func (a Access) authorizeConnection(ctx context.Context, name client.ObjectKey) error {
+	from := grants.Referrer{Group: v1alpha1.GroupVersion.Group, Kind: a.Kind, Namespace: a.Owner.GetNamespace()}
+	to := grants.Referent{
+		Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsConnection,
+		Namespace: name.Namespace, Name: name.Name,
+	}
+	admitted, err := grants.Admitted(ctx, a.Live, from, to)
+	if err == nil && !admitted {
+		return resource.Waiting(v1alpha1.ReasonReferenceNotPermitted, "The reference is not permitted: %s.",
+			grants.Refusal(from, to))
+	}
+	return explainRead(err, natsv1beta1.KindNatsReferenceGrant, name.Namespace)
+}
+
+// Account resolves a reference to a NatsConnection.
+func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Account, error) {
+	account, connection := Account{Name: a.locate(ref)}, &natsv1beta1.NatsConnection{}
+	if err := a.authorizeConnection(ctx, account.Name); err != nil {
+		return account, err
+	}
+	if err := a.Live.Get(ctx, account.Name, connection); apierrors.IsNotFound(err) {
+		return account, notReady("NatsConnection %s does not exist.", account.Name)
+	} else if err != nil {
+		return account, explainRead(err, natsv1beta1.KindNatsConnection, account.Name.Namespace)
+	}
+	s, err := connect.Resolve(ctx, a.Live, connection)
+	if resource.ReasonOf(err) != "" {
+		return account, notReady("NatsConnection %s is not usable. %v", account.Name, err)
+	} else if err != nil {
+		return account, err
+	}
+	account.settings = task.Connection{
+		Servers: s.Servers, JetStreamDomain: connection.Spec.JetStreamDomain, TLS: s.TLS, HandshakeFirst: s.HandshakeFirst,
+		CA: s.CA, Certificate: s.Certificate, PrivateKey: s.PrivateKey, Credentials: s.Credentials, Seed: s.Seed,
+		Username: s.Username, Password: s.Password, Token: s.Token,
+	}
+	if account.managed, err = a.managedAccount(ctx, connection); err != nil {
+		return account, err
+	}
+	if account.Name.Namespace != a.Owner.GetNamespace() && account.copiesLogin() {
+		return account, resource.Stalled(v1alpha1.ReasonCredentialsNotShareable, "A Job would expose the login of "+
+			"NatsConnection %s in this namespace. Use a NatsConnection in this namespace, or one without a client "+
+			"certificate whose NatsUser has no permissions, preset or role.", account.Name)
+	}
+	return account, nil
+}
+
+// copiesLogin reports whether a Job needs a secret of the NatsConnection itself.
+func (a Account) copiesLogin() bool {
+	s := a.settings
+	return s.PrivateKey != nil || s.Seed != nil || s.Password != "" || s.Token != "" ||
+		s.Credentials != nil && a.managed.Name == ""
+}
+
+// managedAccount returns the account of the NatsUser that the connection logs in with. That user must be unrestricted,
+// so that a temporary user can do nothing that the connection cannot.
+func (a Access) managedAccount(
+	ctx context.Context, connection *natsv1beta1.NatsConnection,
+) (none authv1beta1.AccountReference, _ error) {
+	secret := connection.Spec.Credentials.SecretKeyRef.Name
+	if secret == "" {
+		return none, nil
+	}
+	var users authv1beta1.NatsUserList
+	if err := a.Live.List(ctx, &users, client.InNamespace(connection.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+		return none, err
+	}
+	for _, user := range users.Items {
+		if user.Status.SecretName == secret && isUnrestricted(user.Spec) && isReady(&user) {
+			return user.Spec.AccountRef, nil
+		}
+	}
+	return none, nil
+}
+
+func isUnrestricted(spec authv1beta1.NatsUserSpec) bool {
+	return spec.Permissions == nil && spec.Preset == "" && spec.Role == "" && len(spec.ConnectionTypes) == 0 &&
+		spec.AccountRef.Kind == "NatsAccount"
+}
+
+func isReady(user *authv1beta1.NatsUser) bool {
+	return user.DeletionTimestamp == nil && meta.IsStatusConditionTrue(user.Status.Conditions, resource.ConditionReady)
+}
+
+// Login returns the settings with which the current Job connects. It may only read, unless restored lists streams.
+func (a Access) Login(ctx context.Context, account Account, restored []task.Target) (task.Connection, error) {
+	if account.managed.Name == "" {
+		_, err := a.journal(ctx, v1alpha1.ConnectionLogin, account.Name, "")
+		return account.settings, err
+	}
+	subjects := allowedSubjects(account.settings.JetStreamDomain, restored)
+	user := &authv1beta1.NatsUser{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: account.Name.Namespace,
+			Name:      a.Status.Job.Name + "-" + digest.Of([]any{account.Name, account.managed, subjects})[:8],
+			Labels:    map[string]string{v1alpha1.LabelOperation: "Login"},
+		},
+		Spec: authv1beta1.NatsUserSpec{
+			AccountRef: account.managed, JWTTTL: (a.Timeout + expiryMargin).String(),
+			Permissions: &authv1beta1.Permissions{
+				Publish:   &authv1beta1.SubjectPermission{Allow: subjects},
+				Subscribe: &authv1beta1.SubjectPermission{Allow: []string{task.InboxPrefix + ".>"}},
+			},
+		},
+	}
+	if _, err := a.journal(ctx, v1alpha1.TemporaryUser, account.Name, user.Name); err != nil {
+		return task.Connection{}, err
+	}
+	credentials, err := a.ensureUser(ctx, user)
+	account.settings.Credentials = credentials
+	return account.settings, err
+}
+
+func (a Access) ensureUser(ctx context.Context, user *authv1beta1.NatsUser) ([]byte, error) {
+	name := client.ObjectKeyFromObject(user)
+	err := a.Live.Get(ctx, name, user)
+	if apierrors.IsNotFound(err) {
+		_ = controllerutil.SetOwnerReference(a.Owner, user, a.Client.Scheme()) // it fails only across namespaces
+		err = a.Client.Create(ctx, user)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !isReady(user) {
+		return nil, resource.Waiting(v1alpha1.ReasonJobPending,
+			"Waiting for the temporary NatsUser %s to become Ready.", name).After(userPoll)
+	}
+	var secret corev1.Secret
+	err = a.Live.Get(ctx, client.ObjectKey{Namespace: user.Namespace, Name: user.Status.SecretName}, &secret)
+	return secret.Data[cmp.Or(user.Spec.Credentials.SecretKeyRef.Key, "user.creds")], err
+}
+
+// revokeUser leaves the revocation to the NatsUser's own finalizer.
+func (a Access) revokeUser(ctx context.Context, credential v1alpha1.Credential) error {
+	user := &authv1beta1.NatsUser{}
+	err := a.Live.Get(ctx, client.ObjectKey{Namespace: credential.Source.Namespace, Name: credential.ID}, user)
+	if err == nil && user.Labels[v1alpha1.LabelOperation] != "" {
+		err = a.Client.Delete(ctx, user, client.Preconditions{UID: &user.UID})
+	}
+	return client.IgnoreNotFound(err)
+}

@@ -1,0 +1,150 @@
+// Package sources resolves what a backup or a restore may access, and issues and revokes the credentials of its Jobs.
+//
+// It reads every object from the API server, so the Garage and NATS CRDs are optional, and a grant is never stale.
+//
+// # Crash safety
+//
+// A credential has a name that follows from its Job, and is journalled in the status before it is created. It leaves
+// the journal after it is revoked. If the status is lost, the credential expires.
+package sources
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// expiryMargin is how much longer than its Job a credential is valid.
+const expiryMargin = 10 * time.Minute
+
+// Access acts for one backup, restore or schedule during one reconcile.
+type Access struct {
+	*resource.Session
+	Pool *garageconnect.Pool
+	// Owner is the object, and Kind is the kind that a NatsReferenceGrant must name.
+	Owner client.Object
+	Kind  string
+	// Status has the journal, and Timeout is that of the Jobs. A schedule needs neither.
+	Status  *v1alpha1.OperationStatus
+	Timeout time.Duration
+}
+
+func (a Access) locate(ref v1alpha1.ObjectReference) client.ObjectKey {
+	return client.ObjectKey{Namespace: cmp.Or(ref.Namespace, a.Owner.GetNamespace()), Name: ref.Name}
+}
+
+func keyOf(ref v1alpha1.ObjectReference) client.ObjectKey {
+	return client.ObjectKey{Namespace: ref.Namespace, Name: ref.Name}
+}
+
+func notReady(format string, args ...any) error {
+	return resource.Waiting(v1alpha1.ReasonSourceNotReady, format, args...)
+}
+
+// explainRead converts the error of a read in a source's namespace, unless it is transient.
+func explainRead(err error, kind, namespace string) error {
+	switch {
+	case meta.IsNoMatchError(err):
+		return notReady("The kind %s does not exist. Install its operator.", kind)
+	case apierrors.IsForbidden(err):
+		return notReady("The controller cannot read a %s in namespace %s. Add it to the chart's watchNamespaces.",
+			kind, namespace)
+	}
+	return err
+}
+
+func parseSelector(selector *metav1.LabelSelector) (labels.Selector, error) {
+	parsed, err := metav1.LabelSelectorAsSelector(cmp.Or(selector, &metav1.LabelSelector{}))
+	if err != nil {
+		return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "A label selector is invalid: %v.", err)
+	}
+	return parsed, nil
+}
+
+// journal records a credential of the current Job, and returns when it must expire.
+func (a Access) journal(
+	ctx context.Context, kind v1alpha1.CredentialType, source client.ObjectKey, id string,
+) (time.Time, error) {
+	entry := v1alpha1.Credential{
+		Type: kind, ID: id, Job: a.Status.Job.Name,
+		Source: v1alpha1.ObjectReference{Namespace: source.Namespace, Name: source.Name},
+	}
+	i := slices.IndexFunc(a.Status.Credentials, func(other v1alpha1.Credential) bool {
+		other.ExpiresAt = nil
+		return other == entry
+	})
+	if i < 0 {
+		if i = len(a.Status.Credentials); i == v1alpha1.MaxCredentials {
+			return time.Time{}, resource.Stalled(v1alpha1.ReasonInvalidSpec,
+				"One Job can use at most %d sources. Split them between several schedules.", v1alpha1.MaxCredentials)
+		}
+		a.Status.Credentials = append(a.Status.Credentials, entry)
+	}
+	stored, needed := &a.Status.Credentials[i], a.Clock.Now().Add(a.Timeout)
+	if kind == v1alpha1.ConnectionLogin {
+		return time.Time{}, nil
+	}
+	if stored.ExpiresAt == nil || stored.ExpiresAt.Time.Before(needed) {
+		stored.ExpiresAt = new(metav1.NewTime(needed.Add(expiryMargin).Truncate(time.Second)))
+	}
+	return stored.ExpiresAt.Time, a.SaveStatus(ctx)
+}
+
+// Recheck returns a problem if a grant that the current Job depends on was withdrawn.
+func (a Access) Recheck(ctx context.Context) error {
+	for _, credential := range a.Status.Credentials {
+		authorize := a.authorizeConnection
+		if credential.Type == v1alpha1.TemporaryKey {
+			authorize = a.authorizeKey
+		}
+		if credential.Job != a.Status.Job.Name {
+			continue
+		}
+		if err := authorize(ctx, keyOf(credential.Source)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Revoke revokes the credentials of all Jobs but the named one. It returns a problem while any remain.
+func (a Access) Revoke(ctx context.Context, except string) error {
+	var failures []error
+	a.Status.Credentials = slices.DeleteFunc(a.Status.Credentials, func(credential v1alpha1.Credential) bool {
+		if credential.Job == except {
+			return false
+		}
+		var err error
+		switch credential.Type {
+		case v1alpha1.TemporaryKey:
+			err = a.revokeKey(ctx, credential)
+		case v1alpha1.TemporaryUser:
+			err = a.revokeUser(ctx, credential)
+		case v1alpha1.ConnectionLogin: // it was only copied to the Job's Secret
+		}
+		if err != nil && credential.ExpiresAt != nil && a.Clock.Now().After(credential.ExpiresAt.Time) {
+			a.Events.Warning(a.Owner, nil, "CredentialExpired", "Revoke",
+				"Could not delete "+credential.ID+", which has expired: "+err.Error())
+			return true
+		}
+		failures = append(failures, err)
+		return err == nil
+	})
+	if err := errors.Join(failures...); err != nil {
+		return resource.Waiting(v1alpha1.ReasonRevocationPending, "A temporary credential is not revoked yet. "+
+			"The controller retries until it expires; see status.credentials. %v", cmp.Or(failures...))
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package sources
+
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+const (
+	// userPoll is the interval while the auth controller issues a temporary user.
+	userPoll = time.Second
+	// maxNamedStreams is the number of streams whose subjects fit in the permissions of one NatsUser.
+	maxNamedStreams = 28
+)
+
+// allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
+func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
+	var requests []string
+	if len(restored) == 0 {
+		requests = []string{"STREAM.NAMES", "STREAM.INFO.*", "STREAM.SNAPSHOT.*", "STREAM.MSG.GET.*"}
+		subjects = []string{"$JS.SNAPSHOT.ACK.>"}
+	}
+	if len(restored) > maxNamedStreams {
+		restored = []task.Target{{As: "*"}}
+	}
+	for _, stream := range restored {
+		for _, verb := range []string{"INFO", "RESTORE", "DELETE", "UPDATE"} {
+			requests = append(requests, "STREAM."+verb+"."+stream.As)
+		}
+		subjects = append(subjects, "$JS.SNAPSHOT.RESTORE."+stream.As+".>")
+	}
+	for _, request := range requests {
+		// A server maps the subjects of its own domain to the general ones before it checks permissions.
+		if subjects = append(subjects, "$JS.API."+request); domain != "" {
+			subjects = append(subjects, "$JS."+domain+".API."+request)
+		}
+	}
+	return subjects
+}
