@@ -14,6 +14,8 @@ package main
 
 import (
 	"context"
+	"os"
+	"runtime/debug"
 
 	"k8s.io/utils/clock"
 
@@ -22,6 +24,10 @@ import (
 )
 
 func main() {
+	// Most of the heap is long-lived cache, so collecting earlier saves much memory for little CPU time.
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(50)
+	}
 	manager.Main("garage-operator", func(ctx context.Context, args []string) error {
 		return operator.Run(ctx, args, clock.RealClock{})
 	})

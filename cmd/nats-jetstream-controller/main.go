@@ -9,6 +9,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"runtime/debug"
 
 	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a server may have a public certificate
 	corev1 "k8s.io/api/core/v1"
@@ -26,7 +28,13 @@ import (
 
 const program = "nats-jetstream-controller"
 
-func main() { manager.Main(program, run) }
+func main() {
+	// Most of the heap is long-lived cache, so collecting earlier saves much memory for little CPU time.
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(50)
+	}
+	manager.Main(program, run)
+}
 
 func run(ctx context.Context, args []string) error {
 	options := controller.ManagerOptions()

@@ -51,10 +51,18 @@ type ClusterStatus struct {
 	Nodes []NodeStatus
 }
 
+// Find returns the member's view of a node, or nil if the member does not know it.
+func (s ClusterStatus) Find(id NodeID) *NodeStatus {
+	if i := indexOf(len(s.Nodes), func(i int) NodeID { return s.Nodes[i].ID }, id); i >= 0 {
+		return &s.Nodes[i]
+	}
+	return nil
+}
+
 // IsUp reports whether the member is connected to the node.
 func (s ClusterStatus) IsUp(id NodeID) bool {
-	i := indexOf(len(s.Nodes), func(i int) NodeID { return s.Nodes[i].ID }, id)
-	return i >= 0 && s.Nodes[i].Up
+	node := s.Find(id)
+	return node != nil && node.Up
 }
 
 // NodeStatus is the queried member's view of one node.
@@ -142,7 +150,7 @@ var getClusterHealth = call{endpoint: "GetClusterHealth", method: http.MethodGet
 func (c *Client) GetClusterHealth(ctx context.Context) (ClusterHealth, error) {
 	return invoke(ctx, c, getClusterHealth, nil, func(o *object) ClusterHealth {
 		up := "storageNodesUp"
-		if _, present := o.fields[up]; !present {
+		if _, present := o.fields.get(up); !present {
 			up = "storageNodesOk" // its name in Garage 2.0
 		}
 		health := ClusterHealth{

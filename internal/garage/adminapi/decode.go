@@ -13,7 +13,7 @@ import (
 // An object is a JSON value being decoded. Decoding continues after an error and keeps only the first, so decoders need
 // no error handling. Any error rejects the entire response. Field names are case-sensitive.
 type object struct {
-	fields map[string]json.RawMessage
+	fields fields
 	// raw is the undecoded value, which may also be a list or null.
 	raw json.RawMessage
 	// node is the responding node of a per-node call.
@@ -71,7 +71,7 @@ func as[T any](o *object, text json.RawMessage, label string) T {
 
 // required decodes a field that must be present and not null.
 func required[T any](o *object, field string) T {
-	text, present := o.fields[field]
+	text, present := o.fields.get(field)
 	if !present {
 		o.errorf("the reply lacks %s", field)
 		var none T
@@ -82,7 +82,7 @@ func required[T any](o *object, field string) T {
 
 // orNull decodes a field that must be present, and returns nil if it is null.
 func orNull[T any](o *object, field string) *T {
-	text, present := o.fields[field]
+	text, present := o.fields.get(field)
 	if !present {
 		o.errorf("the reply lacks %s", field)
 	}
@@ -95,7 +95,7 @@ func orNull[T any](o *object, field string) *T {
 
 // maybe decodes an optional field. A missing or null field is unknown.
 func maybe[T any](o *object, field string) fact.Fact[T] {
-	text, present := o.fields[field]
+	text, present := o.fields.get(field)
 	if !present {
 		return fact.Unknown[T]("this Garage version does not report " + field)
 	}

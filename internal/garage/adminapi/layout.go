@@ -133,7 +133,7 @@ func readTrackers(o *object) map[NodeID]Tracker {
 	if len(o.fields) == 0 {
 		o.errorf("updateTrackers has no node")
 	}
-	for field := range o.fields {
+	for _, field := range o.fields.names() {
 		node, err := ParseNodeID(field)
 		if err != nil {
 			o.errorf("updateTrackers: %v", err)
@@ -236,7 +236,7 @@ var previewClusterLayoutChanges = call{
 func (c *Client) PreviewClusterLayoutChanges(ctx context.Context) (Computation, error) {
 	var refused *string
 	computed, err := invoke(ctx, c, previewClusterLayoutChanges, nil, func(o *object) Computation {
-		if _, present := o.fields["error"]; present {
+		if _, present := o.fields.get("error"); present {
 			text := required[string](o, "error")
 			refused = &text
 			return Computation{}

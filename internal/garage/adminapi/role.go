@@ -106,7 +106,7 @@ func (c RoleChange) MarshalJSON() ([]byte, error) {
 }
 
 func readRoleChange(o *object) RoleChange {
-	if _, present := o.fields["remove"]; !present {
+	if _, present := o.fields.get("remove"); !present {
 		return Assign(nodeID(o, "id"), readRole(o))
 	}
 	if !required[bool](o, "remove") {

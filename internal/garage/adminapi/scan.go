@@ -10,26 +10,60 @@ import (
 // The functions in this file require valid JSON without surrounding space, and return parts of it without copying.
 // encoding/json would validate and copy a nested value again at every level, and the replies of 255 members are 60 MB.
 
+// fields are the decoded keys and the undecoded values of an object, in turn. A map would cost more than all lookups.
+type fields []json.RawMessage
+
 // fieldsOf returns the fields of an object, or nil for any other value.
-func fieldsOf(text []byte) map[string]json.RawMessage {
+func fieldsOf(text []byte) fields {
 	if !bytes.HasPrefix(text, []byte("{")) {
 		return nil
 	}
 	parts := split(text)
-	fields := make(map[string]json.RawMessage, len(parts)/2)
 	for i := 0; i < len(parts); i += 2 {
-		var name string
-		_ = unmarshal(parts[i], &name) // a key is a string
-		fields[name] = parts[i+1]
+		if key := parts[i]; isPlainString(key) {
+			parts[i] = key[1 : len(key)-1]
+		} else {
+			var name string
+			_ = unmarshal(key, &name) // a key is a string
+			parts[i] = []byte(name)
+		}
 	}
-	return fields
+	return parts
 }
+
+// get returns the last value with the given key.
+func (f fields) get(name string) (json.RawMessage, bool) {
+	for i := len(f) - 2; i >= 0; i -= 2 {
+		if string(f[i]) == name {
+			return f[i+1], true
+		}
+	}
+	return nil, false
+}
+
+// names returns the keys in order.
+func (f fields) names() (names []string) {
+	for i := 0; i < len(f); i += 2 {
+		names = append(names, string(f[i]))
+	}
+	return names
+}
+
+// isPlainString reports whether a value is a string that needs no decoding.
+func isPlainString(text []byte) bool {
+	return text[0] == '"' && bytes.IndexByte(text, '\\') < 0 && utf8.Valid(text)
+}
+
+var isStructural = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': true, ',': true, ':': true}
 
 // split returns the items of a list, or the keys and values of an object in turn.
 func split(text []byte) []json.RawMessage {
-	parts := []json.RawMessage{}
+	parts := make([]json.RawMessage, 0, 32) // on the stack
 	depth, start := 0, 1
 	for i := 0; i < len(text); i++ {
+		if !isStructural[text[i]] {
+			continue
+		}
 		switch text[i] {
 		case '"':
 			i = endOfString(text, i)
@@ -41,19 +75,17 @@ func split(text []byte) []json.RawMessage {
 			if depth--; depth > 0 {
 				continue
 			}
-		case ',', ':':
+		default:
 			if depth > 1 {
 				continue
 			}
-		default:
-			continue
 		}
 		if part := bytes.TrimSpace(text[start:i]); len(part) > 0 {
 			parts = append(parts, part)
 		}
 		start = i + 1
 	}
-	return parts
+	return append([]json.RawMessage{}, parts...)
 }
 
 // endOfString returns the index of the quote that closes the string at start.
@@ -87,7 +119,7 @@ func shortcut(text []byte, value any) (done bool) {
 			*value = split(text)
 		}
 	case *string:
-		if done = text[0] == '"' && bytes.IndexByte(text, '\\') < 0 && utf8.Valid(text); done {
+		if done = isPlainString(text); done {
 			*value = string(text[1 : len(text)-1])
 		}
 	case *uint64:

@@ -36,7 +36,11 @@ func FuzzScanningAgreesWithTheStandardLibrary(f *testing.F) {
 		agrees[[]json.RawMessage](t, text)
 		var want map[string]json.RawMessage
 		_ = json.Unmarshal(text, &want) // stays nil unless it is an object
-		if got := fieldsOf(text); !reflect.DeepEqual(got, want) {
+		found, got := fieldsOf(text), map[string]json.RawMessage{}
+		for _, name := range found.names() {
+			got[name], _ = found.get(name)
+		}
+		if (found == nil) != (want == nil) || found != nil && !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got the fields %q, want %q", text, got, want)
 		}
 	})

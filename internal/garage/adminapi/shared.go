@@ -20,7 +20,8 @@ func shared[T any](o *object, field string, read func(*object, string) T) T {
 	if o.shared == nil {
 		return read(o, field)
 	}
-	key := string(o.fields[field])
+	text, _ := o.fields.get(field)
+	key := string(text)
 	known, _ := o.shared.Load(key)
 	value, found := known.(T)
 	if !found {

@@ -20,7 +20,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
+	watchtools "k8s.io/client-go/tools/watch"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -147,8 +149,12 @@ func (r *streamBenchmark) timed(done func(watch.Event) bool, workers int, do str
 	defer group.Wait()
 	var list v1beta1.NatsStreamList
 	r.must(r.bare.List(ctx, &list, client.InNamespace(r.namespace), client.Limit(1)))
-	events, err := r.bare.Watch(ctx, &list,
-		&client.ListOptions{Namespace: r.namespace, Raw: &metav1.ListOptions{ResourceVersion: list.ResourceVersion}})
+	// The API server ends a watch whose client falls behind.
+	events, err := watchtools.NewRetryWatcherWithContext(ctx, list.ResourceVersion, &cache.ListWatch{
+		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+			return r.bare.Watch(ctx, &list, &client.ListOptions{Namespace: r.namespace, Raw: &options})
+		},
+	})
 	r.must(err)
 	defer events.Stop()
 	begin := time.Now()

@@ -95,22 +95,20 @@ func (p Processes) Unreachable(id adminapi.NodeID, now time.Time) bool {
 // LostContact reports whether this member has not seen the node for UnreachableSeconds. Garage forgets last-seen times
 // on restart, so the result for a node it has never seen is unknown until the process has run that long.
 func (p Process) LostContact(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
-	for _, seen := range p.Status.Nodes {
-		ago, known := seen.LastSeenSecondsAgo.Get()
-		uptime := now.Sub(p.Started)
-		switch {
-		case seen.ID != id:
-		case seen.Up:
-			return fact.Known(false)
-		case known:
-			return fact.Known(ago >= UnreachableSeconds)
-		case p.Started.IsZero() || uptime < UnreachableSeconds*time.Second:
-			return fact.Unknown[bool]("the member has not seen the node since its own restart")
-		default:
-			return fact.Known(true)
-		}
+	seen := p.Status.Find(id)
+	if seen == nil {
+		return fact.Unknown[bool]("the member does not know the node")
 	}
-	return fact.Unknown[bool]("the member does not know the node")
+	switch ago, known := seen.LastSeenSecondsAgo.Get(); {
+	case seen.Up:
+		return fact.Known(false)
+	case known:
+		return fact.Known(ago >= UnreachableSeconds)
+	case p.Started.IsZero() || now.Sub(p.Started) < UnreachableSeconds*time.Second:
+		return fact.Unknown[bool]("the member has not seen the node since its own restart")
+	default:
+		return fact.Known(true)
+	}
 }
 
 // API is the part of the Admin API that Observe uses. *adminapi.Client implements it.

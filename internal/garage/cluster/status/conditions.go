@@ -202,16 +202,17 @@ func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 // unreachable builds the PeerUnreachable condition from the nodes that some member has not seen for ten minutes.
 func (r Report) unreachable() metav1.Condition {
 	var away []string
+	processes := r.sortedKnown()
 	for _, node := range r.nodes() {
 		id := r.recorded(node.Name())
-		for _, process := range r.sortedKnown() {
-			// may still be connecting
-			young := node.Pod != nil &&
-				r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second
-			if misses, known := process.LostContact(id, r.ObservedAt).Get(); known && misses && !young &&
-				!slices.Contains(away, node.Name()) {
-				away = append(away, node.Name())
-			}
+		// may still be connecting
+		young := node.Pod != nil &&
+			r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second
+		if slices.ContainsFunc(processes, func(process observe.Process) bool {
+			misses, known := process.LostContact(id, r.ObservedAt).Get()
+			return known && misses
+		}) && !young {
+			away = append(away, node.Name())
 		}
 	}
 	if len(away) > 0 {
