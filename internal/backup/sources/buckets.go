@@ -46,6 +46,7 @@ type settings struct {
 	Website   adminapi.Website         `json:"website,omitzero"`
 	Quotas    adminapi.Quotas          `json:"quotas,omitzero"`
 	Lifecycle []adminapi.LifecycleRule `json:"lifecycle,omitempty"`
+	CORS      []adminapi.CORSRule      `json:"cors,omitempty"`
 	// Marker names the GarageBucket that managed the bucket.
 	Marker string `json:"marker,omitempty"`
 }
@@ -98,7 +99,9 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		} else if adminapi.IgnoreTooLarge(err) != nil {
 			return nil, c.explain(err)
 		}
-		saved := settings{Website: observed.Website, Quotas: observed.Quotas, Lifecycle: observed.Lifecycle}
+		saved := settings{
+			Website: observed.Website, Quotas: observed.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
+		}
 		if marked := marker.OfBucket(listed); marked.Identity != "" {
 			saved.Marker = marked.String()
 		}
@@ -266,6 +269,7 @@ func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) 
 	update.Website = ifMissing(saved.Website, saved.Website.Enabled, b.declared.Website != nil || has.Website.Enabled)
 	update.Lifecycle = ifMissing(saved.Lifecycle, len(saved.Lifecycle) > 0,
 		b.declared.Lifecycle != nil || len(has.Lifecycle) > 0)
+	update.CORS = ifMissing(saved.CORS, len(saved.CORS) > 0, b.declared.CORS != nil || len(has.CORS) > 0)
 	return update
 }
 

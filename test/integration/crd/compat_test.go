@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backup "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
@@ -41,6 +42,7 @@ var charts = map[string]struct {
 }{
 	"garage": {[]string{"operator"}, garage, checkGaragePolicies},
 	"nats":   {[]string{"cluster", "jetstream", "auth"}, cluster, checkNATSPolicies},
+	"backup": {valuesKeys: []string{"controller", "agent"}},
 	"rook":   {valuesKeys: []string{"controller"}},
 }
 
@@ -84,8 +86,13 @@ func installChart(t *testing.T, e *env.Env, system string) {
 	if out, err := helm.CombinedOutput(); err != nil {
 		t.Fatalf("helm install %s: %v\n%s", system, err, out)
 	}
+	if system == "backup" {
+		g.Eventually(func() error {
+			return e.Client.List(t.Context(), &backup.HoldfastRestoreList{})
+		}, wait).Should(gomega.Succeed(), "the last CRD is served")
+	}
 	if chart.minimal == nil {
-		return // the chart has no CRDs
+		return // the chart has no policies to check here
 	}
 	g.Eventually(func() error {
 		return e.Client.Create(t.Context(), chart.minimal(ns, "x", nil), client.DryRunAll)

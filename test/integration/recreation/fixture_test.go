@@ -25,6 +25,7 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	garageoperator "github.com/holdfast-dev/holdfast/internal/garage/operator"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -200,6 +201,11 @@ func (f *fixture) startControllers() {
 	}
 	f.run("holdfast-nats", []string{"jetstream", "move-leases"}, jetstreamcontroller.ManagerOptions(),
 		func(mgr ctrlmanager.Manager, o controller.Options) error { return jetstream.Setup(ctx, mgr, o) })
+	backups := &backupcontroller.Controller{
+		ResyncPeriod: resync, Registry: prometheus.NewRegistry(), Clock: clock.RealClock{},
+	}
+	backups.Agent.Image = "agent"
+	f.run("holdfast-backup", []string{"controller"}, backupcontroller.ManagerOptions(), backups.Setup)
 }
 
 // manifest returns an object as kubectl applies it.

@@ -43,6 +43,14 @@ func key(cluster string) string {
 }
 
 var rows = map[string]row{
+	"HoldfastBackupSchedule": {specs: map[string]string{
+		"demo": "sources: {nats: [{" + app + "}], garage: [{clusterRef: {name: auto}}]}, " +
+			"destination: {s3: {endpoint: 'https://s3.example.com', bucket: a, credentialsSecretName: manual}}",
+	}},
+	// No Job runs here. The backup tests recreate these kinds with data.
+	"HoldfastBackup":  {neverReady: "it has no schedule", specs: map[string]string{"demo": "scheduleName: missing"}},
+	"HoldfastRestore": {neverReady: "its Job does not run", specs: map[string]string{"demo": "scheduleName: demo"}},
+
 	"GarageCluster": {with: "GarageNode", specs: map[string]string{
 		"auto": "replication: {factor: 1}, storage: {replicas: 1, " + volumes + "}",
 		"manual": "layoutPolicy: Manual, replication: {factor: 1}, storage: {replicas: 1, " + volumes + "}, " +

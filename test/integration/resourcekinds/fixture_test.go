@@ -32,6 +32,7 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	garageoperator "github.com/holdfast-dev/holdfast/internal/garage/operator"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -85,6 +86,12 @@ func start(t *testing.T) *fixture {
 	f.namespace = f.env.Namespace(t)
 	f.startGarage()
 	f.startNATS()
+	f.createSecret("vault", map[string]string{"access-key-id": "a", "secret-access-key": "b"})
+	backups := &backupcontroller.Controller{
+		ResyncPeriod: resync, Registry: prometheus.NewRegistry(), Clock: clock.RealClock{},
+	}
+	backups.Agent.Image = "agent"
+	f.run("holdfast-backup", []string{"controller"}, backupcontroller.ManagerOptions(), backups.Setup)
 	return f
 }
 

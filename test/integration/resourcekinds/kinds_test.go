@@ -36,6 +36,7 @@ const (
 	noConnection         = "connectionRef: {name: missing}, "
 	operator, noOperator = "operatorRef: {name: demo}, ", "operatorRef: {name: missing}, "
 	badSelector          = "{matchExpressions: [{key: a, operator: In}]}"
+	vault                = "destination: {s3: {endpoint: 'http://a.test', bucket: a, credentialsSecretName: vault}}, "
 )
 
 func signingKey(key string) string {
@@ -43,6 +44,19 @@ func signingKey(key string) string {
 }
 
 var rows = map[string]row{
+	"HoldfastBackupSchedule": {
+		valid: vault + "sources: {garage: [{" + garage + "}]}", dangling: vault + "sources: {garage: [{" + noGarage + "}]}",
+		invalid: vault + "sources: {garage: [{" + garage + "}]}, schedule: never",
+	},
+	// No Job runs here.
+	"HoldfastBackup": {
+		valid: "scheduleName: valid", unfinished: true, rejected: "scheduleName: A", dangling: "scheduleName: missing",
+	},
+	"HoldfastRestore": {
+		valid: "scheduleName: valid", unfinished: true, dangling: "scheduleName: missing",
+		invalid: "scheduleName: valid, job: {podLabels: {a: b c}}",
+	},
+
 	"GarageBucket": {
 		valid: garage + "quotas: {maxObjects: 9}", invalid: garage + "globalAlias: 10.0.0.1", dangling: noGarage,
 	},

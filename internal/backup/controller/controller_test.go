@@ -1,0 +1,78 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+func TestParseSchedule(t *testing.T) {
+	now := time.Date(2030, time.July, 1, 12, 0, 0, 0, time.UTC)
+	for spec, want := range map[[2]string]string{
+		{"30 2 * * *", ""}:              "2030-07-02T02:30:00Z",
+		{"30 2 * * *", "Europe/Berlin"}: "2030-07-02T00:30:00Z",
+		{"0 2 1 1 *", "Europe/Berlin"}:  "2031-01-01T01:00:00Z",
+		{"@daily", "Asia/Tokyo"}:        "2030-07-01T15:00:00Z",
+		{"0 2 * * *", "Nowhere"}:        v1alpha1.ReasonInvalidSpec,
+		{"0 2 * * *", "Local"}:          v1alpha1.ReasonInvalidSpec,
+		{"TZ=UTC", ""}:                  v1alpha1.ReasonInvalidSpec,
+		{"@every 1s", ""}:               v1alpha1.ReasonInvalidSpec,
+		{"0 0 30 2 *", ""}:              v1alpha1.ReasonInvalidSpec,
+		{"0 0 0 * * *", ""}:             v1alpha1.ReasonInvalidSpec,
+	} {
+		next, err := parseSchedule(v1alpha1.HoldfastBackupScheduleSpec{Schedule: spec[0], TimeZone: spec[1]}, now)
+		got := resource.ReasonOf(err)
+		if err == nil {
+			got = next(now).UTC().Format(time.RFC3339)
+		}
+		gomega.NewWithT(t).Expect(got).To(gomega.Equal(want), "%q", spec)
+	}
+}
+
+func TestPlanRestore(t *testing.T) {
+	items := []task.Item{
+		{Kind: task.Stream, Source: "a", Name: "ONE"}, {Kind: task.Stream, Source: "a", Name: "TWO"},
+		{Kind: task.Bucket, Source: "a", Name: "files"},
+	}
+	const nats = "nats: [{connectionRef: {name: a}, "
+	for text, want := range map[string][]string{
+		"{}": {"a/ONE", "a/TWO", "a/files"},
+		"garage: [{clusterRef: {name: b}, source: a}]":                       {"b/files"},
+		nats + "streams: {exclude: [T*]}, rename: [{from: ONE, to: COPY}]}]": {"a/COPY"},
+		nats + "streams: {include: [ONE, TYPO]}}]":                           {v1alpha1.ReasonNothingSelected},
+		nats + "rename: [{from: TYPO, to: COPY}]}]":                          {v1alpha1.ReasonNothingSelected},
+		nats + "source: b}]":                                                 {v1alpha1.ReasonNothingSelected},
+		nats + "rename: [{from: ONE, to: TWO}]}]":                            {v1alpha1.ReasonInvalidSpec},
+		nats + "source: a}, {connectionRef: {name: b}, source: a}]":          {v1alpha1.ReasonInvalidSpec},
+	} {
+		g := gomega.NewWithT(t)
+		var spec v1alpha1.HoldfastRestoreSpec
+		g.Expect(yaml.UnmarshalStrict([]byte(text), &spec)).To(gomega.Succeed())
+		routes, _, err := planRestore(spec, "home", items)
+		var got []string
+		if err != nil {
+			got = append(got, resource.ReasonOf(err))
+		}
+		for _, route := range routes {
+			for _, target := range route.targets {
+				got = append(got, route.to.Name+"/"+target.As)
+			}
+		}
+		g.Expect(got).To(gomega.Equal(want), text)
+	}
+}
+
+func TestABackupOfEmptiedServersIsNotTheDefault(t *testing.T) {
+	g, runs := gomega.NewWithT(t), []task.Run{
+		{Name: "unverified", Entries: 900}, {Name: "full", Entries: 100, Verified: true},
+		{Name: "smaller", Entries: 50, Verified: true}, {Name: "emptied", Entries: 3, Verified: true},
+	}
+	g.Expect(fullerRun(runs[:3], "smaller")).To(gomega.BeEmpty())
+	g.Expect(fullerRun(runs, "emptied")).To(gomega.Equal("smaller"))
+}

@@ -1,0 +1,345 @@
+//go:build integration
+
+package backup
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/onsi/gomega"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func TestMain(m *testing.M) { env.Main(m) }
+
+const schedule, backup, restore = v1alpha1.KindSchedule, v1alpha1.KindBackup, v1alpha1.KindRestore
+
+// The steps share their servers, and each builds on the state that the earlier ones leave.
+func TestBackupAndRestore(t *testing.T) {
+	f := start(t)
+	destination := f.destination(f.home)
+	f.create(f.home, "NatsStream", "orders", "connectionRef: {name: app}, subjects: [orders]")
+	f.create(f.home, "GarageBucket", "photos", "clusterRef: {name: demo}")
+	f.create(f.home, schedule, "nightly", destination+", retention: {keepLast: 5}, "+
+		"sources: {nats: [{connectionRef: {name: app}}], garage: [{clusterRef: {name: demo}}]}")
+	f.await(f.home, "NatsStream", "orders", "True")
+	f.await(f.home, "GarageBucket", "photos", "True")
+	value(f.jetStream().Publish(t.Context(), "orders", []byte("first")))(f)
+	f.must(f.bucket("photos").Put(t.Context(), f.garage, "a", []byte("old")))
+	unmanaged := value(f.admin.CreateBucket(t.Context(), "unmanaged"))(f)
+	value(f.admin.UpdateBucket(t.Context(), unmanaged.ID, adminapi.BucketUpdate{
+		Quotas: &adminapi.Quotas{MaxObjects: new(int64(7))},
+		CORS:   &[]adminapi.CORSRule{{AllowedOrigins: []string{"*"}, AllowedMethods: []string{"GET"}}},
+	}))(f)
+
+	for _, step := range []struct {
+		name     string
+		run      func(*fixture)
+		fullOnly bool
+	}{
+		{"a Job gets minimal credentials and loses them", (*fixture).checkCredentials, false},
+		{"resources take back what is restored", func(f *fixture) { f.checkRecovery(destination) }, true},
+		{"an overwrite needs an acknowledgement", (*fixture).checkOverwrite, true},
+		{"a killed Job never looks complete", (*fixture).checkKilledJob, true},
+		{"a tenant is limited to its own data", (*fixture).checkTenant, true},
+		{"scheduled runs do not overlap", (*fixture).checkSchedule, true},
+		{"the idle controller writes nothing", (*fixture).checkIdle, true},
+	} {
+		t.Run(step.name, func(t *testing.T) {
+			if step.fullOnly {
+				tier.FullOnly(t)
+			}
+			step.run(f.in(t))
+		})
+	}
+}
+
+// heldTask holds every Job of the operation, and returns the task of the first that follows start.
+func (f *fixture) heldTask(operation task.Operation, start func()) (held task.Task) {
+	tasks := make(chan task.Task, 1)
+	f.kubelet.decide(f.T, func(work task.Task) fate {
+		if work.Operation != operation {
+			return run
+		}
+		if len(tasks) == 0 {
+			tasks <- work
+		}
+		return hold
+	})
+	start()
+	f.Eventually(tasks).Should(gomega.Receive(&held))
+	return held
+}
+
+func (f *fixture) backup(namespace, name string) v1alpha1.HoldfastBackupStatus {
+	var object v1alpha1.HoldfastBackup
+	f.get(namespace, name, &object)
+	return object.Status
+}
+
+func (f *fixture) restore(namespace, name string) v1alpha1.HoldfastRestoreStatus {
+	var object v1alpha1.HoldfastRestore
+	f.get(namespace, name, &object)
+	return object.Status
+}
+
+func (f *fixture) schedule() v1alpha1.HoldfastBackupScheduleStatus {
+	var object v1alpha1.HoldfastBackupSchedule
+	f.get(f.home, "nightly", &object)
+	return object.Status
+}
+
+func names(items []v1alpha1.Item) (all []string) {
+	for _, item := range items {
+		all = append(all, item.Name)
+	}
+	return all
+}
+
+func bucketOf(garage task.Garage, name string) realgarage.Bucket {
+	return realgarage.Bucket{Name: name, AccessKey: garage.S3.AccessKeyID, SecretKey: garage.S3.SecretAccessKey}
+}
+
+func (f *fixture) expectRevoked(work task.Task) {
+	f.Helper()
+	f.Eventually(func() error { _, err := f.admin.GetKey(f.Context(), work.Garage[0].S3.AccessKeyID); return err }).
+		Should(gomega.MatchError(adminapi.ErrNoSuchKey))
+	f.Eventually(func() error {
+		conn, err := nats.Connect(f.nats.Client, nats.UserCredentialBytes(work.NATS[0].Connection.Credentials))
+		conn.Close()
+		return err
+	}).Should(gomega.MatchError(gomega.MatchRegexp("(?i)authorization violation|revoked")))
+}
+
+func (f *fixture) checkCredentials() {
+	ctx := f.Context()
+	work := f.heldTask(task.Backup, func() { f.create(f.home, backup, "first", "scheduleName: nightly") })
+	garage := work.Garage[0]
+	f.Expect(bucketOf(garage, "photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+	f.Expect(bucketOf(garage, "photos").Put(ctx, f.garage, "b", nil)).To(gomega.MatchError(gomega.ContainSubstring("403")))
+	f.Expect(bucketOf(garage, "vault").List(ctx, f.garage)).Error().To(gomega.MatchError(gomega.ContainSubstring("403")))
+	f.Expect(value(f.admin.GetKey(ctx, garage.S3.AccessKeyID))(f).Expiration).
+		To(gomega.BeTemporally("~", time.Now().Add(6*time.Hour), time.Hour))
+	conn := value(nats.Connect(f.nats.Client, nats.UserCredentialBytes(work.NATS[0].Connection.Credentials),
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})))(f)
+	defer conn.Close()
+	f.must(conn.Publish("$JS.API.STREAM.DELETE.orders", nil))
+	f.Eventually(conn.LastError).Should(gomega.MatchError(gomega.ContainSubstring("Permissions Violation")))
+
+	verification := f.heldTask(task.Verify, func() {})
+	f.Expect(verification.NATS).To(gomega.BeEmpty())
+	f.Expect(verification.Garage).To(gomega.BeEmpty())
+	f.expectRevoked(work)
+	f.kubelet.decide(f.T, nil)
+	f.await(f.home, backup, "first", v1alpha1.ReasonCompleted)
+	done := f.backup(f.home, "first")
+	f.Expect(names(done.Items)).To(gomega.ConsistOf("orders", "photos", "unmanaged"))
+	f.Eventually(f.schedule).Should(gomega.HaveField("LastVerified.Name", done.Run))
+	f.Expect(meta.FindStatusCondition(f.schedule().Conditions, v1alpha1.ConditionDestinationExternal).Reason).
+		To(gomega.Equal(v1alpha1.ReasonInSourceCluster))
+	f.Expect(f.gauge("holdfast_backup_last_verified_timestamp_seconds")).To(gomega.BeEquivalentTo(done.StartedAt.Unix()))
+	f.Eventually(func(g gomega.Gomega) {
+		for _, list := range []client.ObjectList{&corev1.SecretList{}, &batchv1.JobList{}, &authv1beta1.NatsUserList{}} {
+			f.must(f.env.Client.List(ctx, list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelOperation}))
+			g.Expect(meta.LenList(list)).To(gomega.BeZero(), "%T", list)
+		}
+	}).Should(gomega.Succeed())
+}
+
+func (f *fixture) gauge(name string) float64 {
+	for _, family := range value(f.registry.Gather())(f) {
+		if family.GetName() == name {
+			return family.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	return 0
+}
+
+func (f *fixture) checkRecovery(destination string) {
+	ctx, js := f.Context(), f.jetStream()
+	// A resource that has never seen data creates an empty replacement instead of reporting the loss.
+	for field, object := range map[string][2]string{
+		"hadMessages:true": {"NatsStream", "orders"}, "objectCount:1": {"GarageBucket", "photos"},
+	} {
+		f.Eventually(func() string {
+			live := f.object(f.home, object[0], object[1])
+			f.get(f.home, object[1], live)
+			return fmt.Sprint(live.Object["status"])
+		}).Should(gomega.ContainSubstring(field))
+	}
+	f.must(js.DeleteStream(ctx, "orders"))
+	f.must(f.bucket("photos").Delete(ctx, f.garage, "a"))
+	for _, name := range []string{"photos", "unmanaged"} {
+		f.must(f.admin.DeleteBucket(ctx, value(f.admin.GetBucketByAlias(ctx, name))(f).ID))
+	}
+	f.await(f.home, "NatsStream", "orders", "DataLossSuspected")
+
+	f.create(f.home, restore, "all", destination+", path: %s", f.schedule().Path)
+	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
+	f.await(f.home, "NatsStream", "orders", "True")
+	f.await(f.home, "GarageBucket", "photos", "True")
+	f.Expect(value(js.Stream(ctx, "orders"))(f).GetMsg(ctx, 1)).To(gomega.HaveField("Data", []byte("first")))
+	f.Expect(f.bucket("photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+	unmanaged := value(f.admin.GetBucketByAlias(ctx, "unmanaged"))(f)
+	f.Expect(unmanaged.Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(7)))
+	f.Expect(unmanaged.CORS).To(gomega.ConsistOf(gomega.HaveField("AllowedMethods", []string{"GET"})))
+}
+
+func (f *fixture) checkOverwrite() {
+	const spec = "scheduleName: nightly, garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}}]"
+	const annotate = `{"metadata":{"annotations":{%q:%q}}}`
+	ctx, photos := f.Context(), f.bucket("photos")
+	f.must(photos.Put(ctx, f.garage, "a", []byte("new")))
+	f.create(f.home, restore, "again", spec)
+	f.await(f.home, restore, "again", v1alpha1.ReasonWouldOverwrite)
+	blocked := f.restore(f.home, "again")
+	f.Expect(names(blocked.Conflicts)).To(gomega.ConsistOf("photos"))
+
+	// A copy of the object carries the acknowledgement, but has another UID.
+	f.delete(f.home, restore, "again")
+	f.create(f.home, restore, "again", spec)
+	f.patch(f.home, restore, "again", annotate, v1alpha1.AnnotationOverwrite, blocked.OverwriteToken)
+	f.await(f.home, restore, "again", v1alpha1.ReasonWouldOverwrite)
+	f.Expect(photos.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("new"))
+
+	f.patch(f.home, restore, "again", annotate, v1alpha1.AnnotationOverwrite, f.restore(f.home, "again").OverwriteToken)
+	f.await(f.home, restore, "again", v1alpha1.ReasonCompleted)
+	f.Expect(photos.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+}
+
+func (f *fixture) checkKilledJob() {
+	fates := map[task.Operation][]fate{task.Backup: {killEarly, killLate, killEarly}, task.Restore: {killLate}}
+	f.kubelet.decide(f.T, func(work task.Task) (next fate) {
+		if left := fates[work.Operation]; len(left) > 0 {
+			next, fates[work.Operation] = left[0], left[1:]
+		}
+		return next
+	})
+	f.create(f.home, backup, "killed", "scheduleName: nightly")
+	f.await(f.home, backup, "killed", v1alpha1.ReasonInterrupted)
+	f.Eventually(func() []metav1.Condition { return f.schedule().Conditions }).Should(gomega.ContainElement(gomega.And(
+		gomega.HaveField("Type", v1alpha1.ConditionLastBackupSucceeded), gomega.HaveField("Status", metav1.ConditionFalse))))
+	verified := f.backup(f.home, "first").Run
+	f.Expect(f.schedule().LastVerified.Name).To(gomega.Equal(verified))
+
+	// An interrupted restore resumes, and does not take its own writes for a conflict.
+	f.create(f.home, restore, "copy", "scheduleName: nightly, "+
+		"garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}, rename: [{from: photos, to: copy}]}]")
+	f.await(f.home, restore, "copy", v1alpha1.ReasonCompleted)
+	f.Expect(f.restore(f.home, "copy")).
+		To(gomega.And(gomega.HaveField("Run", verified), gomega.HaveField("Job.Serial", int32(3))))
+	f.Expect(f.bucket("copy").Get(f.Context(), f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+}
+
+func (f *fixture) checkTenant() {
+	ctx, tenant := f.Context(), f.env.Namespace(f.T)
+	cluster := fmt.Sprintf("clusterRef: {name: demo, namespace: %s}", f.home)
+	connection := func(name string) string { return fmt.Sprintf("connectionRef: {name: %s, namespace: %s}", name, f.home) }
+	destination := f.destination(tenant)
+	f.create(tenant, schedule, "nats", destination+", sources: {nats: [{%s}]}", connection("limited"))
+	f.create(tenant, schedule, "garage", destination+", sources: {garage: [{%s}]}", cluster)
+	f.await(tenant, schedule, "nats", v1alpha1.ReasonReferenceNotPermitted)
+	f.await(tenant, schedule, "garage", v1alpha1.ReasonReferenceNotPermitted)
+
+	f.create(f.home, "GarageReferenceGrant", "tenant",
+		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}]", tenant)
+	f.create(f.home, "NatsReferenceGrant", "tenant", "to: [{group: nats.mikluko.io, kind: NatsConnection}], "+
+		"from: [{group: backup.holdfast.dev, kind: HoldfastBackup, namespace: %s}]", tenant)
+	f.await(tenant, schedule, "nats", v1alpha1.ReasonCredentialsNotShareable)
+	f.create(tenant, "GarageBucket", "mine", "%s", cluster)
+	f.create(tenant, "GarageBucket", "photos", "%s", cluster) // it claims the name of another namespace's bucket
+	f.await(tenant, "GarageBucket", "mine", "True")
+	f.create(tenant, schedule, "both", destination+", sources: {garage: [{%s}], nats: [{%s}]}", cluster, connection("app"))
+	f.create(tenant, backup, "both", "scheduleName: both")
+	f.await(tenant, backup, "both", v1alpha1.ReasonCompleted)
+	f.Expect(names(f.backup(tenant, "both").Items)).To(gomega.ConsistOf("orders", "mine"))
+
+	for name, target := range map[string]string{
+		"foreign": "garage: [{" + cluster + ", rename: [{from: mine, to: photos}]}]",
+		"new":     "garage: [{" + cluster + ", rename: [{from: mine, to: unclaimed}]}]",
+		"stream":  "nats: [{" + connection("app") + "}]", // the grant is for backups only
+	} {
+		f.create(tenant, restore, name, "scheduleName: both, %s", target)
+		f.await(tenant, restore, name, v1alpha1.ReasonReferenceNotPermitted)
+	}
+	f.Expect(f.admin.GetBucketByAlias(ctx, "unclaimed")).Error().To(gomega.MatchError(adminapi.ErrNoSuchBucket))
+	f.create(tenant, restore, "own", "scheduleName: both, garage: [{%s}]", cluster)
+	f.await(tenant, restore, "own", v1alpha1.ReasonCompleted)
+
+	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "withdrawn", "scheduleName: both") })
+	f.delete(f.home, "NatsReferenceGrant", "tenant")
+	f.expectRevoked(work)
+	f.await(tenant, backup, "withdrawn", v1alpha1.ReasonReferenceNotPermitted)
+}
+
+func (f *fixture) scheduled() []v1alpha1.HoldfastBackup {
+	var list v1alpha1.HoldfastBackupList
+	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelSchedule}))
+	return list.Items
+}
+
+// awaitReconciles returns the writes during several reconciles of a schedule, each of which reads its sources.
+func (f *fixture) awaitReconciles() (writes []env.Request) {
+	f.requests.Take()
+	reads := 0
+	f.Eventually(func() int {
+		for request, count := range f.requests.Take() {
+			if request.Writes() {
+				writes = append(writes, request)
+			} else if request.Resource == "natsconnections" {
+				reads += count
+			}
+		}
+		return reads
+	}).Should(gomega.BeNumerically(">=", 4))
+	return writes
+}
+
+func (f *fixture) checkSchedule() {
+	const day = 24 * time.Hour
+	f.clock.skew.Add(int64(3 * day))
+	f.patch(f.home, schedule, "nightly", `{"spec":{"schedule":"0 2 * * *","timeZone":"Asia/Tokyo","suspend":true}}`)
+	f.await(f.home, schedule, "nightly", v1alpha1.ReasonSuspended)
+	f.Expect(f.scheduled()).To(gomega.BeEmpty())
+
+	work := f.heldTask(task.Backup, func() { f.patch(f.home, schedule, "nightly", `{"spec":{"suspend":false}}`) })
+	f.Eventually(func() bool { next := f.schedule().NextScheduleTime; return next != nil && next.UTC().Hour() == 17 }).
+		Should(gomega.BeTrue())
+	f.create(f.home, backup, "manual", "scheduleName: nightly")
+	f.await(f.home, backup, "manual", v1alpha1.ReasonQueued)
+	f.delete(f.home, backup, "manual")
+	f.clock.skew.Add(int64(day))
+	f.awaitReconciles()
+	running := f.scheduled()
+	f.Expect(running).To(gomega.HaveLen(1))
+
+	f.delete(f.home, backup, running[0].Name)
+	f.expectRevoked(work)
+	f.kubelet.decide(f.T, nil)
+	f.Eventually(f.scheduled).Should(gomega.ConsistOf(gomega.HaveField("Status.Phase", v1alpha1.PhaseCompleted)))
+
+	// A copy from an earlier schedule, as a restored namespace has, does not run.
+	copied := &v1alpha1.HoldfastBackup{Spec: running[0].Spec}
+	copied.Namespace, copied.Name = f.home, "copied"
+	copied.Annotations = map[string]string{v1alpha1.AnnotationScheduleUID: "earlier"}
+	f.must(f.env.Client.Create(f.Context(), copied))
+	f.await(f.home, backup, "copied", v1alpha1.ReasonSkipped)
+	f.Expect(f.backup(f.home, "copied").Items).To(gomega.BeEmpty())
+}
+
+// A write that still follows from the last change spoils one period. A controller that keeps writing spoils all.
+func (f *fixture) checkIdle() { f.Eventually(f.awaitReconciles).Should(gomega.BeEmpty()) }

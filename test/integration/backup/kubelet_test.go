@@ -1,0 +1,139 @@
+//go:build integration
+
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	utilwait "k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/agent"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// A kubelet stands in for the Job controller and the kubelet. It runs the real agent in this process.
+type kubelet struct {
+	t      *testing.T
+	client client.Client
+
+	mu     sync.Mutex
+	output map[string][]byte
+	// intercept decides what happens to each Job.
+	intercept func(task.Task) fate
+}
+
+type fate int
+
+const (
+	run fate = iota
+	// hold leaves the Job without a Pod until the next round.
+	hold
+	// killEarly ends the container after a progress report, and killLate after the agent has reported success.
+	killEarly
+	killLate
+)
+
+func startKubelet(t *testing.T, c client.Client) *kubelet {
+	t.Helper()
+	k, done := &kubelet{t: t, client: c, output: map[string][]byte{}}, make(chan struct{})
+	go func() {
+		defer close(done)
+		utilwait.UntilWithContext(t.Context(), k.sync, 50*time.Millisecond)
+	}()
+	t.Cleanup(func() { <-done })
+	return k
+}
+
+// decide sets the fate of Jobs until the test ends.
+func (k *kubelet) decide(t *testing.T, intercept func(task.Task) fate) {
+	t.Helper()
+	set := func(intercept func(task.Task) fate) {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.intercept = intercept
+	}
+	set(intercept)
+	t.Cleanup(func() { set(nil) })
+}
+
+func (k *kubelet) sync(ctx context.Context) {
+	var list batchv1.JobList
+	_ = k.client.List(ctx, &list) // the next round tries again
+	for _, job := range list.Items {
+		if job.Annotations["ran"] != "" {
+			continue
+		}
+		if err := k.run(ctx, &job); client.IgnoreNotFound(err) != nil && ctx.Err() == nil {
+			k.t.Errorf("running Job %s: %v", job.Name, err)
+		}
+	}
+}
+
+func (k *kubelet) run(ctx context.Context, job *batchv1.Job) error {
+	var secret corev1.Secret
+	name := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.Template.Spec.Volumes[0].Secret.SecretName}
+	if err := k.client.Get(ctx, name, &secret); err != nil {
+		return err
+	}
+	work, err := task.Decode[task.Task](secret.Data[jobs.TaskKey])
+	k.mu.Lock()
+	decided := run
+	if k.intercept != nil {
+		decided = k.intercept(work)
+	}
+	k.mu.Unlock()
+	if err != nil || decided == hold {
+		return err
+	}
+	var log bytes.Buffer
+	exit := &corev1.ContainerStateTerminated{FinishedAt: metav1.Now()}
+	if work.ScratchDir = k.t.TempDir(); decided == killEarly {
+		err = task.Write(&log, task.Report{Progress: &task.Progress{Done: 1, Total: 1}})
+	} else if agent.Run(ctx, work, &log) != nil {
+		exit.ExitCode = 1
+	}
+	if decided != run {
+		exit.ExitCode = 137
+	}
+	k.mu.Lock()
+	k.output[job.Name] = log.Bytes()
+	k.mu.Unlock()
+	return errors.Join(err, k.report(ctx, job, exit))
+}
+
+// report leaves the Pod running, as an injected sidecar does.
+func (k *kubelet) report(ctx context.Context, job *batchv1.Job, exit *corev1.ContainerStateTerminated) error {
+	pod := &corev1.Pod{ObjectMeta: job.Spec.Template.ObjectMeta, Spec: job.Spec.Template.Spec}
+	pod.Namespace, pod.Name, pod.Labels[batchv1.JobNameLabel] = job.Namespace, job.Name, job.Name
+	kind := batchv1.SchemeGroupVersion.WithKind("Job")
+	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(job, kind)}
+	if err := k.client.Create(ctx, pod); err != nil {
+		return err
+	}
+	pod.Status.Phase, pod.Status.ContainerStatuses = corev1.PodRunning, []corev1.ContainerStatus{
+		{Name: jobs.Container, State: corev1.ContainerState{Terminated: exit}},
+	}
+	if err := k.client.Status().Update(ctx, pod); err != nil {
+		return err
+	}
+	ran := []byte(`{"metadata":{"annotations":{"ran":"1"}}}`)
+	return k.client.Patch(ctx, job, client.RawPatch(types.MergePatchType, ran))
+}
+
+func (k *kubelet) logs(_ context.Context, pod *corev1.Pod, _ *corev1.PodLogOptions) (io.ReadCloser, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return io.NopCloser(bytes.NewReader(k.output[pod.Name])), nil
+}

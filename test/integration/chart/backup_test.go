@@ -1,0 +1,25 @@
+//go:build integration
+
+package chart
+
+import (
+	"testing"
+
+	"github.com/onsi/gomega"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+func TestBackupChartIsAcceptedAndPassesTheAgentImage(t *testing.T) {
+	g, e := gomega.NewWithT(t), env.Start(t)
+	backupChart := chart{name: "holdfast-backup", program: "backup-controller", valuesKey: "controller"}
+	found := backupChart.rendered(t, e.Namespace(t), map[string]any{
+		"watchNamespaces": []any{e.Namespace(t)}, "crds": map[string]any{"install": false},
+		"agent": map[string]any{"image": map[string]any{"repository": "registry.example.com/agent", "tag": "1"}},
+	})
+	g.Expect(args(t, found)).To(gomega.ContainElement("--agent-image=registry.example.com/agent:1"))
+	for _, object := range found {
+		g.Expect(e.Client.Create(t.Context(), object, client.DryRunAll)).To(gomega.Succeed())
+	}
+}
