@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,13 @@ var goals = map[string]float64{
 	"Buckets writes/min":                     0,
 	"Buckets servers/min":                    40,   // one call per object in ten minutes
 	"Buckets rss-MiB":                        66.8, // 70 MB
+	"Kubelets/3 idle-s/node":                 25,
+	"Kubelets/3 idle/loaded":                 1.2,
+	"Kubelets/6 idle-s/node":                 25,
+	"Kubelets/6 idle/loaded":                 1.2,
+	"Kubelets/evict next-s-worst":            60,
+	"Kubelets/power tcpRetries-small-s":      20,
+	"Kubelets/power tcpRetries-upload-s":     20,
 	"CRD/GarageCluster bytes":                262_144,
 	"CRD/GarageNode bytes":                   262_144,
 
@@ -84,6 +92,9 @@ var goals = map[string]float64{
 	"BackupBucket/large restore-MiB":         256,
 }
 
+// onKubelets is the name prefix of the benchmarks in test/e2e, which start a local Kubernetes cluster.
+const onKubelets = "Kubelets"
+
 // benchCommand runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings
 // depend on the host.
 func benchCommand(ctx context.Context, r *repo, args []string) error {
@@ -101,6 +112,11 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 		return err
 	}
 	begin, left := time.Now(), maps.Clone(goals)
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		r.printf("skipping the %s benchmarks, which need root on Linux", onKubelets)
+		packages = slices.DeleteFunc(packages, func(at string) bool { return strings.HasPrefix(at, "test/e2e/") })
+		maps.DeleteFunc(left, func(name string, _ float64) bool { return strings.HasPrefix(name, onKubelets) })
+	}
 	for _, at := range packages {
 		if err := r.bench(ctx, at, *pattern, env, left); err != nil {
 			return fmt.Errorf("%s: %w", at, err)
@@ -134,7 +150,7 @@ func (r *repo) benchPackages() ([]string, error) {
 // bench runs each benchmark of a directory once; the benchmarks repeat their own measurements. It deletes the reported
 // metrics from left.
 func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, left map[string]float64) error {
-	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags=integration", "-run=^$", "-bench="+pattern,
+	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags="+allTags, "-run=^$", "-bench="+pattern,
 		"-benchtime=1x", "-vet=off", "-timeout=60m", ".")
 	stream, err := cmd.StdoutPipe()
 	if err != nil {

@@ -169,6 +169,14 @@ type NetworkSpec struct {
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,9}(\.[0-9]{1,9})?(ns|us|ms|s|m|h))+$`
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="must be between 1ms and 24h"
 	RPCTimeout string `json:"rpcTimeout,omitempty"`
+	// tcpRetries sets the sysctl net.ipv4.tcp_retries2 in the Pods, which bounds how long requests wait for a node that
+	// lost power. 4 closes an unresponsive connection after about 6 seconds, and each step doubles that. Every kubelet
+	// must allow this sysctl, and the baseline Pod Security Standard forbids it. An entry in securityContext.sysctls takes
+	// precedence. Changing it restarts the nodes one at a time.
+	// +optional
+	// +kubebuilder:validation:Minimum=4
+	// +kubebuilder:validation:Maximum=8
+	TCPRetries int32 `json:"tcpRetries,omitempty"`
 	// rpcSecretRef selects the RPC secret that all nodes share, 64 hexadecimal digits. The key defaults to rpc-secret.
 	// If unset, the operator generates a secret. Immutable once the operator has accepted the credentials.
 	// +optional

@@ -35,6 +35,9 @@ const ResyncBuffer = "Block resync queue deferred worker"
 // SyncWorker is the name suffix of the table sync workers, as in "object sync".
 const SyncWorker = " sync"
 
+// DefaultRPCTimeout is how long a node waits for a peer's reply if rpc_timeout_msec is not set.
+const DefaultRPCTimeout = 300 * time.Second
+
 // Worker is a background task of a Garage node.
 type Worker struct {
 	// ID is unique only within one Garage process. It restarts from 1.

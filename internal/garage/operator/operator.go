@@ -81,6 +81,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 		return errors.Join(
 			metrics.Registry.Register(records),
 			reconciler.Setup(mgr, options.Controller()),
+			reconciler.SetupShutdowns(mgr),
 			conversion.Setup(mgr, options.Controller()),
 			SetupResources(ctx, mgr, options.Controller(), reconciler, settings.driftPeriod, options.WatchNamespaces...),
 		)

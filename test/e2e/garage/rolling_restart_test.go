@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestRollingRestartLosesNoObjects changes the compression level under load. Each Pod is replaced once, one at a
@@ -44,4 +45,17 @@ func TestRollingRestartLosesNoObjects(t *testing.T) {
 		}
 	}
 	f.ExpectReadThrough(f.VerifyLoad(load), 3)
+}
+
+// TestIdleRolloutWaitsForNoTimeout restarts a cluster without clients, whose Pods would exit too quickly for their
+// peers to notice. Each node would then take more than Garage's RPC timeout of five minutes.
+func TestIdleRolloutWaitsForNoTimeout(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(changes.Start(t, framework.GarageQuick()))
+	f.ApplyManifest("rolling-restart.yaml", "$IMAGE", images.QuickGarage(f.Box), "$LEVEL", "1")
+	f.Until(3*time.Minute, "ready", garageenv.Ready)
+	k := kubelets{TB: t, env: f.Garage(), ctx: f.Context(), namespace: f.Namespace}
+	if took := k.restart(); took > 5*time.Minute {
+		t.Errorf("the rollout took %s", took)
+	}
 }

@@ -2080,6 +2080,16 @@ spec:
                         or RequireDualStack
                       rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
                         has(self.ipFamilyPolicy) && self.ipFamilyPolicy != ''SingleStack'''
+                  tcpRetries:
+                    description: |-
+                      tcpRetries sets the sysctl net.ipv4.tcp_retries2 in the Pods, which bounds how long requests wait for a node that
+                      lost power. 4 closes an unresponsive connection after about 6 seconds, and each step doubles that. Every kubelet
+                      must allow this sysctl, and the baseline Pod Security Standard forbids it. An entry in securityContext.sysctls takes
+                      precedence. Changing it restarts the nodes one at a time.
+                    format: int32
+                    maximum: 8
+                    minimum: 4
+                    type: integer
                 type: object
               publicEndpoint:
                 description: |-

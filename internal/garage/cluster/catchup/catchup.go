@@ -46,6 +46,10 @@ type Input struct {
 	Members []Member
 	// Round is the current sync round, or nil if none was attempted.
 	Round *Round
+	// RestartedAt is when the restarted member's process started.
+	RestartedAt time.Time
+	// RPCTimeout is how long a member waits for the reply to a request.
+	RPCTimeout time.Duration
 }
 
 // Started reports whether every member has accepted the sync request.
@@ -67,6 +71,9 @@ type Round struct {
 	Done []string
 	// Why explains which members have not finished. It is empty when all have.
 	Why string
+
+	// queues maps each busy sync worker to its last progress. It only affects Why.
+	queues map[workerKey]progress
 }
 
 // API is the part of the Garage Admin API that a sync round needs.
@@ -77,6 +84,9 @@ type API interface {
 
 // startDelay is how long after a sync request an idle worker may simply not have started yet.
 const startDelay = 2 * time.Second
+
+// firstProbeTimeout limits the first attempt to reach the restarted member. Later attempts allow for slow members.
+const firstProbeTimeout = 5 * time.Second
 
 // Plan is the result of Decide.
 type Plan struct {
@@ -97,7 +107,7 @@ func Decide(in Input, now time.Time) Plan {
 		if slices.Contains(round.Done, member.Name) {
 			continue
 		}
-		switch busy := member.busy(); {
+		switch busy := in.busy(member, &round, now); {
 		case busy != "":
 			why = append(why, member.Name+" "+busy)
 		case now.Sub(round.StartedAt) < startDelay:
@@ -108,27 +118,6 @@ func Decide(in Input, now time.Time) Plan {
 	}
 	round.Why = msgfmt.Reasons(why)
 	return Plan{Round: round}
-}
-
-// busy returns why the member has not finished syncing, or "".
-func (m Member) busy() string {
-	workers, known := m.Workers.Get()
-	if !known {
-		return "did not report its table sync progress: " + m.Workers.Why()
-	}
-	tables := adminapi.SyncWorkers(workers)
-	for _, table := range tables {
-		switch {
-		case table.LastError != nil && table.ConsecutiveErrors > 0:
-			return "failed to sync tables: " + table.LastError.Message
-		case table.Syncing():
-			return "is syncing tables"
-		}
-	}
-	if len(tables) == 0 {
-		return "reports no table sync workers"
-	}
-	return ""
 }
 
 // Memory holds the current round of each cluster. It is lost when the operator restarts. The zero value is ready to
@@ -184,8 +173,8 @@ func Missing(round *Round) string {
 type ClientFunc func(member string, about adminapi.NodeID) (API, error)
 
 // Act checks that every member can reach the restarted node, then starts a table repair on each.
-func Act(ctx context.Context, clientFor ClientFunc, in Input) error {
-	if err := reach(ctx, clientFor, in); err != nil {
+func Act(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) error {
+	if err := reach(ctx, clientFor, in, now); err != nil {
 		return err
 	}
 	return cmp.Or(observe.Concurrently(in.Members, func(member Member) error {
@@ -207,12 +196,16 @@ func Act(ctx context.Context, clientFor ClientFunc, in Input) error {
 // reach makes all members, concurrently, send an RPC to the restarted node. Garage keeps reporting a restarted peer as
 // up for up to ten seconds, until a send fails on the dead connection and triggers a reconnect. Without this probe, a
 // client request would take that failure.
-func reach(ctx context.Context, clientFor ClientFunc, in Input) error {
+func reach(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) error {
+	if in.Round == nil { // a probe on a dead connection hangs, and the status should not wait long to report that
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, firstProbeTimeout)
+		defer cancel()
+	}
 	unreached := observe.Concurrently(in.Members, func(member Member) string {
 		err := probe(ctx, clientFor, member, in.Restarted)
 		if errors.Is(err, context.DeadlineExceeded) {
-			// If nothing answers at the old Pod's IP address, no send fails, and Garage waits for five failed pings.
-			return fmt.Sprintf("%s has not reconnected to %s, which can take two minutes", member.Name, in.Restarted.Name)
+			return member.Name + " " + in.unanswered(now)
 		}
 		if err != nil {
 			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, in.Restarted.Name, err)
@@ -242,9 +235,12 @@ func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) 
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) step.Outcome {
 	uid, incarnations := snap.Cluster.UID, snap.Processes.Incarnations()
 	node, _ := snap.Nodes.Get(restarted)
+	process, _ := snap.Processes.Of(restarted).Get()
 	in := Input{
-		Restarted: Member{Name: restarted, ID: observe.Recorded(node.GarageNode)},
-		Round:     memory.Observe(uid, incarnations, true),
+		Restarted:   Member{Name: restarted, ID: observe.Recorded(node.GarageNode)},
+		Round:       memory.Observe(uid, incarnations, true),
+		RestartedAt: process.Started,
+		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),
 	}
 	in.Members = querySenders(ctx, env.Admin, snap, in)
 	if plan := Decide(in, env.Clock.Now()); !plan.Start {
@@ -261,7 +257,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		}
 		return adminapi.Through(api, target), nil
 	}
-	if err := Act(ctx, connect, in); err != nil {
+	if err := Act(ctx, connect, in, env.Clock.Now()); err != nil {
 		// The first call to a restarted peer often fails. The next reconcile reports the error and retries.
 		memory.Store(uid, incarnations, Round{Why: err.Error()})
 		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -60,14 +61,15 @@ func TestDecide(t *testing.T) {
 		"sync worker busy": {
 			round: &long, members: []Member{
 				member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0))),
-			}, done: []string{"a"}, why: "b is syncing tables",
+			}, done: []string{"a"}, why: "b is syncing table version",
 		},
 		"sync queue not empty": {
 			round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))},
-			why: "a is syncing tables",
+			why: "a is syncing table version",
 		},
 		"sync failing": {
-			round: &long, members: []Member{member("a", idle(failing))}, why: "a failed to sync tables: no quorum",
+			round: &long, members: []Member{member("a", idle(failing))},
+			why: "a failed to sync table version and retries within 1s: no quorum",
 		},
 		"sync recovered": {round: &long, members: []Member{member("a", idle(recovered))}, done: []string{"a"}},
 		"member unreachable": {
@@ -95,10 +97,37 @@ func TestDecide(t *testing.T) {
 			if !c.tell {
 				want.Round = Round{StartedAt: c.round.StartedAt, Done: c.done, Why: c.why}
 			}
-			if diff := cmp.Diff(want, plan); diff != "" {
+			if diff := cmp.Diff(want, plan, cmpopts.IgnoreUnexported(Round{})); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestStalledSyncReportsCauseAndDeadline(t *testing.T) {
+	const stalled = "a makes no progress on table object, probably because of a request to the previous Pod of x, " +
+		"which times out by "
+	in := Input{
+		Restarted: Member{Name: "x"}, Round: &Round{StartedAt: now},
+		RestartedAt: now.Add(-90 * time.Second), RPCTimeout: 5 * time.Minute,
+	}
+	for _, c := range []struct {
+		second int
+		queue  uint64
+		want   string
+	}{
+		{2, 250, "a is syncing table object, with at most 256 partitions left"},
+		{20, 100, "a is syncing table object, with at most 128 partitions left"},
+		{29, 100, "a is syncing table object, with at most 128 partitions left"},
+		{30, 100, stalled + "12:03:40 UTC"},
+		{221, 100, stalled + "12:05:00 UTC"},
+		{301, 100, "a is syncing table object, with at most 128 partitions left"},
+	} {
+		in.Members = []Member{member("a", []adminapi.Worker{worker("object sync", adminapi.WorkerBusy, c.queue)})}
+		round := Decide(in, now.Add(time.Duration(c.second)*time.Second)).Round
+		if in.Round = &round; round.Why != c.want || len(round.Done) > 0 {
+			t.Errorf("after %d s: got %q and done %v, want %q", c.second, round.Why, round.Done, c.want)
+		}
 	}
 }
 
@@ -200,7 +229,9 @@ func TestAct(t *testing.T) {
 		},
 		"one probe fails": {fails: map[string]string{"b reaches": "closed"}, want: "b cannot reach x: closed"},
 		"probe times out": {
-			fails: map[string]string{"b reaches": "timeout"}, want: "b has not reconnected to x, which can take two minutes",
+			fails: map[string]string{"b reaches": "timeout"},
+			want: "b gets no reply from x, probably over a connection to its previous Pod, " +
+				"which Garage abandons by 12:05:10 UTC",
 		},
 		"probe reaches wrong node": {
 			says: map[string]adminapi.NodeID{"a reaches": "id-y"}, want: "a cannot reach x: unexpected reply from node id-y",
@@ -217,9 +248,10 @@ func TestAct(t *testing.T) {
 		s := &fakeCluster{fails: c.fails, wrongIDs: c.says}
 		in := Input{
 			Restarted: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}},
+			RestartedAt: now, RPCTimeout: 5 * time.Minute,
 		}
 		got := ""
-		if err := Act(t.Context(), s.of, in); err != nil {
+		if err := Act(t.Context(), s.of, in, now); err != nil {
 			got = err.Error()
 		}
 		slices.Sort(s.requested) // the requests are concurrent

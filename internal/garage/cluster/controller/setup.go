@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/shutdown"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
@@ -73,6 +74,12 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 				builder.WithPredicates(manager.IgnoreStatusUpdates))
 	}
 	return build.Complete(r.ByName())
+}
+
+// SetupShutdowns makes stopping Pods wait until their peers have disconnected.
+func (r *Reconciler) SetupShutdowns(mgr ctrlmanager.Manager) error {
+	peers := &shutdown.Peers{Env: r.env(), Log: mgr.GetLogger().WithName("shutdown")}
+	return mgr.Add(&shutdown.Delayer{Informers: mgr.GetCache(), Disconnect: peers.Disconnect})
 }
 
 // revisionChanged passes the StatefulSet status update that reveals a restart request.

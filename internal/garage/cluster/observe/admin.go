@@ -91,6 +91,15 @@ func (a Admin) Relay(
 	return nil, adminapi.ClusterStatus{}, fmt.Errorf("no responding member is connected to external node %.16s", id)
 }
 
+// RememberToken sets Secret and Token to those of the Pod, so that clients for similar Pods read no Secret.
+func (a *Admin) RememberToken(ctx context.Context, pod *corev1.Pod) error {
+	token, err := a.token(ctx, pod)
+	if err == nil {
+		a.Secret, a.Token = tokenRef(pod).Name, token
+	}
+	return err
+}
+
 // token reads the Secret that the Pod references, because Pods keep their old token until they are replaced.
 func (a Admin) token(ctx context.Context, pod *corev1.Pod) (string, error) {
 	ref := tokenRef(pod)

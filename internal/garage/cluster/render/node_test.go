@@ -72,6 +72,24 @@ func TestTemplateMerge(t *testing.T) {
 	}
 }
 
+func TestTCPRetries(t *testing.T) {
+	own := corev1.Sysctl{Name: "net/ipv4/tcp_retries2", Value: "7"}
+	for name, c := range map[string]struct {
+		security *corev1.PodSecurityContext
+		want     corev1.Sysctl
+	}{
+		"default security context": {want: corev1.Sysctl{Name: "net.ipv4.tcp_retries2", Value: "4"}},
+		"set by the user":          {&corev1.PodSecurityContext{Sysctls: []corev1.Sysctl{own}}, own},
+	} {
+		got := pod(first(t, with(func(_ *render.Input, s *v1beta2.GarageClusterSpec) {
+			s.Network, s.Storage.SecurityContext = &v1beta2.NetworkSpec{TCPRetries: 4}, c.security
+		}))).SecurityContext
+		if len(got.Sysctls) != 1 || got.Sysctls[0] != c.want || (got.RunAsUser != nil) != (c.security == nil) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 func TestImage(t *testing.T) {
 	const pinned = "registry.example.com:5000/dxflrs/garage:v2.3.0@sha256:" +
 		"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

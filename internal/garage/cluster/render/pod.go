@@ -2,6 +2,9 @@ package render
 
 import (
 	"cmp"
+	"slices"
+	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -44,8 +47,19 @@ func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSp
 	if spec.SecurityContext == nil {
 		spec.SecurityContext = podspec.Unprivileged(garageUser)
 	}
+	if retries := deref(p.cluster.Spec.Network).TCPRetries; retries > 0 {
+		addSysctl(spec.SecurityContext, "net.ipv4.tcp_retries2", retries)
+	}
 	spec.Volumes, spec.Containers[0].VolumeMounts = mounts(configMap, disks)
 	return spec
+}
+
+// addSysctl sets a sysctl unless the user has set it. Kubernetes accepts slashes in place of the dots.
+func addSysctl(security *corev1.PodSecurityContext, name string, value int32) {
+	isSet := func(s corev1.Sysctl) bool { return strings.ReplaceAll(s.Name, "/", ".") == name }
+	if !slices.ContainsFunc(security.Sysctls, isSet) {
+		security.Sysctls = append(security.Sysctls, corev1.Sysctl{Name: name, Value: strconv.Itoa(int(value))})
+	}
 }
 
 func (p *Plan) container(t template) corev1.Container {

@@ -70,6 +70,9 @@ func (r Report) replacing() string {
 		return message
 	case len(plan.Gates) > 0:
 		return message + ". Waiting for " + r.gates() + ". The rollout then continues automatically."
+	case plan.CatchingUp:
+		return fmt.Sprintf("%s. The rollout waits for this node: it is up, but may lack recent writes; %s. "+
+			"The rollout then continues automatically.", message, plan.WaitingFor)
 	case plan.WaitingFor != "":
 		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.WaitingFor, r.recoveryHint(name))
 	}

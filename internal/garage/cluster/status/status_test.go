@@ -341,6 +341,19 @@ func TestConditions(t *testing.T) {
 					"fix or revert the spec",
 			},
 		},
+		"restarted node is catching up": {
+			change: func(r *Report) {
+				r.Rollout = &rollout.Plan{
+					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, CatchingUp: true,
+					WaitingFor: "g-storage-1 is syncing table key",
+				}
+			},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
+					"healthy for 3s). The rollout waits for this node: it is up, but may lack recent writes; " +
+					"g-storage-1 is syncing table key. The rollout then continues automatically.",
+			},
+		},
 		"joining node does not come up": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{

@@ -91,6 +91,8 @@ func kubeletConfig(c *layout.Cluster, n layout.Node) object {
 		// The default would create a directory on the host.
 		"volumePluginDir": "/var/lib/kubelet/volume-plugins",
 
+		"allowedUnsafeSysctls": []string{"net.ipv4.tcp_retries2"}, // for network.tcpRetries of a GarageCluster
+
 		"syncFrequency":             "15s", // updates mounted ConfigMaps and Secrets sooner
 		"maxPods":                   200,
 		"nodeStatusUpdateFrequency": "2s",

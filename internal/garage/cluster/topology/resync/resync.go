@@ -81,14 +81,12 @@ const (
 	DeletionDelay = 610 * time.Second
 	// Margin allows time for the resync itself.
 	Margin = 30 * time.Second
-	// defaultRPCTimeout is assumed when the operator does not set a node's RPC timeout.
-	defaultRPCTimeout = 300 * time.Second
 )
 
 // WriteCheckDelay returns how long Garage waits to resync a block after the node gains a reference to it. An rpcTimeout
 // of 0 means Garage's default.
 func WriteCheckDelay(rpcTimeout time.Duration) time.Duration {
-	return 2 * cmp.Or(rpcTimeout, defaultRPCTimeout)
+	return 2 * cmp.Or(rpcTimeout, adminapi.DefaultRPCTimeout)
 }
 
 // Decide returns a message naming the members that may still have blocks to move, or "" if none has. It records its

@@ -1,0 +1,137 @@
+//go:build linux && e2e
+
+package garage_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+const (
+	// Clients run for powerLossAfter, and then for long enough that five pings fail.
+	powerLossAfter = 5 * time.Second
+	clientPeriod   = powerLossAfter + 95*time.Second
+
+	uploadSize, uploadInterval = 32 << 20, 6 * time.Second
+	smallSize, smallInterval   = 1 << 10, 500 * time.Millisecond
+)
+
+// A writer puts one object repeatedly through one member, with the SDK's default retries and timeouts.
+type writer struct {
+	metric   string
+	client   *s3.Client
+	bucket   string
+	size     int
+	interval time.Duration
+}
+
+// powerLoss kills a Kubernetes node that runs a member of two clusters, one of them with network.tcpRetries. It reports
+// the longest time that a write through a surviving member took.
+func (k kubelets) powerLoss() {
+	var nodes corev1.NodeList
+	k.must(k.env.Client.List(k.ctx, &nodes))
+	victim, clusters := nodes.Items[0].Name, map[string]kubelets{}
+	for name, network := range map[string]string{"default": "{}", "tcpRetries": "{tcpRetries: 4}"} {
+		c := k.create("bench-power-loss.yaml", "$NETWORK", network,
+			"$NODE1", victim, "$NODE2", nodes.Items[1].Name, "$NODE3", nodes.Items[2].Name)
+		c.must(c.env.Apply(c.ctx, c.namespace, os.DirFS(c.env.Box.Root), "test/ledger/ledger-garage.yaml"))
+		clusters[name] = c
+	}
+	var writers []writer
+	for name, c := range clusters {
+		c.untilReady()
+		writers = append(writers, c.writers(name)...)
+	}
+	var (
+		running sync.WaitGroup
+		mu      sync.Mutex
+		longest = map[string]time.Duration{}
+	)
+	ctx, cancel := context.WithTimeout(k.ctx, 12*time.Minute)
+	defer cancel()
+	for i, w := range writers {
+		running.Go(func() {
+			pause, err := w.run(ctx, fmt.Sprint("object-", i))
+			if err != nil {
+				k.Errorf("%s: %v", w.metric, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			longest[w.metric] = max(longest[w.metric], pause)
+		})
+	}
+	<-time.After(powerLossAfter)
+	err := k.env.Cluster.KillNode(ctx, victim)
+	running.Wait()
+	k.must(err)
+	for metric, pause := range longest {
+		k.report(pause.Seconds(), metric)
+	}
+}
+
+// writers returns a writer of small objects for each surviving member, and one uploader.
+func (k kubelets) writers(name string) []writer {
+	k.Helper()
+	secret := &corev1.Secret{}
+	k.must(framework.Until(k.ctx, time.Minute, "the key's Secret", func(ctx context.Context) (bool, string) {
+		err := k.env.Client.Get(ctx, client.ObjectKey{Namespace: k.namespace, Name: "ledger"}, secret)
+		return err == nil, fmt.Sprint(err)
+	}))
+	var writers []writer
+	for _, member := range []string{"near", "far"} {
+		pod := k.pods()[member+"-0"]
+		writers = append(writers, writer{
+			metric: name + "-small-s", bucket: string(secret.Data["bucket"]), size: smallSize, interval: smallInterval,
+			client: s3.New(s3.Options{
+				Region: string(secret.Data["region"]), UsePathStyle: true,
+				BaseEndpoint: new("http://" + net.JoinHostPort(pod.Status.PodIP, "3900")),
+				HTTPClient: awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
+					t.DialContext, t.Proxy = k.env.Cluster.Dial, nil
+				}),
+				Credentials: credentials.NewStaticCredentialsProvider(
+					string(secret.Data["access-key-id"]), string(secret.Data["secret-access-key"]), ""),
+			}),
+		})
+	}
+	uploader := writers[0]
+	uploader.metric, uploader.size, uploader.interval = name+"-upload-s", uploadSize, uploadInterval
+	return append(writers, uploader)
+}
+
+// run returns the longest time from the first attempt of a write until one succeeded.
+func (w writer) run(ctx context.Context, key string) (longest time.Duration, err error) {
+	body := make([]byte, w.size)
+	_, _ = rand.Read(body) // never fails
+	tick := time.NewTicker(w.interval)
+	defer tick.Stop()
+	for end := time.Now().Add(clientPeriod); time.Now().Before(end); <-tick.C {
+		start := time.Now()
+		for {
+			_, err := w.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &w.bucket, Key: &key, Body: bytes.NewReader(body)})
+			if err == nil {
+				break
+			}
+			if ctx.Err() != nil {
+				return time.Since(start), err
+			}
+			<-time.After(smallInterval)
+		}
+		longest = max(longest, time.Since(start))
+	}
+	return longest, nil
+}
