@@ -70,6 +70,7 @@ func (k kubelets) powerLoss() {
 			if err != nil {
 				k.Errorf("%s: %v", w.metric, err)
 			}
+			k.Logf("%s: the longest write took %s", w.metric, pause)
 			mu.Lock()
 			defer mu.Unlock()
 			longest[w.metric] = max(longest[w.metric], pause)

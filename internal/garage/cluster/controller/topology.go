@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -107,6 +108,10 @@ func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, la
 	r.out.setRollout(plan)
 	if !out.Stops() && plan.CatchingUp {
 		out = catchup.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)
+		// Report the result now, because the next reconcile may wait for a probe before it writes the status.
+		round := r.memory.CatchUp.Observe(r.snap.Cluster.UID, r.snap.Processes.Incarnations(), true)
+		plan.WaitingFor = cmp.Or(catchup.Missing(round), plan.WaitingFor)
+		r.out.setRollout(plan)
 	}
 	if out.Stops() {
 		return out

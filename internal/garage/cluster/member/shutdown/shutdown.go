@@ -5,7 +5,7 @@
 // connection until five pings have failed, and a table sync that they send meanwhile waits for the RPC timeout.
 //
 // On SIGTERM, Garage closes its RPC connections at once and then waits up to ten seconds for open HTTP connections. The
-// operator keeps one idle connection to the Admin port of every Pod, whoever stops it. That is enough by itself,
+// operator keeps one idle connection to the Admin port of every Pod at all times. That is enough by itself,
 // because peers send their status every ten seconds. When it sees the Pod terminate, the operator also makes each peer
 // write to the node, and closes the connection as soon as all of them report the node as down.
 //
