@@ -74,7 +74,7 @@ func (k kubelets) must(err error) {
 
 func (k kubelets) report(value float64, unit string) { k.TB.(*testing.B).ReportMetric(value, unit) }
 
-// create applies a GarageCluster in a new namespace.
+// create applies a GarageCluster in a new namespace, with a bucket and a key, because Garage syncs no empty table.
 func (k kubelets) create(manifest string, replace ...string) kubelets {
 	k.Helper()
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "bench-"}}
@@ -82,11 +82,24 @@ func (k kubelets) create(manifest string, replace ...string) kubelets {
 	k.namespace = namespace.Name
 	image := images.GarageServer(toolbox.Newest(toolbox.GarageServers))
 	k.must(k.env.Apply(k.ctx, k.namespace, os.DirFS("testdata"), manifest, append(replace, "$IMAGE", image)...))
+	k.must(k.env.Apply(k.ctx, k.namespace, os.DirFS(k.env.Box.Root), "test/ledger/ledger-garage.yaml"))
 	return k
+}
+
+// credentials waits for the key's Secret.
+func (k kubelets) credentials() map[string][]byte {
+	k.Helper()
+	secret := &corev1.Secret{}
+	k.must(framework.Until(k.ctx, 3*time.Minute, "the key's Secret", func(ctx context.Context) (bool, string) {
+		err := k.env.Client.Get(ctx, client.ObjectKey{Namespace: k.namespace, Name: "ledger"}, secret)
+		return err == nil, fmt.Sprint(err)
+	}))
+	return secret.Data
 }
 
 func (k kubelets) untilReady() *v1beta2.GarageCluster {
 	k.Helper()
+	k.credentials()
 	ready, err := k.env.UntilGarage(k.ctx, 3*time.Minute, k.namespace, "ready", garageenv.Ready)
 	k.must(err)
 	return ready

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"time"
 
@@ -17,9 +16,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
 const (
@@ -47,10 +43,8 @@ func (k kubelets) powerLoss() {
 	k.must(k.env.Client.List(k.ctx, &nodes))
 	victim, clusters := nodes.Items[0].Name, map[string]kubelets{}
 	for name, network := range map[string]string{"default": "{}", "tcpRetries": "{tcpRetries: 4}"} {
-		c := k.create("bench-power-loss.yaml", "$NETWORK", network,
+		clusters[name] = k.create("bench-power-loss.yaml", "$NETWORK", network,
 			"$NODE1", victim, "$NODE2", nodes.Items[1].Name, "$NODE3", nodes.Items[2].Name)
-		c.must(c.env.Apply(c.ctx, c.namespace, os.DirFS(c.env.Box.Root), "test/ledger/ledger-garage.yaml"))
-		clusters[name] = c
 	}
 	var writers []writer
 	for name, c := range clusters {
@@ -88,24 +82,20 @@ func (k kubelets) powerLoss() {
 // writers returns a writer of small objects for each surviving member, and one uploader.
 func (k kubelets) writers(name string) []writer {
 	k.Helper()
-	secret := &corev1.Secret{}
-	k.must(framework.Until(k.ctx, time.Minute, "the key's Secret", func(ctx context.Context) (bool, string) {
-		err := k.env.Client.Get(ctx, client.ObjectKey{Namespace: k.namespace, Name: "ledger"}, secret)
-		return err == nil, fmt.Sprint(err)
-	}))
+	secret := k.credentials()
 	var writers []writer
 	for _, member := range []string{"near", "far"} {
 		pod := k.pods()[member+"-0"]
 		writers = append(writers, writer{
-			metric: name + "-small-s", bucket: string(secret.Data["bucket"]), size: smallSize, interval: smallInterval,
+			metric: name + "-small-s", bucket: string(secret["bucket"]), size: smallSize, interval: smallInterval,
 			client: s3.New(s3.Options{
-				Region: string(secret.Data["region"]), UsePathStyle: true,
+				Region: string(secret["region"]), UsePathStyle: true,
 				BaseEndpoint: new("http://" + net.JoinHostPort(pod.Status.PodIP, "3900")),
 				HTTPClient: awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 					t.DialContext, t.Proxy = k.env.Cluster.Dial, nil
 				}),
 				Credentials: credentials.NewStaticCredentialsProvider(
-					string(secret.Data["access-key-id"]), string(secret.Data["secret-access-key"]), ""),
+					string(secret["access-key-id"]), string(secret["secret-access-key"]), ""),
 			}),
 		})
 	}

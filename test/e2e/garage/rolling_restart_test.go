@@ -53,8 +53,8 @@ func TestIdleRolloutWaitsForNoTimeout(t *testing.T) {
 	tier.FullOnly(t)
 	f := garageenv.Wrap(changes.Start(t, framework.GarageQuick()))
 	f.ApplyManifest("rolling-restart.yaml", "$IMAGE", images.QuickGarage(f.Box), "$LEVEL", "1")
-	f.Until(3*time.Minute, "ready", garageenv.Ready)
 	k := kubelets{TB: t, env: f.Garage(), ctx: f.Context(), namespace: f.Namespace}
+	k.untilReady()
 	if took := k.restart(); took > 5*time.Minute {
 		t.Errorf("the rollout took %s", took)
 	}

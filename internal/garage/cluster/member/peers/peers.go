@@ -162,6 +162,10 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 	}
 	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect",
 		"Connected "+msgfmt.Names(names)+" to missing peers")
+	if snap.RolloutJournal() != nil {
+		// Garage can list a connected peer as down for 30 seconds, during which the rollout must report its wait.
+		return step.Outcome{Acted: true}
+	}
 	return step.Requeue(step.WhenActed, "members are connecting")
 }
 
