@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -191,6 +192,12 @@ func (f *fixture) checkRecovery(destination string) {
 	f.create(f.home, restore, "all", destination+", path: %s", f.schedule().Path)
 	f.await(f.home, restore, "all", v1alpha1.ReasonCompleted)
 	f.await(f.home, "NatsStream", "orders", "True")
+	// The operator can work from a list of buckets that is a minute old.
+	f.Eventually(func() string {
+		var photos garagev1beta1.GarageBucket
+		f.get(f.home, "photos", &photos)
+		return photos.Status.BucketID
+	}).Should(gomega.Equal(value(f.admin.GetBucketByAlias(ctx, "photos"))(f).ID))
 	f.await(f.home, "GarageBucket", "photos", "True")
 	f.Expect(value(js.Stream(ctx, "orders"))(f).GetMsg(ctx, 1)).To(gomega.HaveField("Data", []byte("first")))
 	f.Expect(f.bucket("photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))

@@ -45,7 +45,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
-const wait, resync = 90 * time.Second, time.Second
+const wait, resync = 3 * time.Minute, time.Second
 
 // A fixture is one Garage node and one NATS server, their controllers, and the backup controller.
 type fixture struct {
@@ -170,7 +170,7 @@ func (f *fixture) startNATS() {
 	env.Run(f.T, f.user("holdfast-nats", "auth"), options, func(mgr ctrlmanager.Manager, o controller.Options) error {
 		return authcontroller.Setup(f.Context(), mgr, o, authcontroller.Options{
 			SystemConnection: client.ObjectKey{Namespace: f.home, Name: "auth"}, Registry: prometheus.NewRegistry(),
-			ResyncPeriod: time.Minute, RetryPeriod: resync, PollPeriod: resync,
+			ResyncPeriod: resync, RetryPeriod: resync, PollPeriod: resync,
 		})
 	})
 	f.await(f.home, "NatsOperatorTrust", "demo", "True")
