@@ -129,7 +129,7 @@ func (r *Repository) retentionInput(ctx context.Context, folders []Folder, now t
 			Entries: map[string]int64{},
 		}
 		for _, item := range manifest.Items {
-			run.Entries[item.Folder()] = item.Entries
+			run.Entries[item.Folder()] = item.Entries - item.Tombstones
 		}
 		runs = append(runs, run)
 		return nil

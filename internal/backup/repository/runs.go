@@ -38,6 +38,8 @@ type Manifest struct {
 // An Item is one stream or bucket in a run.
 type Item struct {
 	task.Item
+	// Tombstones is the number of messages that only record the deletion of a key or an object.
+	Tombstones int64 `json:"tombstones,omitempty"`
 	// Files has the files in the item's folder. A bucket's objects are in its index instead.
 	Files map[string]Digest `json:"files"`
 }

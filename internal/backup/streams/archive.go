@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 	"time"
 
@@ -31,9 +32,26 @@ type archive struct {
 	file *os.File
 	// legacy is true for the format of servers before 2.15, a tar file of the stream's directory.
 	legacy bool
-	// messages is the number of messages in a snapshot that was just taken, unless it is legacy.
-	messages uint64
+	// messages and tombstones are counted when a snapshot is taken, unless it is legacy.
+	messages, tombstones uint64
 }
+
+// count counts a message. A tombstone is what remains of a deleted key or object.
+func (a *archive) count(message *backup.Message) error {
+	a.messages++
+	isKey := strings.HasPrefix(message.Subject, "$KV.") && message.HdrSize > 0 && message.PayloadSize == 0
+	isObject := strings.HasPrefix(message.Subject, "$O.") && strings.Contains(message.Subject, ".M.")
+	if !isKey && !isObject {
+		return nil
+	}
+	body, err := io.ReadAll(message.Body)
+	if tombstone.Match(body) {
+		a.tombstones++
+	}
+	return err
+}
+
+var tombstone = regexp.MustCompile(`\r\n(KV-Operation|Nats-Marker-Reason):|"deleted": ?true`)
 
 func (a *archive) close() { a.file.Close() }
 
@@ -90,8 +108,8 @@ func (c *Client) snapshot(ctx context.Context, repo *repository.Repository, stre
 		spool := bufio.NewWriterSize(file, 1<<20)
 		chunks = io.TeeReader(chunks, spool)
 		err := walk(chunks, func(entry backup.Item) error {
-			if _, is := entry.(*backup.Message); is {
-				a.messages++
+			if message, is := entry.(*backup.Message); is {
+				return a.count(message)
 			}
 			return nil
 		})

@@ -45,6 +45,7 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	}
 	defer a.close()
 	item.Entries, item.Bytes, item.Files = int64(a.State.Msgs), int64(a.State.Bytes), map[string]repository.Digest{}
+	item.Tombstones = int64(a.tombstones)
 	meta, err := json.MarshalIndent(a.description, "", "  ")
 	if err == nil {
 		item.Files[jsm.SnapshotMetaFile], err = draft.PutBytes(ctx, item.Path(draft.Run, jsm.SnapshotMetaFile), meta)
@@ -114,7 +115,7 @@ func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *a
 	}
 	slog.Info("Adding messages that replaced others during the snapshot", "stream", t.stream, "messages", len(t.found))
 	sequences := slices.Sorted(maps.Keys(t.found))
-	completed := &archive{description: a.description}
+	completed := &archive{description: a.description, tombstones: a.tombstones}
 	state := &completed.State
 	state.Msgs, state.Bytes = a.messages+uint64(len(sequences)), state.Bytes+uint64(t.size)
 	state.FirstSeq, state.LastSeq = max(state.FirstSeq, 1), sequences[len(sequences)-1]

@@ -5,6 +5,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -50,7 +51,13 @@ func expectOrders(t *testing.T, source, target *account) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		consumer, err = target.Consumer(ctx, "ORDERS", "billing")
-		return err
+		if err != nil || target.Conn().ConnectedClusterName() == "" {
+			return err
+		}
+		if group := consumer.CachedInfo().Cluster; group == nil || group.Leader == "" {
+			return errors.New("the consumer has no leader")
+		}
+		return nil
 	}, time.Minute, 20*time.Millisecond).Should(gomega.Succeed())
 	equal(t, "the consumer's next message", must(must(consumer.Next()).Metadata()).Sequence.Stream, 4)
 }
@@ -279,4 +286,21 @@ func TestOlderServers(t *testing.T) {
 			busyKeys(t, older[2], current[2], 1)
 		})
 	}
+}
+
+func TestDeletingEveryKeyOrObjectKeepsTheRunFromBefore(t *testing.T) {
+	t.Parallel()
+	source, ctx := startNATS(t, "", 1)[0], t.Context()
+	keys := must(source.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "config"}))
+	files := must(source.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files"}))
+	must(keys.PutString(ctx, "key", "value"))
+	must(files.PutString(ctx, "file", "content"))
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s.backUpAndVerify(t, 1)
+	check(keys.Delete(ctx, "key"))
+	s.backUpAndVerify(t, 2)
+	check(files.Delete(ctx, "file"))
+	s.backUpAndVerify(t, 3)
+	s.backUpAndVerify(t, 4)
+	equal(t, "pruned runs", succeed(t, s.keepLast(1)).Removed, []string{runName(3)})
 }
