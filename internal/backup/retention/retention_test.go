@@ -64,6 +64,7 @@ func TestExpired(t *testing.T) {
 		"one of two items emptied":           {"5,9 5,9 0,9 0,9", last(1), "ac"},
 		"items emptied at different times":   {"5,9 0,9 0,0 0,0", last(1), "c"},
 		"written to after a loss":            {"900 900 900 0 3 7", last(2), "ad"},
+		"lost since the previous run":        {"900 900 900 5", last(2), "a"},
 		"shrunk by exactly the factor":       {"100 10 10", last(1), "ab"},
 		"shrunk by more than the factor":     {"101 10 10", last(1), "b"},
 		"emptied in two steps":               {"900 900 900 9 9 9 0 0", last(2), "ad"},

@@ -50,7 +50,7 @@ func TestEveryKeyAndHeaderIsRestored(t *testing.T) {
 		Key: new("page"), Body: strings.NewReader("not really gzip"), ContentType: new("text/html"),
 		ContentEncoding: new("gzip"), CacheControl: new("max-age=60"), Metadata: map[string]string{"mtime": "1", "a": "b"},
 	})
-	source.putMultipart("large", random(9<<20))
+	source.putMultipart("large", random(tier.Scale(100_000, 9<<20))) // the latter is restored in parts
 	want := source.contents()
 	destinations := map[string]task.Destination{
 		"volume": directory(t, ""), "encrypted-bucket": g.bucket("encrypted").asDestination("secret"),

@@ -314,6 +314,8 @@ func startNATS(tb testing.TB, program string, size int) (accounts []*account) {
 	servers := must(realnats.New(cmp.Or(program, must(realnats.Program())), tb.TempDir(), size, 0))
 	var monitors []string
 	for _, server := range servers {
+		delete(server.Config, "server_metadata") // which older servers refuse
+		check(server.Write(server.Config))
 		check(server.Start())
 		tb.Cleanup(func() { check(server.Kill()) })
 		monitors = append(monitors, server.URL)
