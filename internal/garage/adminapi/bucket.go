@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -148,7 +149,7 @@ func writeCall(endpoint string, query url.Values) call {
 	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodPost, mutates: true, timeout: quickTimeout}
 }
 
-// ListBuckets returns the ID, the global aliases and the markers of every bucket.
+// ListBuckets returns the ID, the global aliases and the markers of every bucket, and its local aliases in Keys.
 func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 	type localAlias struct {
 		KeyID string `json:"accessKeyId"`
@@ -158,10 +159,24 @@ func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 		return list(o, o.raw, "the reply", func(o *object) Bucket {
 			bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
 			for _, local := range required[[]localAlias](o, "localAliases") {
-				bucket.addMarker(local.KeyID, local.Alias)
+				if bucket.addMarker(local.KeyID, local.Alias); !IsMarkerKey(local.KeyID) {
+					bucket.Keys = append(bucket.Keys, BucketKey{ID: local.KeyID, LocalAliases: []string{local.Alias}})
+				}
 			}
 			return bucket
 		})
+	})
+}
+
+func pageCall(endpoint, from string, limit int) call {
+	return readCall(endpoint, url.Values{"offset": {from}, "limit": {strconv.Itoa(limit)}})
+}
+
+// ListBucketsInfo returns up to limit buckets as GetBucket does, in the order of their IDs and starting at the given
+// one. Garage before 2.5 returns ErrInvalidRequest.
+func (c *Client) ListBucketsInfo(ctx context.Context, from string, limit int) ([]Bucket, error) {
+	return invoke(ctx, c, pageCall("ListBucketsInfo", from, limit), nil, func(o *object) []Bucket {
+		return list(o, o.raw, "the reply", readBucket)
 	})
 }
 

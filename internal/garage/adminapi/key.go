@@ -77,6 +77,13 @@ func (c *Client) ListKeys(ctx context.Context) ([]Key, error) {
 	return slices.DeleteFunc(keys, func(key Key) bool { return IsMarkerKey(key.ID) }), err
 }
 
+// ListKeysInfo is like ListBucketsInfo, for keys without their secrets. It includes the marker keys.
+func (c *Client) ListKeysInfo(ctx context.Context, from string, limit int) ([]Key, error) {
+	return invoke(ctx, c, pageCall("ListKeysInfo", from, limit), nil, func(o *object) []Key {
+		return list(o, o.raw, "the reply", readKey)
+	})
+}
+
 // GetKey returns a key with its secret, or ErrNoSuchKey.
 func (c *Client) GetKey(ctx context.Context, id string) (Key, error) {
 	op := readCall("GetKeyInfo", url.Values{"id": {id}, "showSecretKey": {"true"}})

@@ -33,6 +33,12 @@ import (
 
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	if err := mgr.Add(managed.Survey[adminapi.Bucket]{
+		Observations: env.Buckets, Clusters: env.Client, Pool: env.Pool, List: (*adminapi.Client).ListBucketsInfo,
+		ID: func(bucket adminapi.Bucket) string { return bucket.ID }, Agrees: agrees,
+	}); err != nil {
+		return err
+	}
 	list := &v1beta1.GarageBucketList{}
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageBucket{}, managed.SpecChanges).

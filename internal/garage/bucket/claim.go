@@ -33,7 +33,8 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 		}
 		return s.create(ctx)
 	}
-	if cached, ok := s.Buckets.Get(s.Target, id, s.Version()); ok && len(cached.Markers) > 0 {
+	surveyed := len(s.bucket.Status.BlockedSettings) == 0 // the object count decides whether those are applied
+	if cached, ok := s.Buckets.Get(s.Target, id, s.Version(), surveyed); ok && len(cached.Markers) > 0 {
 		s.observed = cached
 		return s.hold(ctx)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -28,6 +29,14 @@ func (s *syncer) read(ctx context.Context, id string) (err error) {
 	}
 	s.observed.Markers, err = s.Inventory.Markers(ctx, s.Garage, reply, s.Started)
 	return err
+}
+
+// agrees reports whether two reports about a bucket differ only in its usage.
+func agrees(known, listed adminapi.Bucket) bool {
+	settings := func(b adminapi.Bucket) []any {
+		return []any{b.GlobalAliases, b.Website, b.Quotas, b.Lifecycle, b.CORS, b.Keys, b.Markers}
+	}
+	return equality.Semantic.DeepEqual(settings(known), settings(listed))
 }
 
 // isSettled reports whether the observed bucket needs no write, apart from its marker.

@@ -100,6 +100,10 @@ func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declare
 			applied.Add(s.observed.ID, v1beta1.Permissions(has.Permissions), has.LocalAliases...)
 		}
 	}
+	if len(applied) == 0 { // Garage 2.2 omits a key without permissions, but its GarageKey reports its aliases
+		reported := policy.AccessOf(key.Status.Buckets...)[s.observed.ID]
+		applied.Add(s.observed.ID, v1beta1.Permissions{}, reported.LocalAliases...)
+	}
 	if len(declared.Without(applied)) > 0 {
 		return resource.Waiting(v1beta1.ReasonKeyNotReady,
 			"GarageKey %s does not have its access yet. Check that it exists, uses the same cluster and is Ready.", name)

@@ -36,6 +36,12 @@ import (
 
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	if err := mgr.Add(managed.Survey[adminapi.Key]{
+		Observations: env.Keys, Clusters: env.Client, Pool: env.Pool, List: (*adminapi.Client).ListKeysInfo,
+		ID: func(key adminapi.Key) string { return key.ID }, Agrees: agrees,
+	}); err != nil {
+		return err
+	}
 	list := &v1beta1.GarageKeyList{}
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageKey{}, managed.SpecChanges).
@@ -116,7 +122,8 @@ func (s *syncer) observe(ctx context.Context) (err error) {
 		}
 	}
 	stored := s.storedSecretKey()
-	if cached, ok := s.Keys.Get(s.Target, s.key.Status.AccessKeyID, s.Version(stored)); ok {
+	surveyed := s.key.Spec.AllBuckets == nil || s.isTenant() // its own drift check looks for new unmanaged buckets
+	if cached, ok := s.Keys.Get(s.Target, s.key.Status.AccessKeyID, s.Version(stored), surveyed); ok {
 		s.observed = cached
 		s.observed.Secret = stored
 	} else if err := s.refresh(ctx, s.key.Status.AccessKeyID); err != nil {
@@ -128,7 +135,7 @@ func (s *syncer) observe(ctx context.Context) (err error) {
 func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 	s.isFresh = true
 	if id != "" {
-		s.observed, err = s.Garage.GetKey(ctx, id)
+		s.observed, err = s.readKey(ctx, id, s.key.Status.ManagedGrants...)
 	}
 	return adminapi.IgnoreNotFound(err)
 }
@@ -189,7 +196,7 @@ func (s *syncer) updateKey(ctx context.Context) error {
 			return err
 		}
 		updated.Secret = s.observed.Secret
-		s.observed, s.isFresh = updated, true
+		s.observed, s.isFresh = s.withHiddenAliases(ctx, updated, accessOf(s.observed).List()), true
 		s.key.Status.ExpiresAt = managed.Timestamp(updated.Expiration)
 		s.Emit("KeyUpdated", "Applied the name, expiry and createBucket permission of key %s", updated.ID)
 	}

@@ -158,7 +158,7 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 
 func (e editor) revokeEntry(ctx context.Context, keyID string, entry v1beta1.BucketAccess) error {
 	if len(entry.LocalAliases) > 0 { // Garage refuses to remove an alias twice
-		key, err := e.Garage.GetKey(ctx, keyID)
+		key, err := e.readKey(ctx, keyID, entry)
 		if adminapi.IgnoreTooLarge(err) != nil {
 			return adminapi.IgnoreNotFound(err)
 		}

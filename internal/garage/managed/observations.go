@@ -6,47 +6,58 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
-	utilcache "k8s.io/apimachinery/pkg/util/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 )
 
 // Observations remembers what Garage last reported about each bucket or key. Garage hashes the admin token on every
-// request, so a reconcile of an unchanged object compares the spec with this instead. Losing it is safe.
+// request, so a reconcile of an unchanged object compares the spec with this instead. Losing it is safe. A Survey
+// renews the observations that have not changed, and removes the unused ones.
 type Observations[V any] struct {
 	mu       sync.Mutex
-	entries  *utilcache.Expiring
+	clusters map[clusterKey]map[string]*observation[V]
 	lifetime time.Duration
 }
 
 // NewObservations returns an empty cache. lifetime is the interval between drift checks.
 func NewObservations[V any](lifetime time.Duration) *Observations[V] {
-	return &Observations[V]{entries: utilcache.NewExpiring(), lifetime: lifetime}
+	return &Observations[V]{clusters: map[clusterKey]map[string]*observation[V]{}, lifetime: lifetime}
 }
 
-type observationKey struct {
-	cluster types.UID
-	id      string
+type clusterKey struct {
+	name client.ObjectKey
+	uid  types.UID
+}
+
+func keyOf(target connect.Target) clusterKey {
+	return clusterKey{client.ObjectKeyFromObject(target.Cluster), target.Cluster.UID}
 }
 
 type observation[V any] struct {
 	value V
 	// version is a Session.Version, or empty if the value must not be used.
 	version string
-	stored  time.Time
+	// stored is the time of the last Put, and confirmed is that or the time of a later Survey. used is the time of the
+	// last Put or Get.
+	stored, confirmed, used time.Time
 }
 
-func (o *Observations[V]) lookup(target connect.Target, id string) (observationKey, observation[V]) {
-	key := observationKey{target.Cluster.UID, id}
-	value, _ := o.entries.Get(key)
-	entry, _ := value.(observation[V])
-	return key, entry
-}
-
-// Get returns the observation that was stored with the given version, if any. The caller must not modify it.
-func (o *Observations[V]) Get(target connect.Target, id, version string) (V, bool) {
-	_, entry := o.lookup(target, id)
-	return entry.value, entry.version == version
+// Get returns the observation that was stored with the given version, if any. The caller must not modify it. If
+// surveyed is false, it ignores renewals, so that the caller queries Garage itself once in each drift period.
+func (o *Observations[V]) Get(target connect.Target, id, version string, surveyed bool) (value V, ok bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	entry := o.clusters[keyOf(target)][id]
+	if entry == nil {
+		return value, false
+	}
+	entry.used = time.Now()
+	checked := entry.stored
+	if surveyed {
+		checked = entry.confirmed
+	}
+	return entry.value, entry.version == version && time.Since(checked) < o.lifetime
 }
 
 // Put stores the response to a request that was sent after the given time. An empty version keeps the stored one. If
@@ -54,12 +65,16 @@ func (o *Observations[V]) Get(target connect.Target, id, version string) (V, boo
 func (o *Observations[V]) Put(target connect.Target, id, version string, value V, requested time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	key, old := o.lookup(target, id)
-	next := observation[V]{stored: time.Now()}
+	key, now := keyOf(target), time.Now()
+	if o.clusters[key] == nil {
+		o.clusters[key] = map[string]*observation[V]{}
+	}
+	old := cmp.Or(o.clusters[key][id], &observation[V]{})
+	next := &observation[V]{stored: now, confirmed: now, used: now}
 	if old.stored.Before(requested) {
 		next.value, next.version = value, cmp.Or(version, old.version)
 	}
-	o.entries.Set(key, next, o.lifetime)
+	o.clusters[key][id] = next
 }
 
 // Forget makes the next reconcile query Garage.

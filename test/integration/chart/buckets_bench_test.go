@@ -32,8 +32,11 @@ var (
 	bucketsIdle = flag.Duration("buckets-idle", 10*time.Minute, "how long BenchmarkBuckets observes the steady state")
 )
 
+// driftPeriod is the chart's default.
+const driftPeriod = 10 * time.Minute
+
 // BenchmarkBuckets creates buckets with one key each on a real Garage server, and compares the time with that of a
-// client that makes the same crash-safe calls directly.
+// client that makes the same crash-safe calls directly. It then counts the Admin API calls of the drift checks.
 func BenchmarkBuckets(b *testing.B) {
 	var calls atomic.Int64
 	r := startBenchmark(b, garageChart(), func() int { return int(calls.Load()) })
@@ -102,7 +105,11 @@ func BenchmarkBuckets(b *testing.B) {
 	b.ReportMetric(float64(calls.Load())/float64(*bucketCount), "calls/bucket+key")
 
 	r.Eventually(func() int { return r.counted(0)["writes"] }).WithPolling(5 * time.Second).Should(gomega.BeZero())
+	calls.Store(0)
+	started = time.Now()
 	r.measure(b, *bucketsIdle)
+	// The default idle time is at least one drift period, so every bucket and key was checked.
+	b.ReportMetric(float64(calls.Load())*driftPeriod.Seconds()/time.Since(started).Seconds(), "calls/drift-period")
 }
 
 func provisionDirectly(ctx context.Context, api *adminapi.Client, name string) error {

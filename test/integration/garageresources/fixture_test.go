@@ -70,6 +70,8 @@ type fixture struct {
 	// log receives the operator's events and actions. It is optional.
 	log   logr.Logger
 	clock *shiftedClock
+	// driftPeriod defaults to an hour.
+	driftPeriod time.Duration
 }
 
 // A shiftedClock is the real time, plus an offset by which a test skips a grace period.
@@ -137,7 +139,7 @@ func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, g
 			DefaultImage: "dxflrs/garage:v2.5.0", ScanImage: "garage-operator", ResyncPeriod: time.Second,
 		}
 		return errors.Join(clusters.Setup(mgr, options),
-			operator.SetupResources(f.Context(), mgr, options, clusters, time.Hour, f.namespaced...))
+			operator.SetupResources(f.Context(), mgr, options, clusters, cmp.Or(f.driftPeriod, time.Hour), f.namespaced...))
 	})
 }
 
