@@ -144,7 +144,7 @@ var pages = map[string][]string{
 }
 
 func TestTroubleshootingListsExactlyTheAPIReasons(t *testing.T) {
-	word := regexp.MustCompile("`([A-Z][A-Za-z]+)`|\\*\\*([A-Z][A-Za-z]+)\\*\\*")
+	word := regexp.MustCompile("`([A-Z][A-Za-z]+)`|\\*\\*([A-Z][A-Za-z0-9]+)\\*\\*")
 	words := func(text string) []string {
 		var all []string
 		for _, found := range word.FindAllStringSubmatch(text, -1) {
