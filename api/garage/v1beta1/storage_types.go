@@ -28,6 +28,10 @@ type NodeStorage struct {
 	// +kubebuilder:validation:XValidation:rule="self.exists(p, !has(p.readOnly) || !p.readOnly)",message="at least one path must not be readOnly"
 	// +kubebuilder:validation:XValidation:rule="self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path + '/')))",message="paths must not be nested inside each other"
 	DataPaths []NodeDataPath `json:"dataPaths,omitempty"`
+	// claimNames replaces the default names of the PVCs, metadata-<name>-0 and data-<name>-0. It requires metadata.size
+	// and data.size. Immutable once the node has started.
+	// +optional
+	ClaimNames v1beta2.ClaimNames `json:"claimNames,omitzero"`
 
 	// metadataFsync flushes metadata to disk before a write is acknowledged. Defaults to the GarageCluster setting.
 	// Changing it restarts the node.

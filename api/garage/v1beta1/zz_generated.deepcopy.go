@@ -1292,6 +1292,7 @@ func (in *NodeStorage) DeepCopyInto(out *NodeStorage) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	out.ClaimNames = in.ClaimNames
 	if in.MetadataFsync != nil {
 		in, out := &in.MetadataFsync, &out.MetadataFsync
 		*out = new(bool)

@@ -211,6 +211,7 @@ const (
 // ServiceSpec configures the client Service. All fields are mutable.
 // +kubebuilder:validation:XValidation:rule="!has(self.externalTrafficPolicy) || self.type != 'ClusterIP'",message="externalTrafficPolicy requires type LoadBalancer or NodePort"
 // +kubebuilder:validation:XValidation:rule="!(has(self.loadBalancerIP) || has(self.loadBalancerSourceRanges)) || self.type == 'LoadBalancer'",message="loadBalancerIP and loadBalancerSourceRanges require type LoadBalancer"
+// +kubebuilder:validation:XValidation:rule="!has(self.ports) || self.type != 'ClusterIP' || self.ports.all(p, !has(p.nodePort))",message="nodePort requires type LoadBalancer or NodePort"
 type ServiceSpec struct {
 	// type is ClusterIP (the default), NodePort or LoadBalancer. Mutable.
 	// +optional
@@ -226,6 +227,12 @@ type ServiceSpec struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// IPFamilySpec also applies to the Service of the gateways.
 	IPFamilySpec `json:",inline"`
+	// ports changes the name or number under which the Service exposes a listener. Mutable.
+	// +optional
+	// +listType=map
+	// +listMapKey=listener
+	// +kubebuilder:validation:MaxItems=2
+	Ports []ServicePort `json:"ports,omitempty"`
 	// externalTrafficPolicy is Cluster (the default) or Local. Local routes only to Pods on the receiving Kubernetes
 	// node and preserves the client address. It requires type NodePort or LoadBalancer. Mutable.
 	// +optional
@@ -263,4 +270,31 @@ type IPFamilySpec struct {
 	// +kubebuilder:validation:items:Enum=IPv4;IPv6
 	// +kubebuilder:validation:XValidation:rule="size(self) < 2 || self[0] != self[1]",message="must not repeat a family"
 	IPFamilies []corev1.IPFamily `json:"ipFamilies,omitempty"`
+}
+
+// Listener names one of Garage's client APIs.
+// +kubebuilder:validation:Enum=s3;web
+type Listener string
+
+// ServicePort configures one port of the client Service.
+type ServicePort struct {
+	// listener is s3 or web.
+	// +required
+	Listener Listener `json:"listener,omitempty"`
+	// name is the name of the Service port. Defaults to the listener. Mutable.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Name string `json:"name,omitempty"`
+	// port is the number of the Service port. Defaults to the listener's port. Mutable.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	Port int32 `json:"port,omitempty"`
+	// nodePort is the port on every Kubernetes node. By default, Kubernetes chooses one. Mutable.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	NodePort int32 `json:"nodePort,omitempty"`
 }

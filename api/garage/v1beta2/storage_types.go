@@ -33,6 +33,13 @@ type StorageSpec struct {
 	// +optional
 	Data *DataVolumeConfig `json:"data,omitempty"`
 
+	// claimNames replaces the default names of the PVCs of operator-created nodes. Each name must contain {ordinal},
+	// which stands for the node's ordinal. A node that replaces another in a cycle has the default names. A takeover
+	// from Garage's Helm chart sets it. Immutable once a layout exists.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.metadata.contains('{ordinal}') && self.data.contains('{ordinal}')",message="each name must contain {ordinal}"
+	ClaimNames ClaimNames `json:"claimNames,omitzero"`
+
 	// nodeLocalPools run additional nodes on the local disks of selected Kubernetes Nodes, whatever the layout policy.
 	// Set replicas to 0 to use only pools. They need Kubernetes 1.27 and can select up to 255 Nodes in total. Mutable:
 	// removing a pool drains its members one at a time.
@@ -97,6 +104,24 @@ type StorageSpec struct {
 	// +kubebuilder:validation:MaxLength=262
 	// +kubebuilder:validation:Pattern=`^(\[[0-9A-Fa-f:.]+\]|([A-Za-z0-9._-]|\{ordinal\})+):([0-9]|\{ordinal\})+$`
 	RPCPublicAddr string `json:"rpcPublicAddr,omitempty"`
+}
+
+// ClaimNames names the PVCs of a node with one data volume. The operator manages them like any other: it creates,
+// expands, protects and retains them.
+// +kubebuilder:validation:XValidation:rule="self.metadata != self.data",message="metadata and data must differ"
+type ClaimNames struct {
+	// metadata is the name of the metadata PVC.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=128
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.]?([a-z0-9]|\{ordinal\}))*$`
+	Metadata string `json:"metadata,omitempty"`
+	// data is the name of the data PVC.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=128
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.]?([a-z0-9]|\{ordinal\}))*$`
+	Data string `json:"data,omitempty"`
 }
 
 // VolumeType selects the Kubernetes volume source.

@@ -136,6 +136,10 @@ func TestGarageFrozen(t *testing.T) {
 			at(nil), fields{"replication.consistencyMode": "degraded"},
 			fields{"replication.consistencyMode": "degraded", "storage.replicas": int64(2)}, scaleDownNeedsHealth,
 		},
+		"name the PVCs of a running cluster": {
+			at(nil), nil, fields{"storage.claimNames": map[string]any{"metadata": "m{ordinal}", "data": "d{ordinal}"}},
+			"storage.claimNames is immutable",
+		},
 		"scale up when unhealthy": {at(fields{"health": health(false)}), nil, fields{"storage.replicas": int64(4)}, ""},
 	} {
 		n++

@@ -63,7 +63,7 @@
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
 # No list or watch. The operator reads referenced Secrets by name and manages immutable snapshots of them.
 # It also writes the Secrets of GarageKeys and GarageAdminTokens, and copies of management handles' tokens.
 - apiGroups: [""]

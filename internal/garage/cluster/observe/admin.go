@@ -121,6 +121,11 @@ func (a Admin) token(ctx context.Context, pod *corev1.Pod) (string, error) {
 }
 
 func tokenRef(pod *corev1.Pod) *corev1.SecretKeySelector {
+	if name := pod.Annotations[v1beta2.AnnotationAdminTokenSecret]; name != "" {
+		return &corev1.SecretKeySelector{
+			LocalObjectReference: corev1.LocalObjectReference{Name: name}, Key: render.KeyAdminToken,
+		}
+	}
 	for _, container := range pod.Spec.Containers {
 		if container.Name != render.ContainerGarage {
 			continue

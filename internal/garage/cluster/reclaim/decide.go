@@ -149,8 +149,14 @@ var pvcName = regexp.MustCompile(`^(?:metadata|data-\d+|data)-(.+)-0$`)
 // userOf returns the name of the node that would mount the PVC because of its name, or "".
 func (in Input) userOf(pvc *corev1.PersistentVolumeClaim) string {
 	for _, node := range in.Nodes {
-		if strings.Contains(pvc.Name, node.Name) && slices.Contains(render.ManagedPVCNames(node), pvc.Name) {
+		if mayMount(node, pvc.Name) && slices.Contains(render.ManagedPVCNames(node), pvc.Name) {
 			return node.Name
+		}
+	}
+	for ordinal := range int(render.Replicas(in.Cluster)) {
+		node := render.NodeName(in.Cluster.Name, ordinal)
+		if names := render.AutoClaimNames(in.Cluster, node); pvc.Name == names.Metadata || pvc.Name == names.Data {
+			return node
 		}
 	}
 	// The names of a cycled node can be those of another cluster.
@@ -159,6 +165,11 @@ func (in Input) userOf(pvc *corev1.PersistentVolumeClaim) string {
 		return match[1]
 	}
 	return ""
+}
+
+// mayMount is a cheap test that rules out most pairs of a node and a PVC.
+func mayMount(node *v1beta1.GarageNode, pvc string) bool {
+	return strings.Contains(pvc, node.Name) || node.Spec.Storage != nil && node.Spec.Storage.ClaimNames.Data != ""
 }
 
 func (in Input) planPVC(plan *Plan, pvc *corev1.PersistentVolumeClaim) {

@@ -39,6 +39,7 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 	if err := p.checkSources(storage); err != nil {
 		return nil, err
 	}
+	storage.ClaimNames = AutoClaimNames(p.cluster, NodeName(p.cluster.Name, ordinal))
 	p.resolveSources(storage, ordinal, p.restoring[ordinal])
 	return &v1beta1.GarageNode{
 		TypeMeta: metav1.TypeMeta{APIVersion: v1beta1.GroupVersion.String(), Kind: v1beta1.KindGarageNode},

@@ -96,8 +96,18 @@ func (l listeners) all() []listener {
 	return out
 }
 
-// S3Port returns the port number of the S3 API.
-func (p *Plan) S3Port() int32 { return p.listeners.s3.port }
+// S3Port returns the client Service's port number for the S3 API.
+func (p *Plan) S3Port() int32 { return p.clientPort(p.listeners.s3).Port }
 
-// WebPort returns the port number of the websites, or 0 if they are disabled.
-func (p *Plan) WebPort() int32 { return deref(p.listeners.web).port }
+// WebPort returns the client Service's port number for the websites, or 0 if they are disabled.
+func (p *Plan) WebPort() int32 { return p.clientPort(deref(p.listeners.web)).Port }
+
+// ListenerAt returns the port name of the listener with the given number, or "".
+func (p *Plan) ListenerAt(port int32) string {
+	for _, l := range p.listeners.all() {
+		if l.port == port {
+			return l.name
+		}
+	}
+	return ""
+}

@@ -35,6 +35,8 @@ type Node struct {
 	DaemonSet *appsv1.DaemonSet
 	// PVCs are the node's desired PVCs.
 	PVCs []PVC
+	// NamedClaims are the PVCs in storage.claimNames. The operator creates them instead of the StatefulSet.
+	NamedClaims []corev1.PersistentVolumeClaim
 	// PodMetadata is what the node's helper Pods inherit.
 	PodMetadata podspec.Metadata
 }
@@ -58,7 +60,7 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	}
 	t := p.templateOf(node)
 	for _, err := range []error{
-		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks),
+		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks), checkClaimNames(node),
 	} {
 		if err != nil {
 			return Node{}, err
@@ -72,6 +74,7 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	out.ConfigHash = hashOf(out.Config)
 	out.ConfigMap, out.Shared = p.configMap(node.Name, out.Config, out.ConfigHash)
 	out.StatefulSet = p.statefulSet(node, t, disks)
+	out.nameClaims(node.Spec.Storage.ClaimNames)
 	if err := NodeExtras(p.cluster, node).AddTo(&out.StatefulSet.Spec.Template.Spec); err != nil {
 		return Node{}, err
 	}

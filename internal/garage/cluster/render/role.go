@@ -104,8 +104,9 @@ func ZoneRedundancy(cluster *v1beta2.GarageCluster) (atLeast int32, maximum bool
 // Endpoints returns the in-cluster addresses. Admin and RPC use the headless Service, which includes unready Pods.
 func (p *Plan) Endpoints() v1beta2.Endpoints {
 	nodes := fmt.Sprintf("%s.%s.svc", HeadlessName(p.cluster.Name), p.cluster.Namespace)
+	s3 := p.clientPort(p.listeners.s3).Port
 	return v1beta2.Endpoints{
-		S3:    fmt.Sprintf("http://%s.%s.svc:%d", ServiceName(p.cluster.Name), p.cluster.Namespace, p.listeners.s3.port),
+		S3:    fmt.Sprintf("http://%s.%s.svc:%d", ServiceName(p.cluster.Name), p.cluster.Namespace, s3),
 		Admin: fmt.Sprintf("http://%s:%d", nodes, p.listeners.admin.port),
 		RPC:   fmt.Sprintf("%s:%d", nodes, p.listeners.rpc.port),
 	}

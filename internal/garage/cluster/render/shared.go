@@ -49,7 +49,7 @@ func (p *Plan) service() *corev1.Service {
 		if l.name == PortRPC || l.name == PortAdmin && out.Spec.Type != corev1.ServiceTypeClusterIP {
 			continue
 		}
-		out.Spec.Ports = append(out.Spec.Ports, servicePort(l))
+		out.Spec.Ports = append(out.Spec.Ports, p.clientPort(l))
 	}
 	return out
 }
@@ -79,6 +79,37 @@ func (p *Plan) headless() *corev1.Service {
 func servicePort(l listener) corev1.ServicePort {
 	return corev1.ServicePort{
 		Name: l.name, Protocol: corev1.ProtocolTCP, Port: l.port, TargetPort: intstr.FromString(l.name),
+	}
+}
+
+// ServicePorts returns spec.network.service.ports.
+func (p *Plan) ServicePorts() []v1beta2.ServicePort {
+	return deref(deref(p.cluster.Spec.Network).Service).Ports
+}
+
+// clientPort returns the port of the client-facing Service for a listener.
+func (p *Plan) clientPort(l listener) corev1.ServicePort {
+	out := servicePort(l)
+	for _, port := range p.ServicePorts() {
+		if string(port.Listener) == l.name {
+			out.Name, out.Port, out.NodePort = cmp.Or(port.Name, out.Name), cmp.Or(port.Port, out.Port), port.NodePort
+		}
+	}
+	return out
+}
+
+// TargetByNumber makes the Services among objects reach Pods that have other port names than the operator's.
+func (p *Plan) TargetByNumber(objects []client.Object) {
+	numbers := map[string]int32{}
+	for _, l := range p.listeners.all() {
+		numbers[l.name] = l.port
+	}
+	for _, object := range objects {
+		if service, is := object.(*corev1.Service); is {
+			for i, port := range service.Spec.Ports {
+				service.Spec.Ports[i].TargetPort = intstr.FromInt32(numbers[port.TargetPort.StrVal])
+			}
+		}
 	}
 }
 

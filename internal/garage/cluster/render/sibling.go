@@ -57,6 +57,7 @@ func (p *Plan) Sibling(node *v1beta1.GarageNode) (*v1beta1.GarageNode, error) {
 	if err := p.checkRepeatable(node); err != nil {
 		return nil, err
 	}
+	sibling.Spec.Storage.ClaimNames = v1beta2.ClaimNames{}
 	for _, shape := range shapesOf(sibling.Spec.Storage) {
 		shape.DataSourceRef = nil // a copy of the metadata would have the same node ID
 	}

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -33,6 +34,7 @@ type volumes struct {
 type disk struct {
 	name, mount string
 	shape       v1beta1.NodeVolumeShape
+	claim       string // the name in storage.claimNames, if any
 	readOnly    bool
 	capacity    int64 // weight for distributing blocks across disks, in bytes; 0 if unused
 }
@@ -43,7 +45,9 @@ func (v volumes) all() []disk { return append([]disk{v.metadata}, v.data...) }
 // volumesOf parses and validates a node's volumes. Data paths are named by list index, which is immutable.
 func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	storage := node.Spec.Storage
-	out := volumes{metadata: disk{name: volumeMetadata, mount: dirMetadata, shape: storage.Metadata.NodeVolumeShape}}
+	out := volumes{metadata: disk{
+		name: volumeMetadata, mount: dirMetadata, shape: storage.Metadata.NodeVolumeShape, claim: storage.ClaimNames.Metadata,
+	}}
 	if node.IsGateway() {
 		return out, checkDisk(node.Name, out.metadata)
 	}
@@ -53,7 +57,9 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 		}
 	}
 	if storage.Data != nil {
-		out.data = []disk{{name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape}}
+		out.data = []disk{{
+			name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape, claim: storage.ClaimNames.Data,
+		}}
 	}
 	for i, path := range storage.DataPaths {
 		next := disk{
@@ -142,15 +148,15 @@ func claimsOf(node string, disks volumes) []PVC {
 			out = append(out, PVC{Name: disk.shape.ExistingClaim, Volume: disk.name, Existing: true})
 		case disk.shape.Size != nil:
 			out = append(out, PVC{
-				Name: PVCName(disk.name, node), Volume: disk.name, Size: disk.shape.Size.DeepCopy(), Path: sizePath(disk.name),
-				Data: disk.name != volumeMetadata && !disk.readOnly,
+				Name: cmp.Or(disk.claim, PVCName(disk.name, node)), Volume: disk.name, Size: disk.shape.Size.DeepCopy(),
+				Path: sizePath(disk.name), Data: disk.name != volumeMetadata && !disk.readOnly,
 			})
 		}
 	}
 	return out
 }
 
-// ManagedPVCNames returns the names of the PVCs that come from the node's volume claim templates.
+// ManagedPVCNames returns the names of the PVCs that the operator manages for the node.
 func ManagedPVCNames(node *v1beta1.GarageNode) []string {
 	if node.Spec.Storage == nil {
 		return nil
@@ -189,7 +195,7 @@ func PVCName(volume, node string) string { return volume + "-" + PodName(node) }
 // MetadataPVCName returns the name of the PVC that a node's StatefulSet creates for its metadata.
 func MetadataPVCName(node string) string { return PVCName(volumeMetadata, node) }
 
-// templates returns the StatefulSet's volume claim templates.
+// templates returns a template for each managed PVC, named after its volume.
 func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeClaim {
 	var out []corev1.PersistentVolumeClaim
 	for _, disk := range disks.all() {
@@ -234,10 +240,10 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 	at := []corev1.VolumeMount{{Name: volumeConfig, MountPath: dirConfig, ReadOnly: true}}
 	for _, disk := range disks.all() {
 		at = append(at, corev1.VolumeMount{Name: disk.name, MountPath: disk.mount})
-		switch {
-		case disk.shape.ExistingClaim != "":
+		switch claim := cmp.Or(disk.shape.ExistingClaim, disk.claim); {
+		case claim != "":
 			out = append(out, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: disk.shape.ExistingClaim},
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
 			}})
 		case disk.shape.Type == v1beta2.VolumeTypeEmptyDir:
 			out = append(out, corev1.Volume{

@@ -55,7 +55,7 @@ func memoryLimit(pod corev1.PodSpec) *resource.Quantity {
 // metadataUsage returns the used bytes of the metadata volume, or 0 if unknown. A file system that is larger than its
 // PVC is shared with other data, so its usage does not describe the database.
 func metadataUsage(node observe.Node) int64 {
-	disk, pvc := node.GarageNode.Status.MetadataPartition, node.PVC(render.PVCName("metadata", node.Name()))
+	disk, pvc := node.GarageNode.Status.MetadataPartition, node.PVC(render.MetadataPVCOf(node.GarageNode))
 	if disk == nil || pvc == nil || disk.Total.Cmp(*pvc.Status.Capacity.Storage()) > 0 {
 		return 0
 	}

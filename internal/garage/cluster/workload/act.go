@@ -53,6 +53,9 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 		node, _ := snap.Nodes.Get(name)
 		errs = append(errs, eject(ctx, env, snap.Cluster, node.GarageNode))
 	}
+	for _, node := range snap.Nodes {
+		errs = append(errs, createNamedPVCs(ctx, env, snap, node))
+	}
 	for _, name := range plan.Create {
 		node, _ := snap.Nodes.Get(name)
 		errs = append(errs, createWorkload(ctx, env, snap, node))
@@ -130,9 +133,13 @@ func eject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, no
 // createWorkload applies the ConfigMap first, because the Pod cannot start without it.
 func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	desired := snap.Rendered[node.Name()]
+	users := client.Reader(env.Client)
+	if len(desired.NamedClaims) > 0 { // the Pods of the installation that named the PVCs are not cached
+		users = env.Live
+	}
 	if err := errors.Join(
 		rejectForeignPVCs(ctx, env.Live, node, desired.PVCs),
-		rejectSharedPVCs(ctx, env.Client, node, desired.PVCs),
+		rejectSharedPVCs(ctx, users, node, desired.PVCs),
 	); err != nil {
 		return err
 	}

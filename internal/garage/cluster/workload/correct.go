@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -46,23 +45,23 @@ func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) st
 // planCorrection returns whether to delete the node's StatefulSet or, once that and the Pod are gone, which PVCs to
 // discard.
 func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discard []*corev1.PersistentVolumeClaim) {
-	desired := snap.Rendered[node.Name()].StatefulSet
-	if desired == nil || !neverStarted(snap, node) || node.Suspended() != "" {
+	desired := snap.Rendered[node.Name()]
+	if desired.StatefulSet == nil || !neverStarted(snap, node) || node.Suspended() != "" {
 		return false, nil
 	}
-	templates := desired.Spec.VolumeClaimTemplates
+	templates := desired.ManagedClaims()
 	if live, exists := node.Workload.(statefulset.Workload); exists {
 		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(b.Spec, a.Spec) }
-		return !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, templates, same) ||
+		return !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, desired.StatefulSet.Spec.VolumeClaimTemplates, same) ||
 			slices.ContainsFunc(node.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
-				return deletedUnbound(pvc, node.Name(), templates)
+				return deletedUnbound(pvc, templates) || len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, false)
 			}), nil
 	}
 	if node.Pod != nil {
 		return false, nil
 	}
 	for _, pvc := range node.PVCs {
-		if isOutdated(pvc, node.Name(), templates, neverUsed(snap.Cluster, node, pvc)) {
+		if isOutdated(pvc, templates, neverUsed(snap.Cluster, node, pvc)) {
 			discard = append(discard, &pvc)
 		}
 	}
@@ -71,16 +70,14 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 
 // isOutdated reports whether a PVC with the operator's finalizer never bound and differs from its template, or is
 // unused and no longer has a template.
-func isOutdated(
-	pvc corev1.PersistentVolumeClaim, node string, templates []corev1.PersistentVolumeClaim, unused bool,
-) bool {
+func isOutdated(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentVolumeClaim, unused bool) bool {
 	at := slices.IndexFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
-		return render.PVCName(template.Name, node) == pvc.Name
+		return template.Name == pvc.Name
 	})
 	switch {
 	case !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
 		return false
-	case deletedUnbound(pvc, node, templates):
+	case deletedUnbound(pvc, templates):
 		return true
 	case !neverBound(pvc):
 		return at < 0 && unused
@@ -101,9 +98,9 @@ func neverBound(pvc corev1.PersistentVolumeClaim) bool {
 
 // deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound. A PVC that is
 // being restored counts only if its template has a data source too, so that its successor is not empty.
-func deletedUnbound(pvc corev1.PersistentVolumeClaim, node string, templates []corev1.PersistentVolumeClaim) bool {
+func deletedUnbound(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentVolumeClaim) bool {
 	if slices.ContainsFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
-		return render.PVCName(template.Name, node) == pvc.Name && template.Spec.DataSourceRef != nil
+		return template.Name == pvc.Name && template.Spec.DataSourceRef != nil
 	}) {
 		pvc.Spec.DataSource, pvc.Spec.DataSourceRef = nil, nil
 	}

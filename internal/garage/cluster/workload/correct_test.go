@@ -63,7 +63,7 @@ func TestCorrectionDeletesOnlyOutdatedPVCsThatNeverBound(t *testing.T) {
 			Client: api, Applier: &apply.Applier{Client: api}, Events: events.Recorder{Events: &clientevents.FakeRecorder{}},
 		}, observe.Snapshot{
 			Cluster: &v1beta2.GarageCluster{}, Nodes: observe.Nodes{node},
-			Rendered: map[string]render.Node{"n": {StatefulSet: desired}},
+			Rendered: map[string]render.Node{"n": {Name: "n", StatefulSet: desired}},
 		})
 		got, after := "", &pvc{}
 		if err := api.Get(t.Context(), client.ObjectKeyFromObject(claim), after); apierrors.IsNotFound(err) {
@@ -99,7 +99,7 @@ func newCorrection() *correction {
 	return &correction{
 		snap: observe.Snapshot{
 			Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{},
-			Rendered: map[string]render.Node{"n": {StatefulSet: desired}},
+			Rendered: map[string]render.Node{"n": {Name: "n", StatefulSet: desired}},
 		},
 		node: observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}}, PVCs: pvcs},
 		pvc:  &pvcs[0], template: &desired.Spec.VolumeClaimTemplates[0],

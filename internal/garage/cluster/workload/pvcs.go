@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
@@ -44,15 +45,38 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 	return errors.Join(errs...)
 }
 
-// rejectSharedPVCs returns an error for each existingClaim PVC that another node or a running Pod uses. Garage does not
-// detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
+// createNamedPVCs does for storage.claimNames what the StatefulSet controller does for its templates: it creates the
+// missing PVCs of a Pod that is not scheduled yet.
+func createNamedPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
+	if node.Workload == nil || node.Pod != nil && node.Pod.Spec.NodeName != "" || node.Suspended() != "" ||
+		node.GarageNode.DeletionTimestamp != nil {
+		return nil
+	}
+	for _, pvc := range snap.Rendered[node.Name()].NamedClaims {
+		if node.PVC(pvc.Name) != nil {
+			continue
+		}
+		switch err := env.Client.Create(ctx, pvc.DeepCopy()); {
+		case err == nil:
+			env.Events.Action(node.GarageNode, nil, "PVCCreated", "Create", "Created PVC "+pvc.Name)
+		case !apierrors.IsAlreadyExists(err):
+			return fmt.Errorf("creating PVC %s: %w", pvc.Name, err)
+		}
+	}
+	return nil
+}
+
+// rejectSharedPVCs returns an error for each PVC with a user-chosen name that another node or a running Pod uses.
+// Garage does not detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
 func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.Node, claims []render.PVC) error {
 	var (
 		others  v1beta1.GarageNodeList
 		podList corev1.PodList
 		errs    []error
 	)
-	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.PVC) bool { return !claim.Existing })
+	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.PVC) bool {
+		return !claim.Existing && claim.Name == render.PVCName(claim.Volume, node.Name())
+	})
 	if len(claims) == 0 {
 		return nil
 	}

@@ -113,10 +113,11 @@ func RestoreRunningNodes(ctx context.Context, env step.Env, snap observe.Snapsho
 }
 
 // hasMetadata reports whether one of the PVCs has the metadata of a node that has had a role.
-func (r Retained) hasMetadata() bool {
+func (r Retained) hasMetadata(cluster *v1beta2.GarageCluster) bool {
 	return slices.ContainsFunc(r.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
-		return pvc.Name == render.MetadataPVCName(pvc.Labels[v1beta2.LabelNode]) && pvc.DeletionTimestamp == nil &&
-			metav1.HasAnnotation(pvc.ObjectMeta, v1beta2.AnnotationDiskSettings)
+		node := pvc.Labels[v1beta2.LabelNode]
+		return pvc.Name == cmp.Or(render.AutoClaimNames(cluster, node).Metadata, render.MetadataPVCName(node)) &&
+			pvc.DeletionTimestamp == nil && metav1.HasAnnotation(pvc.ObjectMeta, v1beta2.AnnotationDiskSettings)
 	})
 }
 

@@ -46,12 +46,8 @@ type volume struct {
 
 func existingVolumes(snap observe.Snapshot) (volumes []volume) {
 	for _, node := range snap.Nodes {
-		desired := snap.Rendered[node.Name()].StatefulSet
-		if desired == nil {
-			continue
-		}
-		for _, template := range desired.Spec.VolumeClaimTemplates {
-			if pvc := node.PVC(render.PVCName(template.Name, node.Name())); pvc != nil && pvc.DeletionTimestamp == nil {
+		for _, template := range snap.Rendered[node.Name()].ManagedClaims() {
+			if pvc := node.PVC(template.Name); pvc != nil && pvc.DeletionTimestamp == nil {
 				volumes = append(volumes, volume{node, pvc, template})
 			}
 		}
@@ -109,7 +105,7 @@ func (v volume) previousKeys() (keys declaredKeys) {
 	}
 	if live, exists := v.node.Workload.(statefulset.Workload); exists {
 		for _, template := range live.Set.Spec.VolumeClaimTemplates {
-			if template.Name == v.template.Name {
+			if render.PVCName(template.Name, v.node.Name()) == v.pvc.Name {
 				return keysOf(template.ObjectMeta)
 			}
 		}

@@ -92,9 +92,10 @@ func Render(
 	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
 ) (*render.Plan, Objects, step.Outcome) {
 	in := render.Input{
-		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs, HasMetadata: retained.hasMetadata(),
-		RPC:   render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
-		Admin: render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
+		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs,
+		HasMetadata: retained.hasMetadata(snap.Cluster),
+		RPC:         render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
+		Admin:       render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
 	}
 	if secrets.Metrics {
 		in.Metrics = render.SecretKey{Name: secrets.Static, Key: render.KeyMetricsToken}
@@ -132,7 +133,7 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 		return Objects{}, err
 	}
 	for ordinal, name := range snap.DesiredNodes() {
-		nodes[ordinal].Name = name
+		nodes[ordinal].Name, nodes[ordinal].Spec.Storage.ClaimNames = name, render.AutoClaimNames(snap.Cluster, name)
 	}
 	objects := Objects{Nodes: nodes, Rendered: map[string]render.Node{}}
 	for _, node := range snap.Nodes {
@@ -158,7 +159,17 @@ func renderShared(plan *render.Plan, snap observe.Snapshot) []client.Object {
 			allServe = allServe && ptr.Deref(node.GarageNode.Status.InLayout, false)
 		}
 	}
-	return plan.Shared(managed, allServe)
+	shared := plan.Shared(managed, allServe)
+	// The first reconcile after a takeover writes the Services before it has GarageNodes through which to see the Pods.
+	if slices.ContainsFunc(snap.Nodes, hasOtherPortNames) || len(snap.Nodes) == 0 && len(plan.ServicePorts()) > 0 {
+		plan.TargetByNumber(shared)
+	}
+	return shared
+}
+
+// hasOtherPortNames reports whether the node's Pod was started by an installation that names its ports differently.
+func hasOtherPortNames(node observe.Node) bool {
+	return node.Pod != nil && node.Port(render.PortS3, 0) == 0
 }
 
 // Budget returns the PodDisruptionBudget for a healthy cluster, or nil if the spec disables it.

@@ -354,7 +354,7 @@ func deletedPVCs(node observe.Node) (metadata string, data []string) {
 	for _, pvc := range node.ManagedPVCs() {
 		switch {
 		case pvc.DeletionTimestamp == nil || !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
-		case pvc.Name == render.MetadataPVCName(node.Name()):
+		case pvc.Name == render.MetadataPVCOf(node.GarageNode):
 			metadata = pvc.Name
 		default:
 			data = append(data, pvc.Name)
