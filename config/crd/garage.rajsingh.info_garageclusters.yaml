@@ -2058,6 +2058,48 @@ spec:
                         maxItems: 64
                         type: array
                         x-kubernetes-list-type: set
+                      ports:
+                        description: ports changes the name or number under which
+                          the Service exposes a listener. Mutable.
+                        items:
+                          description: ServicePort configures one port of the client
+                            Service.
+                          properties:
+                            listener:
+                              description: listener is s3 or web.
+                              enum:
+                              - s3
+                              - web
+                              type: string
+                            name:
+                              description: name is the name of the Service port. Defaults
+                                to the listener. Mutable.
+                              maxLength: 63
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                            nodePort:
+                              description: nodePort is the port on every Kubernetes
+                                node. By default, Kubernetes chooses one. Mutable.
+                              format: int32
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                            port:
+                              description: port is the number of the Service port.
+                                Defaults to the listener's port. Mutable.
+                              format: int32
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                          required:
+                          - listener
+                          type: object
+                        maxItems: 2
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - listener
+                        x-kubernetes-list-type: map
                       type:
                         default: ClusterIP
                         description: type is ClusterIP (the default), NodePort or
@@ -2076,6 +2118,9 @@ spec:
                         type LoadBalancer
                       rule: '!(has(self.loadBalancerIP) || has(self.loadBalancerSourceRanges))
                         || self.type == ''LoadBalancer'''
+                    - message: nodePort requires type LoadBalancer or NodePort
+                      rule: '!has(self.ports) || self.type != ''ClusterIP'' || self.ports.all(p,
+                        !has(p.nodePort))'
                     - message: two ipFamilies require ipFamilyPolicy PreferDualStack
                         or RequireDualStack
                       rule: '!has(self.ipFamilies) || size(self.ipFamilies) < 2 ||
@@ -3000,6 +3045,33 @@ spec:
                     maximum: 50
                     minimum: 0
                     type: integer
+                  claimNames:
+                    description: |-
+                      claimNames replaces the default names of the PVCs of operator-created nodes. Each name must contain {ordinal},
+                      which stands for the node's ordinal. A node that replaces another in a cycle has the default names. A takeover
+                      from Garage's Helm chart sets it. Immutable once a layout exists.
+                    properties:
+                      data:
+                        description: data is the name of the data PVC.
+                        maxLength: 128
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.]?([a-z0-9]|\{ordinal\}))*$
+                        type: string
+                      metadata:
+                        description: metadata is the name of the metadata PVC.
+                        maxLength: 128
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.]?([a-z0-9]|\{ordinal\}))*$
+                        type: string
+                    required:
+                    - data
+                    - metadata
+                    type: object
+                    x-kubernetes-validations:
+                    - message: each name must contain {ordinal}
+                      rule: self.metadata.contains('{ordinal}') && self.data.contains('{ordinal}')
+                    - message: metadata and data must differ
+                      rule: self.metadata != self.data
                   containerSecurityContext:
                     description: |-
                       containerSecurityContext replaces the default container security context: no privilege escalation, no
@@ -6824,6 +6896,12 @@ spec:
             oldSelf.spec.storage.data.paths.all(q, p.path != q.path || (has(p.volume.type)
             && p.volume.type == ''EmptyDir'') == (has(q.volume.type) && q.volume.type
             == ''EmptyDir'')))'
+        - message: storage.claimNames is immutable, because the nodes would start
+            on empty PVCs
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || has(self.spec.storage.claimNames)
+            == has(oldSelf.spec.storage.claimNames) && (!has(self.spec.storage.claimNames)
+            || self.spec.storage.claimNames == oldSelf.spec.storage.claimNames)'
         - message: name must be at most 41 characters, so that the names and labels
             derived from it fit in 63
           rule: size(self.metadata.name) <= 41

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmchart"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
 
@@ -22,7 +23,21 @@ func (a *app) takeoverCommand() *cobra.Command {
 		Short: "Move a running Garage installation to Holdfast",
 		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
+	command.AddCommand(a.takeoverHelmCommand())
 	return command
+}
+
+func (a *app) takeoverHelmCommand() *cobra.Command {
+	return a.takeoverSource(&cobra.Command{
+		Use: "helm RELEASE", Args: cobra.ExactArgs(1),
+		Short: "Take over a release of Garage's Helm chart",
+		Long: `Turn a release of Garage's Helm chart into a GarageCluster with the same nodes, PVCs and Service. The operator
+replaces the Pods one at a time.`,
+		Example: `  kubectl holdfast takeover helm garage -n garage
+  kubectl holdfast takeover helm garage -n garage --apply`,
+	}, func(s *kube.Session, args []string) takeover.Source {
+		return helmchart.Source{Session: s, CLI: helmchart.Exec(s), Release: args[0]}
+	})
 }
 
 type takeoverOptions struct {

@@ -220,6 +220,21 @@ func FromBinary(dir, ref, binary string) (string, error) {
 	return source{ref: ref, program: filepath.Base(binary)}.write(dir, binary)
 }
 
+// Shell writes an image of the host's sh and sed to dir, and returns the archive's path. It stands in for busybox.
+func Shell(dir, ref string) (string, error) {
+	files := map[string]string{}
+	for _, program := range []string{"/bin/sh", "/bin/sed"} {
+		shared, err := libraries(program)
+		if err != nil {
+			return "", err
+		}
+		maps.Copy(files, shared)
+		files[program] = program
+	}
+	config := v1.Config{Env: []string{searchPath, "LD_LIBRARY_PATH=" + strings.Join(dirsOf(files), ":")}, WorkingDir: "/"}
+	return image{Ref: ref, Files: files, Config: config, Arch: runtime.GOARCH}.write(dir)
+}
+
 // FromRootFS writes an image of a root file system to dir, and returns the archive's path. The content of rootfs must
 // never change. files maps additional image paths to host paths.
 func FromRootFS(dir, ref, rootfs string, files map[string]string, entrypoint ...string) (string, error) {

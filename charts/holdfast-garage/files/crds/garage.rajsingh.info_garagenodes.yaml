@@ -1309,6 +1309,30 @@ spec:
                   storage configures the volumes of a node that the operator runs. Set exactly one of storage and external. The
                   choice is immutable.
                 properties:
+                  claimNames:
+                    description: |-
+                      claimNames replaces the default names of the PVCs, metadata-<name>-0 and data-<name>-0. It requires metadata.size
+                      and data.size. Immutable once the node has started.
+                    properties:
+                      data:
+                        description: data is the name of the data PVC.
+                        maxLength: 128
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.]?([a-z0-9]|\{ordinal\}))*$
+                        type: string
+                      metadata:
+                        description: metadata is the name of the metadata PVC.
+                        maxLength: 128
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.]?([a-z0-9]|\{ordinal\}))*$
+                        type: string
+                    required:
+                    - data
+                    - metadata
+                    type: object
+                    x-kubernetes-validations:
+                    - message: metadata and data must differ
+                      rule: self.metadata != self.data
                   data:
                     description: |-
                       data is the single volume for data blocks. Its source is immutable once the node has
@@ -2345,6 +2369,12 @@ spec:
             ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
             1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
             ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')])'
+        - message: storage.claimNames is immutable, because the node would start on
+            empty PVCs
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || has(self.spec.storage.claimNames)
+            == has(oldSelf.spec.storage.claimNames) && (!has(self.spec.storage.claimNames)
+            || self.spec.storage.claimNames == oldSelf.spec.storage.claimNames)'
         - message: name must be at most 52 characters, so that the StatefulSet revision
             label fits in 63
           rule: size(self.metadata.name) <= 52 || has(self.spec.nodeLocalPoolName)

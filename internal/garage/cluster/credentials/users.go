@@ -33,7 +33,10 @@ func (in *Input) addUsers(ctx context.Context, env step.Env, cluster *v1beta2.Ga
 			return
 		}
 	}
-	in.NodesMayRun = cluster.Status.LayoutVersion != nil || slices.ContainsFunc(podList.Items, mayRun)
+	in.NodesMayRun = cluster.Status.LayoutVersion != nil || slices.ContainsFunc(podList.Items, func(pod corev1.Pod) bool {
+		// A takeover refers to the Secret that the Pods of the other installation use.
+		return mayRun(pod) && (explicitRPC(cluster) == nil || pod.Annotations[v1beta2.AnnotationPredecessor] == "")
+	})
 	in.Retained = len(pvcs.Items) > 0
 	hasExternal := slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
 		return node.Spec.ClusterRef.Name == cluster.Name && node.Spec.External != nil

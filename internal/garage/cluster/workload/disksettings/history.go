@@ -267,8 +267,9 @@ func HistoryLost(snap observe.Snapshot, holders []Holder) bool {
 
 // ranEarlier reports whether the holder, or the role of its node, names another GarageCluster.
 func (h Holder) ranEarlier(snap observe.Snapshot) bool {
-	uid := string(snap.Cluster.UID)
-	if cmp.Or(h.Object.GetAnnotations()[v1beta2.AnnotationClusterUID], uid) != uid {
+	uid, annotations := string(snap.Cluster.UID), h.Object.GetAnnotations()
+	takenOver := annotations[v1beta2.AnnotationPredecessor] != "" // from an installation that had no GarageCluster
+	if cmp.Or(annotations[v1beta2.AnnotationClusterUID], uid) != uid && !takenOver {
 		return true
 	}
 	if h.Node == nil {

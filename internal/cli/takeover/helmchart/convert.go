@@ -1,0 +1,247 @@
+package helmchart
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+// A conversion turns an installation into a GarageCluster, without any request. Its steps consume config, env and the
+// mounts, and whatever is left over blocks the takeover.
+type conversion struct {
+	installation
+	plan *takeover.Plan
+
+	config     map[string]any
+	env        []corev1.EnvVar
+	usedMounts map[string]bool
+
+	spec  v1beta2.GarageClusterSpec
+	nodes []*v1beta1.GarageNode
+	// metadata and data name the volume claim templates.
+	metadata, data string
+	// literals are the secrets that the release has in its configuration or environment.
+	literals map[string][]byte
+}
+
+// convert does everything that does not depend on the layout.
+func convert(in installation, plan *takeover.Plan) *conversion {
+	c := &conversion{
+		installation: in, plan: plan, env: slices.Clone(in.container().Env),
+		usedMounts: map[string]bool{}, literals: map[string][]byte{},
+	}
+	if c.readConfig() {
+		c.convertSettings()
+		c.convertDirectories()
+		c.convertSecrets()
+		c.rejectOtherSettings()
+		c.convertPod()
+		c.convertService()
+	}
+	return c
+}
+
+func (c *conversion) cluster() *v1beta2.GarageCluster {
+	return &v1beta2.GarageCluster{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1beta2.GroupVersion.String(), Kind: v1beta2.KindGarageCluster},
+		ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: c.set.Name}, Spec: c.spec,
+	}
+}
+
+func (in installation) literalsName() string { return in.set.Name + "-helm-secrets" }
+
+func (c *conversion) drop(what string) { c.plan.Dropped = append(c.plan.Dropped, what) }
+
+func (c *conversion) takeEnv(name string) (found corev1.EnvVar) {
+	c.env = slices.DeleteFunc(c.env, func(env corev1.EnvVar) bool {
+		if env.Name == name {
+			found = env
+		}
+		return env.Name == name
+	})
+	return found
+}
+
+// newLabels returns the labels that every Pod has after the takeover.
+func (in installation) newLabels() map[string]string {
+	return podspec.Overlay(podspec.Overlay(in.set.Spec.Template.Labels, render.Labels(in.set.Name)),
+		render.SelectNodes(in.set.Name))
+}
+
+func (c *conversion) convertPod() {
+	template, garage := c.set.Spec.Template.DeepCopy(), c.container()
+	config := c.takeEnv("GARAGE_CONFIG_FILE").Value
+	if config == "" {
+		config = "/etc/" + render.ConfigKey
+	}
+	for _, mount := range garage.VolumeMounts {
+		if !c.usedMounts[mount.MountPath] && mount.MountPath != config && mount.MountPath != path.Dir(config) {
+			c.plan.Block("The mount at %s would be lost. Remove it from extraVolumeMounts", mount.MountPath)
+		}
+	}
+	first := deref(typed[corev1.Pod](c.all.get(kindPod, c.podName(0))))
+	c.spec.Image, c.spec.ImagePullPolicy = pinned(garage.Image, &first), garage.ImagePullPolicy
+	c.spec.ImagePullSecrets = first.Spec.ImagePullSecrets // includes those of the ServiceAccount
+	if account := c.all.get(kindServiceAccount, template.Spec.ServiceAccountName); account != nil && !c.labelled(account) {
+		c.spec.ServiceAccountName = account.GetName()
+	}
+	own := render.Labels(c.set.Name)
+	maps.DeleteFunc(template.Labels, func(key, _ string) bool { return own[key] != "" || key == labelChart })
+	delete(template.Annotations, "checksum/config")
+	delete(template.Annotations, "kubectl.kubernetes.io/restartedAt")
+	pod := template.Spec
+	c.spec.Storage.PodTemplate = v1beta2.PodTemplate{
+		NodeSelector: pod.NodeSelector, Tolerations: pod.Tolerations, Affinity: pod.Affinity,
+		PodLabels: template.Labels, PodAnnotations: template.Annotations, PriorityClassName: pod.PriorityClassName,
+		// An empty security context is kept, so that the files keep their owner.
+		SecurityContext: new(deref(pod.SecurityContext)), ContainerSecurityContext: new(deref(garage.SecurityContext)),
+		TopologySpreadConstraints: pod.TopologySpreadConstraints, Env: c.env, EnvFrom: garage.EnvFrom,
+	}
+	if len(garage.Resources.Limits)+len(garage.Resources.Requests) > 0 {
+		c.spec.Storage.Resources = &garage.Resources
+	}
+	c.followLabels()
+	c.rejectOtherPodFields()
+}
+
+var exactVersion = regexp.MustCompile(`:v?\d+\.\d+\.\d+[^/]*$|@`)
+
+// pinned adds the running digest to an image whose tag can move.
+func pinned(image string, pod *corev1.Pod) string {
+	_, digest, found := strings.Cut(deref(pods.Container(pod, render.ContainerGarage)).ImageID, "@")
+	if !found || exactVersion.MatchString(image) {
+		return image
+	}
+	return image + "@" + digest
+}
+
+// followLabels makes the scheduling rules that select the Garage Pods select them under their new labels.
+func (c *conversion) followLabels() {
+	var selectors []*metav1.LabelSelector
+	affinity := deref(c.spec.Storage.Affinity)
+	for _, rules := range []corev1.PodAffinity{deref(affinity.PodAffinity), corev1.PodAffinity(
+		deref(affinity.PodAntiAffinity))} {
+		for _, term := range rules.RequiredDuringSchedulingIgnoredDuringExecution {
+			selectors = append(selectors, term.LabelSelector)
+		}
+		for _, term := range rules.PreferredDuringSchedulingIgnoredDuringExecution {
+			selectors = append(selectors, term.PodAffinityTerm.LabelSelector)
+		}
+	}
+	for _, constraint := range c.spec.Storage.TopologySpreadConstraints {
+		selectors = append(selectors, constraint.LabelSelector)
+	}
+	for _, selector := range selectors {
+		if c.stopsMatching(selector) {
+			*selector = metav1.LabelSelector{MatchLabels: render.SelectNodes(c.set.Name)}
+		}
+	}
+}
+
+// rejectOtherPodFields blocks on each field of the Pod template that is neither converted nor at its default.
+func (c *conversion) rejectOtherPodFields() {
+	pod, garage := c.set.Spec.Template.Spec, c.container()
+	if garage.LivenessProbe != nil || garage.ReadinessProbe != nil || garage.StartupProbe != nil {
+		c.drop("The chart's probes. The operator sets its own")
+	}
+	lost := slices.Concat(
+		otherFields(&pod, "affinity automountServiceAccountToken containers dnsPolicy=ClusterFirst enableServiceLinks "+
+			"imagePullSecrets initContainers nodeSelector priorityClassName restartPolicy schedulerName=default-scheduler "+
+			"securityContext serviceAccount serviceAccountName terminationGracePeriodSeconds tolerations "+
+			"topologySpreadConstraints volumes"),
+		otherFields(&garage, "env envFrom image imagePullPolicy livenessProbe name ports readinessProbe resources "+
+			"securityContext startupProbe terminationMessagePath terminationMessagePolicy volumeMounts"))
+	if slices.ContainsFunc(garage.Ports, func(port corev1.ContainerPort) bool { return port.HostPort != 0 }) {
+		lost = append(lost, "hostPort")
+	}
+	for _, container := range slices.Concat(pod.InitContainers, pod.Containers) {
+		if !isGarage(container) && container.Name != "garage-init" {
+			lost = append(lost, "container "+container.Name)
+		}
+	}
+	for _, field := range lost {
+		c.plan.Block("The Pod template has %s, which would be lost. Remove it with helm upgrade", field)
+	}
+}
+
+// otherFields returns the set fields that known does not list as NAME or NAME=VALUE.
+func otherFields(object any, known string) (names []string) {
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(object) // cannot fail for API types
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if allowed := strings.Fields(known); !slices.Contains(allowed, name) &&
+			!slices.Contains(allowed, fmt.Sprint(name, "=", fields[name])) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// convertService keeps the name and number of each port, so that neither clients nor proxies see a change.
+func (c *conversion) convertService() {
+	service := typed[corev1.Service](c.all.get(kindService, render.ServiceName(c.set.Name)))
+	if service == nil || service.Spec.ClusterIP == corev1.ClusterIPNone {
+		c.plan.Block("The release has no Service %s with a cluster IP. Restore it with helm upgrade", c.set.Name)
+		return
+	}
+	spec := &v1beta2.ServiceSpec{
+		Type: v1beta2.ServiceType(service.Spec.Type), Annotations: userKeys(service.Annotations),
+		Labels: userKeys(service.Labels), LoadBalancerIP: service.Spec.LoadBalancerIP,
+		LoadBalancerSourceRanges: service.Spec.LoadBalancerSourceRanges,
+		ExternalTrafficPolicy:    string(service.Spec.ExternalTrafficPolicy),
+	}
+	if deref(service.Spec.IPFamilyPolicy) != corev1.IPFamilyPolicySingleStack {
+		spec.IPFamilyPolicy, spec.IPFamilies = service.Spec.IPFamilyPolicy, service.Spec.IPFamilies
+	}
+	for _, field := range otherFields(&service.Spec, "allocateLoadBalancerNodePorts=true clusterIP clusterIPs "+
+		"externalTrafficPolicy healthCheckNodePort internalTrafficPolicy=Cluster ipFamilies ipFamilyPolicy loadBalancerIP "+
+		"loadBalancerSourceRanges ports selector sessionAffinity=None type") {
+		c.plan.Note("Service %s keeps its %s, but the manifests cannot restore that field", service.Name, field)
+	}
+	maps.DeleteFunc(spec.Labels, func(key, _ string) bool { return strings.HasPrefix(key, "app.kubernetes.io/") })
+	spec.Ports, c.spec.Network.Service = c.convertPorts(service), spec
+}
+
+func (c *conversion) convertPorts(service *corev1.Service) (ports []v1beta2.ServicePort) {
+	listeners, err := render.Listeners(c.cluster())
+	if err != nil {
+		return nil // validation reports it
+	}
+	for _, port := range service.Spec.Ports {
+		listener := listeners.ListenerAt(c.portNumber(port.TargetPort))
+		switch {
+		case listener == render.PortS3 || listener == render.PortWeb:
+			ports = append(ports, v1beta2.ServicePort{
+				Listener: v1beta2.Listener(listener), Name: port.Name, Port: port.Port, NodePort: port.NodePort,
+			})
+		case listener == "": // nothing listens there
+		case port.Name != listener || port.Port != c.portNumber(port.TargetPort) || port.NodePort != 0 ||
+			listener == render.PortRPC:
+			c.plan.Block("Port %d of Service %s would be lost. Move it to a Service of your own", port.Port, service.Name)
+		}
+	}
+	return ports
+}
+
+func (in installation) portNumber(port intstr.IntOrString) int32 {
+	for _, named := range in.container().Ports {
+		if port.Type == intstr.String && named.Name == port.StrVal {
+			return named.ContainerPort
+		}
+	}
+	return port.IntVal
+}

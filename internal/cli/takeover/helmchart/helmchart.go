@@ -1,0 +1,197 @@
+// Package helmchart takes over a release of Garage's Helm chart.
+//
+// The GarageCluster gets the name of the chart's StatefulSet, so the operator adopts the Service that clients use. It
+// keeps the PVCs through spec.storage.claimNames. The running Pods become the predecessors of its nodes, and the
+// operator reaches them with a temporary admin token, so each Pod restarts only once, in the operator's rollout.
+//
+// Two Garage processes on one volume would corrupt it. A StatefulSet without replicas therefore keeps the name of the
+// chart's. Its selector differs and is immutable, so no tool can apply the chart's StatefulSet again.
+//
+// # Crash safety
+//
+// The originals and the manifests are saved before any other write. Until the first manifest is created, no Pod has
+// been stopped: a later run repeats all checks and steps, and a rollback restores the saved objects. Afterwards the
+// operator owns the Pods, PVCs and Services, and a later run does not touch them.
+package helmchart
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/cli/export"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+// Source is a release in the session's namespace. It implements takeover.Source.
+type Source struct {
+	Session *kube.Session
+	CLI     CLI
+	Release string
+}
+
+// A run is one takeover.
+type run struct {
+	Source
+	installation
+	// begun is true if the originals were saved by an earlier command.
+	begun bool
+	// manifests are the GarageNodes, if any, and then the GarageCluster.
+	manifests objects
+	literals  map[string][]byte
+}
+
+func (s Source) backup() takeover.Backup {
+	return takeover.Backup{Client: s.Session, Namespace: s.Session.Namespace, Name: "holdfast-takeover-helm-" + s.Release}
+}
+
+// Plan implements takeover.Source.
+func (s Source) Plan(ctx context.Context) (takeover.Plan, error) {
+	plan := takeover.Plan{Source: fmt.Sprintf("Helm release %s/%s", s.Session.Namespace, s.Release)}
+	saved, err := s.backup().Load(ctx)
+	if err != nil {
+		return plan, err
+	}
+	if saved != nil {
+		r := &run{Source: s, installation: newInstallation(s.Release, saved), begun: true}
+		err = r.resume(ctx, &plan)
+		return plan, err
+	}
+	workload, err := s.findWorkload(ctx)
+	if err != nil {
+		return plan, err
+	}
+	if workload[0].GetKind() != kindStatefulSet {
+		plan.Block("The release runs a DaemonSet. Only a StatefulSet with PVCs can be taken over. Copy the buckets to a " +
+			"new GarageCluster instead")
+		return plan, nil
+	}
+	r := &run{Source: s}
+	if r.installation, err = s.collect(ctx, workload); err == nil {
+		err = r.check(ctx, &plan)
+	}
+	return plan, err
+}
+
+// resume plans from the saved originals.
+func (r *run) resume(ctx context.Context, plan *takeover.Plan) error {
+	saved := r.all.where(isManifest)
+	if handedOver, err := r.isHandedOver(ctx, saved); err != nil || handedOver {
+		r.manifests = saved
+		return cmp.Or(err, r.planRemainder(ctx, plan))
+	}
+	plan.Back = r.rollback()
+	if err := cmp.Or(r.checkUnchanged(ctx, plan), r.check(ctx, plan)); err != nil {
+		plan.Block("%v", err) // a rollback must stay possible
+	}
+	if len(plan.Blockers) == 0 && !equality.Semantic.DeepEqual(r.manifests, saved) {
+		r.blockAsChanged(plan)
+	}
+	return nil
+}
+
+// isHandedOver reports whether the operator may have acted. Its marker on the PVCs outlives the GarageCluster.
+func (r *run) isHandedOver(ctx context.Context, manifests objects) (bool, error) {
+	for _, object := range slices.Concat(manifests, r.all.ofKind(kindPVC)) {
+		live := object.DeepCopy()
+		switch err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live); {
+		case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
+		case err != nil:
+			return false, err
+		case live.GetAnnotations()[owner.Annotation] != "" && !isManifest(live),
+			live.GetAnnotations()[annotationCreated] != "":
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (r *run) planRemainder(ctx context.Context, plan *takeover.Plan) error {
+	plan.NoReturn = "the operator has taken over the Pods and PVCs. Correct the GarageCluster if its rollout is blocked"
+	plan.Manifests = r.toCommit()
+	secret := r.tokenSecret()
+	err := r.Session.Get(ctx, client.ObjectKeyFromObject(secret), secret)
+	if apierrors.IsNotFound(err) {
+		plan.Note("The takeover is complete")
+		return nil
+	}
+	plan.Steps = append([]takeover.Step{r.tokenStep()}, r.finalSteps()...)
+	return err
+}
+
+// check converts the release and adds everything that blocks. Each stage relies on the one before.
+func (r *run) check(ctx context.Context, plan *takeover.Plan) error {
+	c := convert(r.installation, plan)
+	c.checkRelease()
+	ready, err := r.readPods(ctx, plan)
+	if err != nil {
+		return err
+	}
+	if err := r.checkSelectors(ctx, c); err != nil {
+		return err
+	}
+	plan.Source += fmt.Sprintf(" (chart %s)", r.set.Labels[labelChart])
+	r.literals = c.literals
+	plan.Steps = r.steps()
+	if len(plan.Blockers) == 0 {
+		if garage := r.checkGarage(ctx, c, ready); len(garage.Problems) == 0 {
+			c.convertLayout(garage)
+		}
+	}
+	if len(plan.Blockers) == 0 {
+		r.setManifests(c)
+		plan.Manifests, err = r.toCommit(), r.checkManifests(ctx, c)
+		plan.Note("The Pods are renamed from %s to %s, and so are their DNS names", r.podName(0),
+			render.PodName(render.NodeName(r.set.Name, 0)))
+	}
+	return cmp.Or(err, r.checkSurroundings(ctx, plan))
+}
+
+func (r *run) setManifests(c *conversion) {
+	var all []runtime.Object
+	for _, node := range c.nodes {
+		all = append(all, node)
+	}
+	for _, object := range append(all, c.cluster()) {
+		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(object) // cannot fail for API types
+		r.manifests = append(r.manifests, unstructured.Unstructured{Object: fields})
+	}
+}
+
+// toCommit returns the manifests, and the objects that now belong to the user. It leaves out Secrets and ConfigMaps.
+func (r *run) toCommit() (manifests []export.Manifest) {
+	for _, object := range slices.Concat(r.manifests, r.kept()) {
+		spec, hasSpec, _ := unstructured.NestedMap(object.Object, "spec")
+		if !hasSpec || object.GetKind() == kindStatefulSet || r.isAdopted(&object) {
+			continue
+		}
+		if selector := r.newSelector(&object); selector != nil {
+			spec["selector"] = selector
+		}
+		if delete(spec, "clusterIPs"); spec["clusterIP"] != "None" {
+			delete(spec, "clusterIP")
+		}
+		manifest := export.Manifest{Metadata: map[string]any{"name": object.GetName(), "namespace": r.namespace}, Spec: spec}
+		for field, all := range map[string]map[string]string{
+			"labels": userKeys(object.GetLabels()), "annotations": userKeys(object.GetAnnotations()),
+		} {
+			if len(all) > 0 {
+				manifest.Metadata[field] = all
+			}
+		}
+		manifest.SetGroupVersionKind(object.GroupVersionKind())
+		manifests = append(manifests, manifest)
+	}
+	return manifests
+}

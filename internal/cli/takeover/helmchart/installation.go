@@ -1,0 +1,216 @@
+package helmchart
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+const (
+	kindConfigMap      = "ConfigMap"
+	kindPod            = "Pod"
+	kindPVC            = "PersistentVolumeClaim"
+	kindSecret         = "Secret"
+	kindService        = "Service"
+	kindServiceAccount = "ServiceAccount"
+	kindStatefulSet    = "StatefulSet"
+
+	annotationRelease = "meta.helm.sh/release-name"
+)
+
+// companions are the kinds that a release can have in front of its Pods. They stay as they are.
+var companions = []schema.GroupVersionKind{
+	{Version: "v1", Kind: kindService},
+	{Group: "networking.k8s.io", Version: "v1", Kind: "Ingress"},
+	{Group: "networking.k8s.io", Version: "v1", Kind: "NetworkPolicy"},
+	{Group: "policy", Version: "v1", Kind: "PodDisruptionBudget"},
+	{Group: "gateway.networking.k8s.io", Version: "v1", Kind: "HTTPRoute"},
+	{Group: "monitoring.coreos.com", Version: "v1", Kind: "ServiceMonitor"},
+}
+
+type objects []unstructured.Unstructured
+
+func (o objects) where(match func(*unstructured.Unstructured) bool) objects {
+	return slices.DeleteFunc(slices.Clone(o), func(object unstructured.Unstructured) bool { return !match(&object) })
+}
+
+func (o objects) ofKind(kind string) objects {
+	return o.where(func(object *unstructured.Unstructured) bool { return object.GetKind() == kind })
+}
+
+func (o objects) get(kind, name string) *unstructured.Unstructured {
+	for i := range o {
+		if o[i].GetKind() == kind && o[i].GetName() == name {
+			return &o[i]
+		}
+	}
+	return nil
+}
+
+// typed converts an object that the API server returned. It returns nil for nil.
+func typed[T any](object *unstructured.Unstructured) *T {
+	if object == nil {
+		return nil
+	}
+	into := new(T)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, into) // the server has validated it
+	return into
+}
+
+// An installation is a release as it was before the takeover.
+type installation struct {
+	release, namespace string
+	set                *appsv1.StatefulSet
+	// all are the release's objects, Pods, PVCs and records, and the objects that its Pods refer to.
+	all objects
+}
+
+func newInstallation(release string, all objects) installation {
+	set := typed[appsv1.StatefulSet](&all.ofKind(kindStatefulSet)[0])
+	return installation{release: release, namespace: set.Namespace, set: set, all: all}
+}
+
+func (in installation) replicas() int { return int(ptr.Deref(in.set.Spec.Replicas, 1)) }
+
+func (in installation) podName(ordinal int) string { return fmt.Sprintf("%s-%d", in.set.Name, ordinal) }
+
+func (in installation) container() corev1.Container {
+	containers := in.set.Spec.Template.Spec.Containers
+	return containers[slices.IndexFunc(containers, isGarage)]
+}
+
+func isGarage(container corev1.Container) bool { return container.Name == render.ContainerGarage }
+
+func (in installation) mountsPVC(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
+		return volume.PersistentVolumeClaim != nil && in.all.get(kindPVC, volume.PersistentVolumeClaim.ClaimName) != nil
+	})
+}
+
+// owns reports whether the object came with the release.
+func (in installation) owns(object client.Object) bool {
+	return object.GetAnnotations()[annotationRelease] == in.release || in.labelled(object)
+}
+
+func (in installation) labelled(object client.Object) bool {
+	return labels.SelectorFromSet(in.set.Spec.Selector.MatchLabels).Matches(labels.Set(object.GetLabels()))
+}
+
+// kept returns the release's objects that stay in use. Only the chart's own configuration and ServiceAccount do not.
+func (in installation) kept() objects {
+	return in.all.where(func(object *unstructured.Unstructured) bool {
+		_, isConfig, _ := unstructured.NestedString(object.Object, "data", render.ConfigKey)
+		switch kind := object.GetKind(); {
+		case isRecord(object), isManifest(object), kind == kindPod, kind == kindPVC, isConfig:
+			return false
+		case kind == kindServiceAccount && in.labelled(object):
+			return false
+		}
+		return in.owns(object)
+	})
+}
+
+func isManifest(object *unstructured.Unstructured) bool {
+	return object.GroupVersionKind().Group == v1beta2.GroupVersion.Group
+}
+
+// findWorkload returns the release's StatefulSet.
+func (s Source) findWorkload(ctx context.Context) (objects, error) {
+	var found objects
+	for _, kind := range []string{kindStatefulSet, "DaemonSet"} {
+		all, err := kube.List(ctx, s.Session, appsv1.SchemeGroupVersion.WithKind(kind),
+			client.InNamespace(s.Session.Namespace))
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, objects(all).where(func(object *unstructured.Unstructured) bool {
+			pod := typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
+			return pod.Labels[render.LabelInstance] == s.Release && pod.Labels[v1beta2.LabelCluster] == "" &&
+				slices.ContainsFunc(pod.Spec.Containers, isGarage)
+		})...)
+	}
+	if len(found) != 1 {
+		return nil, fmt.Errorf("release %s has %d Garage workloads in namespace %s instead of one. List the releases: "+
+			"helm list -n %[3]s", s.Release, len(found), s.Session.Namespace)
+	}
+	return found, nil
+}
+
+// collect reads the objects that belong with the StatefulSet.
+func (s Source) collect(ctx context.Context, workload objects) (installation, error) {
+	in := newInstallation(s.Release, workload)
+	for _, kind := range companions {
+		found, err := kube.List(ctx, s.Session, kind, client.InNamespace(in.namespace),
+			client.MatchingLabels(in.set.Spec.Selector.MatchLabels))
+		if err != nil && !meta.IsNoMatchError(err) {
+			return in, err
+		}
+		in.all = append(in.all, found...)
+	}
+	for _, ref := range in.references() {
+		var object unstructured.Unstructured
+		object.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(ref.kind))
+		switch err := s.Session.Get(ctx, client.ObjectKey{Namespace: in.namespace, Name: ref.name}, &object); {
+		case client.IgnoreNotFound(err) != nil:
+			return in, err
+		case err == nil:
+			in.all = append(in.all, object)
+		}
+	}
+	records, err := s.findRecords(ctx)
+	in.all = append(in.all, records...)
+	return in, err
+}
+
+type reference struct{ kind, name string }
+
+// references returns the Pods, their PVCs, and the objects that the Pod template names.
+func (in installation) references() []reference {
+	pod := in.set.Spec.Template.Spec
+	refs := map[reference]bool{{kindServiceAccount, pod.ServiceAccountName}: true}
+	for ordinal := range in.replicas() {
+		refs[reference{kindPod, in.podName(ordinal)}] = true
+		for _, template := range in.set.Spec.VolumeClaimTemplates {
+			refs[reference{kindPVC, template.Name + "-" + in.podName(ordinal)}] = true
+		}
+	}
+	for _, volume := range pod.Volumes {
+		refs[reference{kindConfigMap, deref(volume.ConfigMap).Name}] = true
+		refs[reference{kindSecret, deref(volume.Secret).SecretName}] = true
+	}
+	for _, secret := range pod.ImagePullSecrets {
+		refs[reference{kindSecret, secret.Name}] = true
+	}
+	for _, container := range slices.Concat(pod.InitContainers, pod.Containers) {
+		for _, env := range container.Env {
+			refs[reference{kindSecret, deref(deref(env.ValueFrom).SecretKeyRef).Name}] = true
+			refs[reference{kindConfigMap, deref(deref(env.ValueFrom).ConfigMapKeyRef).Name}] = true
+		}
+		for _, from := range container.EnvFrom {
+			refs[reference{kindSecret, deref(from.SecretRef).Name}] = true
+			refs[reference{kindConfigMap, deref(from.ConfigMapRef).Name}] = true
+		}
+	}
+	maps.DeleteFunc(refs, func(ref reference, _ bool) bool { return ref.name == "" })
+	return slices.SortedFunc(maps.Keys(refs), func(a, b reference) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
+	})
+}
+
+func deref[T any](value *T) (zero T) { return ptr.Deref(value, zero) }

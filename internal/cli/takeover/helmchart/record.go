@@ -1,0 +1,117 @@
+package helmchart
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+)
+
+// A record is one revision of a release, which Helm stores in a Secret or ConfigMap. helm uninstall deletes what the
+// record's manifest lists, whatever the annotations of the live objects say. Unknown fields are kept as they are.
+type record map[string]json.RawMessage
+
+func isRecord(object *unstructured.Unstructured) bool { return object.GetLabels()["owner"] == "helm" }
+
+// findRecords looks in other namespaces too, because Flux stores a release beside its HelmRelease.
+func (s Source) findRecords(ctx context.Context) (objects, error) {
+	for _, namespace := range []string{s.Session.Namespace, metav1.NamespaceAll} {
+		for _, kind := range []string{kindSecret, kindConfigMap} {
+			found, err := kube.List(ctx, s.Session, corev1.SchemeGroupVersion.WithKind(kind), client.InNamespace(namespace),
+				client.MatchingLabels{"owner": "helm", "name": s.Release})
+			if err != nil && (namespace != metav1.NamespaceAll || !apierrors.IsForbidden(err)) {
+				return nil, fmt.Errorf("listing the records of the Helm release: %w", err)
+			}
+			if found = slices.DeleteFunc(found, func(object unstructured.Unstructured) bool {
+				release, err := decodeRecord(&object)
+				return err == nil && release.text("namespace") != s.Session.Namespace
+			}); len(found) > 0 {
+				return found, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+func decodeRecord(object *unstructured.Unstructured) (release record, _ error) {
+	text, _, _ := unstructured.NestedString(object.Object, "data", "release")
+	data, err := base64.StdEncoding.DecodeString(text)
+	if err == nil && object.GetKind() == kindSecret {
+		data, err = base64.StdEncoding.DecodeString(string(data))
+	}
+	zip, zipErr := gzip.NewReader(bytes.NewReader(data))
+	if cmp.Or(err, zipErr) != nil || json.NewDecoder(zip).Decode(&release) != nil { // the errors can quote secrets
+		return nil, fmt.Errorf("%s %s is not a Helm release record", object.GetKind(), object.GetName())
+	}
+	return release, nil
+}
+
+func (r record) text(field string) (text string) {
+	_ = json.Unmarshal(r[field], &text) // a missing field is empty
+	return text
+}
+
+func (r record) storeIn(object *unstructured.Unstructured) error {
+	var data bytes.Buffer
+	zip := gzip.NewWriter(&data)
+	if err := cmp.Or(json.NewEncoder(zip).Encode(r), zip.Close()); err != nil {
+		return err
+	}
+	text := base64.StdEncoding.EncodeToString(data.Bytes())
+	if object.GetKind() == kindSecret {
+		text = base64.StdEncoding.EncodeToString([]byte(text))
+	}
+	return unstructured.SetNestedField(object.Object, text, "data", "release")
+}
+
+var documentStart = regexp.MustCompile(`(?m)^---[ \t]*\n`)
+
+// without returns a manifest without the documents of the given objects.
+func without(manifest string, kept objects) string {
+	return strings.Join(slices.DeleteFunc(documentStart.Split(manifest, -1), func(document string) bool {
+		var head metav1.PartialObjectMetadata
+		return yaml.Unmarshal([]byte(document), &head) == nil && kept.get(head.Kind, head.Name) != nil
+	}), "---\n")
+}
+
+// writeRecords sets each revision's manifest to the saved one without the given objects. Every revision is changed, so
+// that helm rollback cannot bring the objects back.
+func (r *run) writeRecords(ctx context.Context, kept objects) error {
+	for _, saved := range r.all.where(isRecord) {
+		original, failure := decodeRecord(&saved)
+		manifest := original.text("manifest")
+		if len(kept) > 0 {
+			manifest = without(manifest, kept)
+		}
+		if failure != nil {
+			return failure
+		}
+		err := takeover.Edit(ctx, r.Session, &saved, func(live *unstructured.Unstructured) {
+			var release record
+			if release, failure = decodeRecord(live); failure == nil && release.text("manifest") != manifest {
+				release["manifest"], _ = json.Marshal(manifest) // cannot fail for a string
+				failure = release.storeIn(live)
+			}
+		})
+		if err := cmp.Or(failure, client.IgnoreNotFound(err)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
