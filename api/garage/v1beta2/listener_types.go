@@ -227,7 +227,7 @@ type ServiceSpec struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// IPFamilySpec also applies to the Service of the gateways.
 	IPFamilySpec `json:",inline"`
-	// ports changes the name or number under which the Service exposes a listener. Mutable.
+	// ports changes the name or number under which the Service exposes a listener, also for the gateways. Mutable.
 	// +optional
 	// +listType=map
 	// +listMapKey=listener

@@ -77,8 +77,9 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 		service.Spec.Selector = inTier(selectServing(p.cluster.Name), v1beta2.TierGateway)
 		setIPFamilies(service, deref(deref(p.cluster.Spec.Network).Service).IPFamilySpec)
 		for _, l := range p.listeners.all() {
-			if l.name != PortRPC {
-				service.Spec.Ports = append(service.Spec.Ports, servicePort(l))
+			if port := p.clientPort(l); l.name != PortRPC {
+				port.NodePort = 0 // this Service is always of type ClusterIP
+				service.Spec.Ports = append(service.Spec.Ports, port)
 			}
 		}
 		objects = append(objects, service)
