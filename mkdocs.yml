@@ -66,6 +66,7 @@ nav:
           - how-to/garage-federation.md
           - how-to/garage-sidecars.md
           - how-to/garage-v1beta1.md
+          - how-to/garage-takeover.md
       - Operate:
           - how-to/garage-scale.md
           - how-to/garage-upgrade.md
