@@ -153,7 +153,8 @@ func (s *syncer) replaceMissing(ctx context.Context, id string) error {
 	}
 	if !policy.RecreatesBucket(s.bucket) {
 		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage. "+
-			"For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId.", id)
+			"Restore it from a backup. For a new, empty bucket, delete this GarageBucket and create it again without "+
+			"spec.bucketId.", id)
 	}
 	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
 	if err := s.SaveStatus(ctx); err != nil {
