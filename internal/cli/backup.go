@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,7 +76,8 @@ schedule, use a HoldfastRestore manifest that names the destination. The command
 			job.kind, job.object, job.status = v1alpha1.KindRestore, restore, &restore.Status.OperationStatus
 			job.unblock = func(ctx context.Context) (bool, error) { return a.acknowledge(ctx, s, restore, overwrite) }
 			err = a.submit(ctx, s, job)
-			if restore.Status.Phase == v1alpha1.PhaseFailed && len(restore.Status.Runs) > 1 {
+			aboutRun := []string{v1alpha1.ReasonRunAmbiguous, v1alpha1.ReasonRunNotFound, v1alpha1.ReasonCorrupt}
+			if slices.Contains(aboutRun, restore.Status.Failure.Reason) {
 				backups.Listings{{Title: "Runs that --run can select", Runs: restore.Status.Runs}}.Print(a.printer)
 			}
 			return err

@@ -102,7 +102,7 @@ func Step(status *v1alpha1.OperationStatus) string {
 	switch progress := status.Progress; {
 	case status.Phase == "":
 		return string(v1alpha1.PhasePending)
-	case progress.Total == 0:
+	case progress.Total == 0 || status.Job.UID == "": // between Jobs, the progress is that of the last one
 		return string(status.Phase)
 	default:
 		return fmt.Sprintf("%s %s %s", status.Phase, view.Bar(int(progress.Done), int(progress.Total)),

@@ -1,0 +1,104 @@
+//go:build integration
+
+package backup
+
+import (
+	"archive/zip"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// plugin returns a function that runs a command with the plugin's ClusterRole. Text after " <<< " is its input.
+func (f *fixture) plugin() func(line string, code int, parts ...string) {
+	role := env.Decode(f.T, value(os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml"))(f))[0]
+	kubeconfig := "--kubeconfig=" + env.Kubeconfig(f.T, f.env.UserWithRole(f.T, role), f.home)
+	execute := func(line string) (int, string) {
+		ctx, cancel := context.WithTimeout(f.Context(), 2*wait)
+		defer cancel()
+		line, input, _ := strings.Cut(line, " <<< ")
+		streams, in, out, _ := genericiooptions.NewTestIOStreams()
+		in.WriteString(input)
+		streams.ErrOut = out
+		return cli.Run(ctx, append(strings.Fields(line), kubeconfig), streams), out.String()
+	}
+	f.Eventually(func() int { code, _ := execute("backups"); return code }).ShouldNot(gomega.Equal(cli.ExitError))
+	return func(line string, want int, parts ...string) {
+		f.Helper()
+		code, out := execute(line)
+		f.Logf("$ kubectl holdfast %s\n%s", line, out)
+		f.Expect(code).To(gomega.Equal(want))
+		for _, part := range parts {
+			f.Expect(strings.Join(strings.Fields(out), " ")).To(gomega.ContainSubstring(part))
+		}
+	}
+}
+
+func TestPlugin(t *testing.T) {
+	tier.FullOnly(t)
+	f, ctx := start(t), t.Context()
+	destination, expect := f.destination(f.home), f.plugin()
+	spec := destination + ", sources: {nats: [{connectionRef: {name: app}}], garage: [{clusterRef: {name: demo}}]}"
+	manifest := func(kind, spec string) string {
+		return fmt.Sprintf("apiVersion: %s\nkind: %s\nmetadata: {name: nightly}\nspec: {%s}",
+			v1alpha1.GroupVersion, kind, spec)
+	}
+	f.create(f.home, "NatsStream", "orders", "connectionRef: {name: app}, subjects: [orders]")
+	f.create(f.home, "GarageBucket", "photos", "clusterRef: {name: demo}")
+	f.create(f.home, schedule, "nightly", "%s", spec)
+	f.await(f.home, "NatsStream", "orders", "True")
+	f.await(f.home, "GarageBucket", "photos", "True")
+	f.await(f.home, schedule, "nightly", "True")
+	value(f.jetStream().Publish(ctx, "orders", []byte("first")))(f)
+	photos := f.bucket("photos")
+	f.must(photos.Put(ctx, f.garage, "a", []byte("old")))
+
+	expect("backup absent", cli.ExitError, "not found")
+	expect("backup nightly", 0, "Done", "Stream app/orders 1", "Bucket demo/photos 1 3 B")
+	expect("backup nightly -o yaml", 0, "kind: HoldfastBackup", "phase: Completed")
+	f.Eventually(func() []v1alpha1.Run { return f.schedule().Runs }).Should(gomega.HaveLen(2))
+	first, last := f.schedule().Runs[0].Name, f.schedule().Runs[1].Name
+	expect("backups", 0, first, last)
+	expect("status garagecluster/demo", 0, "Last verified", "ago: run "+last, "Warning The destination is in")
+	file := filepath.Join(t.TempDir(), "schedule.yaml")
+	f.must(os.WriteFile(file, []byte(manifest(schedule, spec+", retention: {keepLast: 1}")), 0o600))
+	expect("plan -f "+file, cli.ExitLoss, "backup "+first)
+
+	f.must(photos.Put(ctx, f.garage, "a", []byte("new")))
+	expect("restore nightly --bucket demo/photos=copy --run "+first, 0, "Run "+first+" is restored")
+	f.Expect(f.bucket("copy").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+	expect("restore nightly --stream app/absent", cli.ExitNo, "NothingSelected")
+	expect("restore nightly --overwrite demo/photos <<< yes", cli.ExitNo, "DATA LOSS", "for each of: app/orders")
+	f.Expect(photos.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("new"))
+	expect("restore nightly --bucket demo/photos <<< overwrite", 0, "DATA LOSS", "Done")
+	f.Expect(photos.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+
+	bundle := filepath.Join(t.TempDir(), "report.zip")
+	expect("report "+bundle, 0)
+	archive := value(zip.OpenReader(bundle))(f)
+	defer archive.Close()
+	value(archive.Open("holdfast-report/" + f.home + "/holdfastbackupschedule/nightly.yaml"))(f)
+
+	alone := " <<< " + manifest(restore, destination+", path: "+f.schedule().Path)
+	f.delete(f.home, schedule, "nightly")
+	expect("backups -f -"+alone, 0, first, "Contents of "+last, "Bucket demo/photos")
+	expect("restore -f - --overwrite demo/photos --overwrite app/orders"+alone, 0, "Run "+last+" is restored")
+	// The dry run and the restore that was not confirmed are deleted.
+	f.Eventually(func() []v1alpha1.HoldfastRestore {
+		var list v1alpha1.HoldfastRestoreList
+		f.must(f.env.Client.List(ctx, &list, client.InNamespace(f.home)))
+		return list.Items
+	}).Should(gomega.HaveLen(4))
+}
