@@ -157,12 +157,18 @@ func (a *app) answer(no, unknown bool) {
 
 // addContext makes the suggested commands address the same Kubernetes cluster as this one.
 func (a *app) addContext(cluster *status.Cluster) {
-	for i := range cluster.Next {
-		if file := *a.kubeFlags.KubeConfig; file != "" {
-			cluster.Next[i] += " --kubeconfig " + file
-		}
-		if name := *a.kubeFlags.Context; name != "" {
-			cluster.Next[i] += " --context " + name
+	flags := ""
+	if file := *a.kubeFlags.KubeConfig; file != "" {
+		flags += " --kubeconfig " + file
+	}
+	if name := *a.kubeFlags.Context; name != "" {
+		flags += " --context " + name
+	}
+	for i, advice := range cluster.Next {
+		if command, inPod, found := strings.Cut(advice.Command, " -- "); found {
+			cluster.Next[i].Command = command + flags + " -- " + inPod
+		} else if command != "" {
+			cluster.Next[i].Command += flags
 		}
 	}
 }

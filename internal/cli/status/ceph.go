@@ -57,14 +57,14 @@ func describeCeph(ctx context.Context, reader client.Reader, object *unstructure
 				return err
 			}
 			member.Activity = state.Reason
-			c.addReplacement(member.Name, state)
+			c.addReplacement(member.Name, d.Name, state)
 		}
 		c.Members = append(c.Members, member)
 	}
 	return nil
 }
 
-func (c *Cluster) addReplacement(osd string, state replace.Status) {
+func (c *Cluster) addReplacement(osd, deployment string, state replace.Status) {
 	operation := Operation{
 		Name: "Replacing " + osd, Step: state.Reason, Message: strings.TrimPrefix(state.Message, osd+": "),
 		Blocked: state.IsWarning() || state.Reason == replace.ReasonReadyForSwap,
@@ -73,15 +73,18 @@ func (c *Cluster) addReplacement(osd string, state replace.Status) {
 		operation.Done, operation.Total = i, len(replacementPhases)
 	}
 	c.Operations = append(c.Operations, operation)
-	switch state.Reason {
-	case replace.ReasonRejected:
-		c.suggest("kubectl holdfast replace %s -n %s --cancel", osd, c.Namespace)
-	case replace.ReasonNoRoom:
-		if strings.Contains(state.Message, rookapi.AnnotationAllowDegraded) {
-			c.suggest("kubectl holdfast replace %s -n %s --degraded", osd, c.Namespace)
-		}
-	case replace.ReasonReadyForSwap:
-		c.suggest("kubectl holdfast status %s -n %s --watch", c.Ref(), c.Namespace)
+	switch {
+	case state.Reason == replace.ReasonRejected:
+		c.suggest("Withdraw the request, and repeat it once the cause is fixed:",
+			"kubectl holdfast replace %s -n %s --cancel", osd, c.Namespace)
+	case state.Reason == replace.ReasonNoRoom && strings.Contains(state.Message, rookapi.AnnotationAllowDegraded):
+		c.suggest("Make room. Or, to run with one replica fewer until the new disk is filled:",
+			"kubectl holdfast replace %s -n %s --degraded", osd, c.Namespace)
+	case state.Reason == replace.ReasonReadyForSwap:
+		c.suggestWatch("Swap the disk of " + osd + " as described above.")
+	case operation.Blocked:
+		c.suggest("The replacement of "+osd+" needs you: see its message above. For the events, run:",
+			"kubectl describe deployment %s -n %s", deployment, c.Namespace)
 	}
 }
 

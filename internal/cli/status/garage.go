@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
@@ -38,6 +41,9 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 		if node.Spec.External == nil {
 			member.setPod(podWithLabel(all, v1beta2.LabelNode, node.Name))
 		}
+		if member.Activity == "" && isJoining(&node, member) {
+			member.planned, member.Activity = true, joining
+		}
 		c.Members = append(c.Members, member)
 		c.addNodeOperation(&node)
 	}
@@ -45,10 +51,29 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.addGarageOperations(cluster.Status)
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionQuorumAtRisk,
 		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionDiskPressure, v1beta2.ConditionReplicasColocated,
-		v1beta2.ConditionGatewayLayoutDegraded, v1beta2.ConditionGatewayTombstones)
+		v1beta2.ConditionGatewayTombstones)
+	if !c.gatewaysAreJoining() {
+		c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionGatewayLayoutDegraded)
+	}
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionGatewayConnected,
 		v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured, v1beta2.ConditionPublicEndpointReady)
 	return nil
+}
+
+// isJoining reports whether a new node is starting, or is connected and waits for its first layout role.
+func isJoining(node *v1beta1.GarageNode, m Member) bool {
+	reason := condition(node.Status.Conditions, v1beta1.ConditionReady).Reason
+	return !m.Ready && observe.NeverInLayout(node.Status) && !isStuck(m.Pod) &&
+		reason != v1beta1.ReasonReconcileFailed && reason != v1beta1.ReasonDiskFull &&
+		(ptr.Deref(node.Status.Connected, false) || time.Since(node.CreationTimestamp.Time) < startPeriod)
+}
+
+// gatewaysAreJoining reports whether some gateways are not ready, and all of those are new.
+func (c *Cluster) gatewaysAreJoining() bool {
+	unready := slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool {
+		return m.Ready || m.Role != v1beta2.TierGateway
+	})
+	return len(unready) > 0 && !slices.ContainsFunc(unready, func(m Member) bool { return !m.planned })
 }
 
 func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
@@ -97,11 +122,11 @@ func garageMember(cluster v1beta2.GarageClusterStatus, node *v1beta1.GarageNode)
 	}
 	switch {
 	case meta.IsStatusConditionTrue(node.Status.Conditions, v1beta1.ConditionDrainPrepared):
-		member.Activity = Drained
+		member.Activity, member.planned = Drained, true
 	case cluster.StorageDrain.GarageNodeName == node.Name:
-		member.Activity = Draining
+		member.Activity, member.planned = Draining, true
 	case cluster.StorageRollout.GarageNodeName == node.Name:
-		member.Activity = "Restarting"
+		member.Activity = restarting
 	case ptr.Deref(node.Spec.Maintenance.Suspended, false):
 		member.Activity = "Suspended"
 	}
@@ -125,7 +150,8 @@ func (c *Cluster) addNodeOperation(node *v1beta1.GarageNode) {
 		})
 	} else if node.Annotations[v1beta2.AnnotationDrain] != "" &&
 		(prepared.Status == metav1.ConditionTrue || prepared.Reason == v1beta1.ReasonWaitingForReplacement) {
-		c.suggest("kubectl delete garagenode %s -n %s", node.Name, c.Namespace)
+		c.suggest("The operator does not remove "+node.Name+" by itself. To remove it, run:",
+			"kubectl delete garagenode %s -n %s", node.Name, c.Namespace)
 	}
 }
 
@@ -153,13 +179,23 @@ var garageOperations = []struct {
 	}},
 }
 
+// garageNeedsUser matches the causes that do not pass by themselves, but share their reason with those that do.
+var garageNeedsUser = regexp.MustCompile(
+	`(?:LimitsFit|PVCsRetained) \(|The Pod cannot start|Garage rejected|that the operator did not make`)
+
+// garageSpecReasons are the reasons that an edit of the GarageCluster resolves.
+var garageSpecReasons = []string{
+	v1beta2.ReasonWouldDropBelowReplicationFactor, v1beta2.ReasonUnsupportedConsistencyMode,
+	v1beta2.ReasonInsufficientCapacity,
+}
+
 func (c *Cluster) addGarageOperations(cluster v1beta2.GarageClusterStatus) {
 	ready := condition(cluster.Conditions, v1beta2.ConditionReady)
 	switch suspended := condition(cluster.Conditions, v1beta2.ConditionSuspended); {
 	case suspended.Status == metav1.ConditionTrue:
 		c.Operations = append(c.Operations, Operation{Name: suspended.Type, Message: suspended.Message, Blocked: true})
-		c.suggest(`kubectl patch %s -n %s --type merge -p '{"spec":{"maintenance":{"suspended":false}}}'`,
-			c.Ref(), c.Namespace)
+		c.suggest("To resume, run:",
+			`kubectl patch %s -n %s --type merge -p '{"spec":{"maintenance":{"suspended":false}}}'`, c.Ref(), c.Namespace)
 	case ready.Reason == v1beta2.ReasonReconcileFailed || ready.Reason == v1beta2.ReasonDeleting:
 		c.Operations = append(c.Operations,
 			Operation{Name: ready.Reason, Message: ready.Message, Blocked: cluster.Phase == v1beta2.PhaseFailed})
@@ -180,10 +216,11 @@ func (c *Cluster) addTopologyOperations(cluster v1beta2.GarageClusterStatus) {
 			continue
 		}
 		operation := garageProgress(cluster, found)
-		operation.Name, operation.Blocked = kind.name, !slices.Contains(kind.running, found.Reason)
+		operation.Name = kind.name
+		operation.Blocked = !slices.Contains(kind.running, found.Reason) || garageNeedsUser.MatchString(found.Message)
 		c.Operations = append(c.Operations, operation)
-		if found.Reason == v1beta2.ReasonWouldDropBelowReplicationFactor {
-			c.suggest("kubectl edit %s -n %s", c.Ref(), c.Namespace)
+		if slices.Contains(garageSpecReasons, found.Reason) {
+			c.suggestEdit()
 		}
 		if draining {
 			return
@@ -202,7 +239,7 @@ func garageProgress(cluster v1beta2.GarageClusterStatus, found metav1.Condition)
 	o := Operation{Step: found.Reason, Message: found.Message}
 	switch {
 	case found.Type == v1beta2.ConditionStorageDrainReady && found.Reason == v1beta2.ReasonDraining:
-		o.Step = cluster.StorageDrain.GarageNodeName + " " + cluster.StorageDrain.Step
+		o.Step = strings.TrimSpace(cluster.StorageDrain.GarageNodeName + " " + cluster.StorageDrain.Step)
 		if i := slices.Index(drainPhases, drain.Phase(cluster.StorageDrain.Step)); i >= 0 {
 			o.Done, o.Total = i, len(drainPhases)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,7 +40,11 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	for _, server := range cluster.Status.Servers {
 		member := natsMember(cluster.Status, server)
 		member.setPod(podWithLabel(all, v1beta1.LabelServer, server.Name))
+		member.markPlannedServer(cluster.Status)
 		c.Members = append(c.Members, member)
+	}
+	if c.Health == Degraded && c.concernsOnlyPlanned(settled.Message) {
+		c.Health, c.Summary = Changing, "" // not Healthy, because Settled reports only the worst finding
 	}
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.addNATSOperation(cluster.Status)
@@ -85,30 +90,77 @@ func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) 
 	case entry != nil:
 		member.Activity = string(entry.Phase)
 	case rollout.Current == server.Name:
-		member.Activity = "Restarting"
+		member.Activity = restarting
 	case slices.Contains(rollout.Pending, server.Name):
-		member.Activity = "RestartPending"
+		member.Activity = restartPending
 	}
 	return member
 }
 
+// markPlannedServer marks a server that has not joined yet, or that is being replaced after its streams have moved.
+func (m *Member) markPlannedServer(cluster v1beta1.NatsClusterStatus) {
+	if isStuck(m.Pod) || strings.Contains(m.Problem, "cannot be created") {
+		return
+	}
+	if entry := removal.Find(cluster.Removals, m.Name); entry != nil {
+		m.planned = entry.Phase != v1beta1.RemovalRequested && entry.Phase != v1beta1.RemovalEvacuating &&
+			!ptr.Deref(entry.AcceptDataLoss, false)
+		return
+	}
+	unusedSpare := m.Name == cluster.SpareServer && removal.Active(cluster.Removals) == nil
+	if (unusedSpare || m.Version == "" && !m.Ready) && !isOverdue(m.Pod) {
+		m.planned, m.Activity = true, joining
+	}
+}
+
+// concernsOnlyPlanned reports whether the message names only members that are joining or leaving.
+func (c *Cluster) concernsOnlyPlanned(message string) bool {
+	return slices.ContainsFunc(symptoms, func(symptom *regexp.Regexp) bool {
+		members := c.affected(symptom, message)
+		return len(members) > 0 && !slices.ContainsFunc(members, func(name string) bool { return !c.Member(name).planned })
+	})
+}
+
+// describeAnyPod matches advice that Next replaces with the command for the failed Pod.
+var describeAnyPod = regexp.MustCompile(`Run kubectl\sdescribe pod -n \S+ and fix`)
+
+// natsNeedsUser matches the advice of an operation that is not GateBlocked yet, but cannot continue by itself.
+var natsNeedsUser = regexp.MustCompile(`The rollout then resumes|elects its first leader only after`)
+
 func (c *Cluster) addNATSOperation(cluster v1beta1.NatsClusterStatus) {
 	progress := condition(cluster.Conditions, v1beta1.ConditionProgressing)
-	message, _, _ := strings.Cut(progress.Message, " No action is needed:") // the label says so
-	operation := Operation{Name: progress.Reason, Message: message}
+	message, _, _ := strings.Cut(progress.Message, ". No action is needed:") // Next says so
+	operation := Operation{Name: progress.Reason, Message: strings.Replace(message, " No action is needed.", "", 1)}
+	operation.Message = describeAnyPod.ReplaceAllString(operation.Message, "Fix")
 	switch progress.Reason {
 	case "", v1beta1.ReasonUpToDate:
 		return
 	case v1beta1.ReasonRolloutPaused:
 		operation.Blocked = true
-		c.suggest(`kubectl patch %s -n %s --type merge -p '{"spec":{"rollout":{"paused":false}}}'`, c.Ref(), c.Namespace)
-	case v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked, v1beta1.ReasonLimitBelowUsage:
+		c.suggest("To resume, run:", `kubectl patch %s -n %s --type merge -p '{"spec":{"rollout":{"paused":false}}}'`,
+			c.Ref(), c.Namespace)
+	case v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked, v1beta1.ReasonLimitBelowUsage,
+		v1beta1.ReasonGatewayWithoutTLS, v1beta1.ReasonEncryptionKeyChanged, v1beta1.ReasonAccountInUse,
+		v1beta1.ReasonOwnMetaGroup, v1beta1.ReasonExpansionBlocked:
 		operation.Blocked = true
-		c.suggest("kubectl edit %s -n %s", c.Ref(), c.Namespace)
+		c.suggestEdit()
 	default:
-		operation.Blocked = progress.Status == metav1.ConditionFalse || progress.Reason == v1beta1.ReasonGateBlocked
+		operation.Blocked = progress.Status == metav1.ConditionFalse || progress.Reason == v1beta1.ReasonGateBlocked ||
+			natsNeedsUser.MatchString(message)
 	}
-	if active := removal.Active(cluster.Removals); active != nil {
+	if strings.HasSuffix(progress.Reason, "CertificateNotReady") {
+		c.suggest("If this lasts, check the certificate's Secret and issuer. For the events, run:",
+			"kubectl describe %s -n %s", c.Ref(), c.Namespace)
+	}
+	c.Operations = append(c.Operations, withNATSStep(operation, cluster))
+}
+
+// withNATSStep adds the step and the progress.
+func withNATSStep(operation Operation, cluster v1beta1.NatsClusterStatus) Operation {
+	spare := cluster.SpareServer + " is a temporary spare for a replacement"
+	if strings.HasSuffix(operation.Message, "; "+spare) {
+		operation.Step, operation.Message = spare, strings.TrimSuffix(operation.Message, "; "+spare)
+	} else if active := removal.Active(cluster.Removals); active != nil {
 		operation.Step = active.Name + " " + string(active.Phase)
 	} else if rollout := cluster.Rollout; rollout != nil {
 		operation.Step = rollout.Current
@@ -117,5 +169,5 @@ func (c *Cluster) addNATSOperation(cluster v1beta1.NatsClusterStatus) {
 			operation.Total++
 		}
 	}
-	c.Operations = append(c.Operations, operation)
+	return operation
 }

@@ -3,16 +3,17 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// maxProblems limits the unready objects that are printed per kind.
+// maxProblems limits the problems that are printed per kind.
 const maxProblems = 5
 
 var healthColors = map[Health]view.Color{
-	Healthy: view.Green, Degraded: view.Yellow, Unavailable: view.Red, Unknown: view.Yellow,
+	Healthy: view.Green, Changing: view.Cyan, Degraded: view.Yellow, Unavailable: view.Red, Unknown: view.Yellow,
 }
 
 // Print writes the report for people.
@@ -38,9 +39,7 @@ func (r *Report) Print(p *view.Printer) {
 		p.Table(rows)
 	}
 	for _, kind := range r.Resources {
-		for _, problem := range kind.NotReady[:min(len(kind.NotReady), maxProblems)] {
-			p.Field(view.Yellow, "Not ready", kind.Kind+" "+problem)
-		}
+		kind.printProblems(p)
 		for _, origin := range kind.Origins[:min(len(kind.Origins), maxProblems)] {
 			p.Field(view.Plain, "Replicates", kind.Kind+" "+origin)
 		}
@@ -50,9 +49,30 @@ func (r *Report) Print(p *view.Printer) {
 	}
 }
 
+func (r Resources) printProblems(p *view.Printer) {
+	var lines []line
+	for _, problem := range r.NotReady {
+		name, _, _ := strings.Cut(problem, ": ")
+		lines = append(lines, line{name, problem})
+	}
+	problems := mergeLines(lines)
+	for _, problem := range problems[:min(len(problems), maxProblems)] {
+		p.Field(view.Yellow, "Not ready", r.Kind+" "+problem)
+	}
+	if len(problems) > maxProblems {
+		p.Field(view.Plain, "", fmt.Sprintf("and %d more; -o yaml lists all", len(problems)-maxProblems))
+	}
+}
+
 func (c *Cluster) print(p *view.Printer) {
 	p.Heading(c.Kind + " " + c.Namespace + "/" + c.Name)
-	p.Field(healthColors[c.Health], string(c.Health), cmp.Or(c.Summary, "no status yet"))
+	summary := cmp.Or(c.Summary, "no status yet")
+	for _, operation := range c.Operations {
+		for _, cause := range operation.Causes {
+			summary = strings.TrimSuffix(summary, "; "+cause)
+		}
+	}
+	p.Field(healthColors[c.Health], string(c.Health), summary)
 	p.Field(view.Plain, "Endpoint", c.Endpoint)
 	for _, operation := range c.Operations {
 		operation.print(p)
@@ -61,9 +81,9 @@ func (c *Cluster) print(p *view.Printer) {
 	for _, m := range c.Members {
 		ready := map[bool]string{true: "yes", false: "no"}[m.Ready]
 		rows = append(rows, []string{m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node})
-		if m.Problem != "" && m.Activity == "" {
-			p.Field(view.Yellow, "Not ready", m.Name+": "+m.Problem)
-		}
+	}
+	for _, problem := range c.problems() {
+		p.Field(view.Yellow, "Not ready", problem)
 	}
 	for _, warning := range c.Warnings {
 		p.Field(view.Yellow, "Warning", warning)
@@ -75,20 +95,43 @@ func (c *Cluster) print(p *view.Printer) {
 	}
 }
 
-// PrintNext writes the suggested commands.
+// problems explains the members that have failed, unless an operation does.
+func (c *Cluster) problems() []string {
+	var lines []line
+	for _, m := range c.Members {
+		switch {
+		case !m.hasFailed() || m.Problem == "" || m.explained:
+		case c.subject(m.Problem) == m.Name:
+			lines = append(lines, line{m.Name, m.Problem})
+		default:
+			lines = append(lines, line{m.Name, m.Name + ": " + m.Problem})
+		}
+	}
+	return mergeLines(lines)
+}
+
+// PrintNext writes the advice, with each command on a line of its own.
 func (c *Cluster) PrintNext(p *view.Printer) {
-	for _, command := range c.Next {
-		p.Field(view.Bold, "Next", command)
+	label := "Next"
+	for _, advice := range c.Next {
+		p.Field(view.Bold, label, advice.Text)
+		p.Field(view.Plain, "", advice.Command)
+		label = ""
 	}
 }
 
 func (o Operation) print(p *view.Printer) {
+	label := "Waiting"
 	if o.Blocked {
+		label = "Cause"
 		p.Field(view.Red, "Action needed", o.title())
 	} else {
 		p.Field(view.Cyan, "Running", o.title())
 	}
 	p.Field(view.Plain, "", o.Message)
+	for _, cause := range o.Causes {
+		p.Field(view.Plain, label, cause)
+	}
 }
 
 func (o Operation) title() string {

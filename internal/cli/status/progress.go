@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -31,7 +32,8 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		l.entries[""] = logEntry{printed: now}
 	}
 	for _, o := range operations {
-		last, next := l.entries[o.Name], logEntry{o.title(), o.Message, now}
+		details := append([]string{o.Message}, o.Causes...)
+		last, next := l.entries[o.Name], logEntry{o.title(), strings.Join(details, "\n"), now}
 		switch stamp := now.Format(time.TimeOnly); {
 		case o.Blocked && last.message != next.message:
 			o.print(p)
@@ -39,7 +41,9 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 			p.Field(view.Cyan, stamp, next.title)
 			next.message = ""
 		case last.message != next.message && now.Sub(last.printed) >= explainAfter:
-			p.Field(view.Cyan, stamp, o.Message)
+			for _, detail := range details {
+				p.Field(view.Cyan, stamp, detail)
+			}
 		default:
 			continue
 		}

@@ -44,9 +44,11 @@ func (r *Report) AddResources(ctx context.Context, s *kube.Session) error {
 		case err != nil && !meta.IsNoMatchError(err):
 			return err
 		case len(objects) > 0:
-			r.Resources = append(r.Resources, Resources{
-				Kind: kind.Kind, Total: len(objects), NotReady: notReady(objects), Origins: origins(objects),
-			})
+			found := Resources{Kind: kind.Kind, Total: len(objects), NotReady: notReady(objects), Origins: origins(objects)}
+			if kind.Group == natsjetstream.GroupVersion.Group { // the auth kinds report on the keys themselves
+				nameAccounts(ctx, s, s.Namespace, pointers(found.NotReady))
+			}
+			r.Resources = append(r.Resources, found)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,9 +33,11 @@ import (
 // Health is a one-word summary of a cluster.
 type Health string
 
-// Values of Health. Unknown means that the status is missing or may be out of date.
+// Values of Health. Unknown means that the status is missing or may be out of date. Changing means that
+// the only members that are not ready are joining or leaving as planned.
 const (
 	Healthy     Health = "Healthy"
+	Changing    Health = "Changing"
 	Degraded    Health = "Degraded"
 	Unavailable Health = "Unavailable"
 	Unknown     Health = "Unknown"
@@ -62,8 +65,8 @@ type Cluster struct {
 	Members    []Member    `json:"members"`
 	Operations []Operation `json:"operations,omitempty"`
 	Warnings   []string    `json:"warnings,omitempty"`
-	// Next lists the commands to run next.
-	Next []string `json:"next,omitempty"`
+	// Next lists what to do next, in order.
+	Next []Advice `json:"next,omitempty"`
 
 	Object client.Object `json:"-"`
 }
@@ -105,6 +108,11 @@ type Member struct {
 	// Object is the GarageNode or the OSD's Deployment. Either field can be nil.
 	Object client.Object `json:"-"`
 	Pod    *corev1.Pod   `json:"-"`
+
+	// planned is true if the member is joining or has handed over its data, so that the cluster does not depend on it.
+	planned bool
+	// explained is true if a cause of an operation already states the problem.
+	explained bool
 }
 
 // An Operation is a change in progress.
@@ -115,8 +123,10 @@ type Operation struct {
 	// Done and Total count the members or phases, if the operation has a fixed number.
 	Done  int `json:"done,omitempty"`
 	Total int `json:"total,omitempty"`
-	// Message is the operator's description of the current step and of what it waits for.
-	Message string `json:"message"`
+	// Message is the operator's description of the current step.
+	Message string `json:"message,omitempty"`
+	// Causes lists why the step cannot end yet.
+	Causes []string `json:"causes,omitempty"`
 	// Blocked is true if the operation needs the user.
 	Blocked bool `json:"blocked"`
 }
@@ -226,9 +236,11 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 		if operator, found := kube.FindOperator(operators, sys.operator, c.Namespace); found && !operator.Available {
 			c.Health = Unknown
 			c.Warnings = append(c.Warnings, operator.Name+" is not running, so this status may be out of date.")
-			c.suggest("kubectl get pods -n %s", operator.Namespace)
+			c.suggest("Nothing continues until the operator runs. To check its Pod, run:",
+				"kubectl get pods -n %s", operator.Namespace)
 		}
 		c.finish()
+		nameAccounts(ctx, s, c.Namespace, c.texts())
 		clusters = append(clusters, c)
 	}
 	return clusters, nil
@@ -239,39 +251,43 @@ func (c *Cluster) finish() {
 	slices.SortFunc(c.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // 2 before 10
 	})
-	ready := 0
-	for _, member := range c.Members {
-		if member.Ready {
+	c.countMembers()
+	c.advise()
+}
+
+// countMembers adds the ready members to the summary and the health. A planned absence is not a missing member.
+func (c *Cluster) countMembers() {
+	var ready, missing int
+	var parts []string
+	planned := map[string]int{}
+	for _, m := range c.Members {
+		switch {
+		case m.Ready:
 			ready++
-		} else if member.Activity == "" && member.Pod != nil && len(c.Next) == 0 {
-			c.suggest("kubectl describe pod %s -n %s", member.Pod.Name, c.Namespace)
+		case m.planned && !isStuck(m.Pod):
+			planned[m.Activity]++
+		default:
+			missing++
 		}
 	}
-	if len(c.Members) > 0 {
-		c.Summary = strings.TrimSuffix(fmt.Sprintf("%d of %d ready; %s", ready, len(c.Members), c.Summary), "; ")
+	if ready+missing > 0 {
+		parts = append(parts, fmt.Sprintf("%d of %d ready", ready, ready+missing))
 	}
-	if c.Health == Healthy && slices.ContainsFunc(c.Members, isMissing) {
+	for _, activity := range slices.Sorted(maps.Keys(planned)) {
+		parts = append(parts, fmt.Sprintf("%d %s", planned[activity], strings.ToLower(activity)))
+	}
+	c.Summary = strings.Trim(strings.Join(parts, ", ")+"; "+c.Summary, "; ")
+	switch {
+	case c.Health != Healthy && c.Health != Changing:
+	case missing > 0:
 		c.Health = Degraded
-	}
-	if len(c.Next) == 0 {
-		c.suggestDefault()
-	}
-}
-
-// isMissing reports whether a member should be ready but is not.
-func isMissing(m Member) bool { return !m.Ready && m.Activity != Draining && m.Activity != Drained }
-
-func (c *Cluster) suggestDefault() {
-	if len(c.Operations) > 0 && !c.Blocked() {
-		c.suggest("kubectl holdfast status %s -n %s --watch", c.Ref(), c.Namespace)
-	} else if !c.Idle() {
-		c.suggest("kubectl describe %s -n %s", c.Ref(), c.Namespace)
+	case slices.ContainsFunc(c.Members, isAbsent):
+		c.Health = Changing
 	}
 }
 
-func (c *Cluster) suggest(format string, args ...any) {
-	c.Next = append(c.Next, fmt.Sprintf(format, args...))
-}
+// isAbsent reports whether a member is not ready for another reason than a drain, during which it still serves.
+func isAbsent(m Member) bool { return !m.Ready && m.Activity != Draining && m.Activity != Drained }
 
 // notePending reports a spec change that the status does not describe yet.
 func (c *Cluster) notePending(observedGeneration int64) {

@@ -148,7 +148,7 @@ func TestDrainsAndReplacesGarageNodes(t *testing.T) {
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Restart " + name))
 
 	f.expect("drain --cancel "+name, cli.ExitNo, "nothing to cancel")
-	f.expect("drain "+name+" <<< y", 0, "Next kubectl delete garagenode "+name)
+	f.expect("drain "+name+" <<< y", 0, "To remove it, run: kubectl delete garagenode "+name)
 	f.Expect(get(f, name, &garagev1beta1.GarageNode{}).Status.DrainProof.CompletedAt).NotTo(gomega.BeNil())
 	f.expect("drain --cancel "+name, 0, "The drain is cancelled.")
 	f.Expect(f.admin().GetClusterLayout(t.Context())).To(gomega.HaveField("Roles", gomega.HaveLen(2)))
@@ -177,7 +177,7 @@ func TestDeclaresGarageNodeLost(t *testing.T) {
 		Should(gomega.BeFalse())
 	f.await("check-node "+f.node(0), cli.ExitNo, "Loses quorum with 1 of 3 replicas (down or behind: "+name)
 	f.expect("replace --yes "+name, cli.ExitNo, "add --lost")
-	f.expect("replace --lost "+name+" <<< "+name, 0, "cannot be undone", "Next kubectl delete garagenode "+name)
+	f.expect("replace --lost "+name+" <<< "+name, 0, "cannot be undone", "Next", "kubectl delete garagenode "+name)
 	f.Expect(get(f, "garage", &v1beta2.GarageCluster{}).Status.LostNodes).To(gomega.HaveLen(1))
 	f.expect("replace --cancel "+name, cli.ExitNo, "was declared lost")
 }

@@ -174,7 +174,8 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 
 	before := f.pods()
 	f.expect("restart nats/demo demo-1 --timeout 1s <<< y", cli.ExitUnknown, "and continues")
-	f.await("status demo", cli.ExitNo, "Action needed RolloutPaused", "Next kubectl patch natscluster/demo")
+	f.await("status demo", cli.ExitNo, "Action needed RolloutPaused",
+		"Next To resume, run: kubectl patch natscluster/demo")
 	f.must(f.apply(strings.Replace(current, "paused: true", "paused: false", 1)))
 	f.awaitIdle("demo")
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Restart demo-1"))
@@ -189,10 +190,12 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 	stopWatching()
 	watch.Wait()
 	f.Expect(watched.String()).To(gomega.ContainSubstring("RollingRestart [####--------] 1/3"))
+	f.Expect(watched.String()).To(gomega.ContainSubstring("No action is needed. To follow the progress"))
+	f.Expect(watched.String()).NotTo(gomega.MatchRegexp(`for\s+(Settled|Ready|TargetRevision):`), "gates are not split")
 
 	f.stop("demo-2-0")
 	f.await(check, cli.ExitNo, "Loses quorum with 1 of 3 replicas (down or behind: demo-2)", "stream $G/ORDERS")
-	f.await("status demo", cli.ExitNo, "Degraded", "Next kubectl describe pod demo-2-0")
+	f.await("status demo", cli.ExitNo, "Degraded", "is not ready, run: kubectl describe pod demo-2-0")
 }
 
 func TestReplacesNATSServer(t *testing.T) {
