@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/garageoperator"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmchart"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
@@ -23,6 +25,18 @@ func (a *app) takeoverCommand() *cobra.Command {
 		Short: "Move a running Garage installation to Holdfast",
 		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
+	command.AddCommand(a.takeoverSource(&cobra.Command{
+		Use: "garage-operator", Args: cobra.NoArgs,
+		Short: "Take over from garage-operator, in all namespaces",
+		Long: `Stop garage-operator, replace its CRDs in place, and hand its clusters, buckets and keys to Holdfast. Do not
+install Holdfast until the command asks for it. Until then, --rollback returns to garage-operator.`,
+		Example: `  kubectl holdfast takeover garage-operator
+  kubectl holdfast takeover garage-operator --apply`,
+	}, func(s *kube.Session, _ []string) takeover.Source {
+		return &garageoperator.Source{
+			Client: s.Client, Transport: func(namespace string) http.RoundTripper { return s.Dialer(namespace).Transport() },
+		}
+	}))
 	command.AddCommand(a.takeoverHelmCommand())
 	return command
 }

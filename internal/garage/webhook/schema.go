@@ -25,17 +25,17 @@ import (
 var clusterCRD = client.ObjectKey{Name: "garageclusters.garage.rajsingh.info"}
 
 // A storageSchema provides the v1beta2 rules of the installed CRD. It compiles them only after the CRD has changed.
-type storageSchema struct{ compiled atomic.Pointer[schemaRules] }
+type storageSchema struct{ compiled atomic.Pointer[SchemaRules] }
 
-// schemaRules validate objects with the API server's own libraries.
-type schemaRules struct {
+// SchemaRules validate objects with the API server's own libraries.
+type SchemaRules struct {
 	resourceVersion string
 	structure       *schema.Structural
 	openAPI         validation.SchemaValidator
 	cel             *cel.Validator
 }
 
-func (s *storageSchema) load(ctx context.Context, reader client.Reader) (*schemaRules, error) {
+func (s *storageSchema) load(ctx context.Context, reader client.Reader) (*SchemaRules, error) {
 	var crd apiextensionsv1.CustomResourceDefinition
 	if err := reader.Get(ctx, clusterCRD, &crd); err != nil {
 		return nil, err
@@ -43,7 +43,16 @@ func (s *storageSchema) load(ctx context.Context, reader client.Reader) (*schema
 	if rules := s.compiled.Load(); rules != nil && rules.resourceVersion == crd.ResourceVersion {
 		return rules, nil
 	}
-	version, err := apihelpers.GetSchemaForVersion(&crd, v1beta2.GroupVersion.Version)
+	rules, err := CompileSchema(&crd, v1beta2.GroupVersion.Version)
+	if err == nil {
+		s.compiled.Store(rules)
+	}
+	return rules, err
+}
+
+// CompileSchema returns the rules of one version of a CRD.
+func CompileSchema(crd *apiextensionsv1.CustomResourceDefinition, name string) (*SchemaRules, error) {
+	version, err := apihelpers.GetSchemaForVersion(crd, name)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +61,7 @@ func (s *storageSchema) load(ctx context.Context, reader client.Reader) (*schema
 	if err != nil {
 		return nil, err
 	}
-	rules := &schemaRules{resourceVersion: crd.ResourceVersion}
+	rules := &SchemaRules{resourceVersion: crd.ResourceVersion}
 	if rules.structure, err = schema.NewStructural(&props); err != nil {
 		return nil, err
 	}
@@ -60,13 +69,12 @@ func (s *storageSchema) load(ctx context.Context, reader client.Reader) (*schema
 		return nil, err
 	}
 	rules.cel = cel.NewValidator(rules.structure, true, celconfig.PerCallLimit)
-	s.compiled.Store(rules)
 	return rules, nil
 }
 
-// validate defaults object and returns the rules that it violates. old is nil on creation. As in the API server, an
+// Validate defaults object and returns the rules that it violates. old is nil on creation. As in the API server, an
 // update may keep a value that is already invalid.
-func (r *schemaRules) validate(ctx context.Context, old, object map[string]any) error {
+func (r *SchemaRules) Validate(ctx context.Context, old, object map[string]any) error {
 	options := schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}
 	if unknown := pruning.PruneWithOptions(object, r.structure, true, options); len(unknown) > 0 {
 		return fmt.Errorf("unsupported fields: %s", strings.Join(unknown, ", "))
@@ -87,3 +95,6 @@ func (r *schemaRules) validate(ctx context.Context, old, object map[string]any) 
 	}
 	return problems.ToAggregate()
 }
+
+// Default adds the schema's default values to object.
+func (r *SchemaRules) Default(object map[string]any) { defaulting.Default(object, r.structure) }

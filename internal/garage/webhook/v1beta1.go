@@ -44,7 +44,7 @@ func (v *v1beta1Validator) Handle(ctx context.Context, request admission.Request
 	if err != nil {
 		return admission.Errored(http.StatusInternalServerError, fmt.Errorf("loading the v1beta2 schema: %w", err))
 	}
-	if err := rules.validate(ctx, old.Object, object.Object); err != nil {
+	if err := rules.Validate(ctx, old.Object, object.Object); err != nil {
 		return admission.Denied("invalid after conversion to v1beta2: " + err.Error())
 	}
 	return admission.Allowed("")

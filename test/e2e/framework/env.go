@@ -46,6 +46,8 @@ type Env struct {
 	Config  *rest.Config
 	Client  client.WithWatch
 
+	disposable bool // the cluster is removed after one test
+
 	installMu sync.Mutex
 	installed map[string]string // chart settings by system name
 	loadMu    sync.Mutex

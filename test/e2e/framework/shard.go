@@ -43,6 +43,8 @@ type Shard struct {
 	Name string
 	// Nodes is the number of Kubernetes nodes, by default cluster.DefaultNodes.
 	Nodes int
+	// Bare loads the system's images, but leaves the installation to the shard's only test.
+	Bare bool
 
 	turn    sync.Mutex   // held for the duration of each test that called Start
 	pending atomic.Int32 // tests that have not finished
@@ -81,7 +83,9 @@ func (s *Shard) begin(t *testing.T, system System) *Test {
 		t.Logf("used cluster %s for %s", s.Name, time.Since(started).Round(time.Second))
 	})
 	env, err := s.acquire(system)
-	if err == nil {
+	if err == nil && s.Bare {
+		env.disposable, err = true, env.LoadImages(runCtx, system.Images(env.Box)...)
+	} else if err == nil {
 		err = env.Use(runCtx, system)
 	}
 	if err != nil {

@@ -220,6 +220,13 @@ func (e *Env) Install(ctx context.Context, system System, values ...string) erro
 	return e.installChart(ctx, system, e.chartDir(system), values...)
 }
 
+// InstallOverCRDs installs the system's chart with one replica, and takes ownership of existing CRDs.
+func (e *Env) InstallOverCRDs(ctx context.Context, system System) error {
+	_, err := e.Helm(ctx, "install", system.Release, e.chartDir(system), "--namespace", Namespace, "--create-namespace",
+		"--take-ownership", "--force-conflicts", "--set", system.settings(system.valuesKey+".replicas=1"))
+	return err
+}
+
 func (e *Env) chartDir(system System) string {
 	return filepath.Join(e.Box.Root, "charts", system.chart)
 }

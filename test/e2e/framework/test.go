@@ -59,7 +59,7 @@ func (e *Env) newTest(ctx context.Context, t *testing.T, system System) *Test {
 			e.logDiagnostics(ctx, t, system, namespace.Name)
 		}
 		// The short tier runs one test per cluster. After a failure a node may be down, which would block deletion.
-		if !tier.Full() || t.Failed() {
+		if !tier.Full() || t.Failed() || e.disposable {
 			return
 		}
 		if err := e.removeNamespace(ctx, system, namespace); err != nil {

@@ -1,0 +1,240 @@
+package garageoperator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+// checkObjects reads the objects, and runs every check on them.
+func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) (err error) {
+	if s.objects, err = readObjects(ctx, s.Client); err != nil {
+		return err
+	}
+	for _, resource := range s.objects.resources() {
+		checkIdle(plan, resource)
+	}
+	if s.convert(ctx, plan); len(plan.Blockers) > 0 {
+		return nil
+	}
+	s.checkWorkloads(plan)
+	for _, c := range s.clusters {
+		s.checkSelectors(plan, c)
+		if err := s.checkGarage(ctx, plan, c); err != nil {
+			return err
+		}
+	}
+	if len(s.objects.of(v1beta1.KindGarageBucket)) > 0 {
+		plan.Note("Deleting a GarageCluster will delete no GarageBucket. Deleting a GarageBucket will keep the bucket, " +
+			"unless its deletionPolicy is Delete")
+	}
+	plan.Notes, plan.Blockers = slices.Compact(plan.Notes), slices.Compact(plan.Blockers)
+	return nil
+}
+
+// checkIdle blocks on operations in progress, whose journals Holdfast cannot continue.
+func checkIdle(plan *takeover.Plan, resource *object) {
+	const wait = "Wait until garage-operator has finished, or cancel the request"
+	if resource.GetDeletionTimestamp() != nil {
+		plan.Block("%s is being deleted. %s", describe(resource), wait)
+	}
+	for _, request := range []string{"drain", "cycle", "purge-cluster-layout", "skip-dead-nodes", "purge-blocks"} {
+		if value := resource.GetAnnotations()[group+"/"+request]; value != "" && value != "false" {
+			plan.Block("%s has the annotation %s/%s. %s", describe(resource), group, request, wait)
+		}
+	}
+	if suspended, _, _ := unstructured.NestedBool(resource.Object, "spec", "maintenance", "suspended"); suspended {
+		plan.Block("%s is suspended. Set spec.maintenance.suspended to false", describe(resource))
+	}
+	if resource.GetKind() == v1beta2.KindGarageCluster {
+		checkReady(plan, resource)
+	}
+}
+
+func checkReady(plan *takeover.Plan, cluster *object) {
+	status := as[struct {
+		Status struct {
+			Conditions []metav1.Condition `json:"conditions"`
+		} `json:"status"`
+	}](cluster).Status
+	if !meta.IsStatusConditionTrue(status.Conditions, v1beta2.ConditionReady) {
+		plan.Block("%s is not Ready. Follow its conditions, or delete it if it is unused", describe(cluster))
+	}
+	for _, condition := range []string{"StorageRolloutReady", "StorageDrainReady", v1beta2.ConditionNodeLocalPoolsReady} {
+		if meta.IsStatusConditionFalse(status.Conditions, condition) {
+			plan.Block("%s of %s is False. Wait until garage-operator has finished", condition, describe(cluster))
+		}
+	}
+}
+
+// checkWorkloads blocks on Pods that would belong to no member.
+func (s *Source) checkWorkloads(plan *takeover.Plan) {
+	var used []string
+	for _, c := range s.clusters {
+		for _, m := range c.running() {
+			used = append(used, string(m.workload.GetUID()), string(m.pod.UID))
+		}
+	}
+	for _, child := range s.objects.of(kindStatefulSet, kindDaemonSet, kindPod) {
+		if !slices.Contains(used, string(child.GetUID())) {
+			plan.Block("%s belongs to no running GarageNode. If it is an edge gateway, which stores no data, delete its "+
+				"GarageCluster and create it again after the takeover. Otherwise wait for garage-operator", describe(child))
+		}
+	}
+}
+
+// checkSelectors blocks on Services and NetworkPolicies that would stop selecting the Pods.
+func (s *Source) checkSelectors(plan *takeover.Plan, c *cluster) {
+	rendered := c.services()
+	for _, child := range s.objects.of(kindService, kindPolicy) {
+		if child.GetNamespace() != c.Namespace {
+			continue
+		}
+		if next := rendered[child.GetName()]; next != nil && child.GetKind() == kindService {
+			reportDroppedPorts(plan, as[corev1.Service](child), next)
+			continue
+		}
+		selector := selectorOf(child)
+		if slices.ContainsFunc(c.running(), func(m *member) bool {
+			return selector.Matches(labels.Set(m.pod.Labels)) &&
+				!selector.Matches(labels.Set(podspec.Overlay(m.next().Labels, m.podLabels(c))))
+		}) {
+			plan.Block("%s selects %s, which Holdfast's Pods would not match. Select %s=%s instead, or add the labels to "+
+				"podLabels", describe(child), selector, v1beta2.LabelCluster, c.Name)
+		}
+	}
+}
+
+func selectorOf(child *object) labels.Selector {
+	if child.GetKind() == kindService {
+		return labels.SelectorFromSet(as[corev1.Service](child).Spec.Selector)
+	}
+	selector, _ := metav1.LabelSelectorAsSelector(&as[networkingv1.NetworkPolicy](child).Spec.PodSelector)
+	return cmp.Or(selector, labels.Nothing())
+}
+
+// services returns the Services that Holdfast renders, by name.
+func (c *cluster) services() map[string]*corev1.Service {
+	found := map[string]*corev1.Service{}
+	if c.IsHandle() {
+		return found
+	}
+	all := append(c.plan.Shared(1, true), c.plan.GatewayObjects(0)...)
+	for _, m := range c.running() {
+		all = append(all, c.plan.PublicEndpoint(m.node).Service)
+	}
+	for _, one := range all {
+		if service, _ := one.(*corev1.Service); service != nil {
+			found[service.Name] = service
+		}
+	}
+	return found
+}
+
+func reportDroppedPorts(plan *takeover.Plan, old, next *corev1.Service) {
+	for _, port := range old.Spec.Ports {
+		if old.Spec.ClusterIP != corev1.ClusterIPNone &&
+			!slices.ContainsFunc(next.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port.Port }) {
+			plan.Dropped = append(plan.Dropped, fmt.Sprintf("Port %d (%s) of Service %s/%s. If clients use it, create a "+
+				"Service of your own first", port.Port, port.Name, old.Namespace, old.Name))
+		}
+	}
+}
+
+// checkGarage compares each member with its running Pod and its role.
+func (s *Source) checkGarage(ctx context.Context, plan *takeover.Plan, c *cluster) error {
+	if c.IsHandle() { // Holdfast runs no Pods for it, and garage-operator has reported it Ready
+		return nil
+	}
+	clients, blocked := map[string]*adminapi.Client{}, len(plan.Blockers)
+	for _, m := range c.members {
+		if m.node.Spec.External != nil {
+			continue
+		}
+		token, err := s.checkMember(ctx, plan, c, m)
+		if err == nil {
+			port, _ := c.plan.Ports()
+			clients[m.node.Name], err = adminapi.New(observe.Node{Pod: m.pod}.AdminURL(port), token, s.Transport(c.Namespace))
+		}
+		if err != nil {
+			plan.Block("%s: %v", describe(m.saved), err)
+		}
+	}
+	if len(plan.Blockers) > blocked {
+		return nil
+	}
+	garage := takeover.CheckGarage(ctx, clients)
+	for _, problem := range garage.Problems {
+		plan.Block("%s is not healthy and idle: %s", describe(c.saved), problem)
+	}
+	if len(garage.Problems) > 0 {
+		return nil
+	}
+	s.checkLayout(plan, c, garage)
+	_ = unstructured.SetNestedField(c.saved.Object, int64(garage.Layout.Version), "status", "layoutVersion")
+	return s.noteTokens(ctx, plan, c, clients[slices.Min(slices.Collect(maps.Keys(clients)))])
+}
+
+func (s *Source) checkLayout(plan *takeover.Plan, c *cluster, garage takeover.Garage) {
+	if zones, maximum := render.ZoneRedundancy(c.GarageCluster); (zones > 0 || maximum) &&
+		uint64(max(zones, 0)) != garage.Layout.Redundancy.AtLeast {
+		plan.Block("The zone redundancy of %s differs from its layout, so partitions would move. Correct "+
+			"spec.replication", describe(c.saved))
+	}
+	for _, m := range c.members {
+		version, known := garage.Versions[m.node.Name].Get()
+		switch {
+		case m.pod != nil && string(garage.IDs[m.node.Name]) != m.id():
+			plan.Block("The Pod of %s has node ID %.16s, but its status has %.16q. Follow its conditions",
+				describe(m.saved), garage.IDs[m.node.Name], m.id())
+		case m.pod != nil && (!known || version.Major != 2):
+			plan.Block("%s runs an unknown version of Garage. Use a 2.x release", describe(m.saved))
+		default:
+			if err := s.checkRole(c, m, garage.Layout); err != nil {
+				plan.Block("%s: %v", describe(m.saved), err)
+			}
+		}
+	}
+}
+
+func (s *Source) checkRole(c *cluster, m *member, layout adminapi.Layout) error {
+	want, err := c.plan.Role(m.node)
+	if err != nil {
+		return err
+	}
+	if label := m.node.Spec.ZoneFrom.NodeLabel; label != "" && m.pod != nil {
+		host := ptr.Deref(s.objects.get(kindNode, "", m.pod.Spec.NodeName), object{})
+		want.Zone = cmp.Or(host.GetLabels()[label], want.Zone)
+	}
+	i := slices.IndexFunc(layout.Roles, func(role adminapi.NodeRole) bool {
+		return strings.EqualFold(string(role.ID), m.id())
+	})
+	if i < 0 {
+		return fmt.Errorf("node %.16s has no layout role. Wait until it has one, or delete the GarageNode", m.id())
+	}
+	has := layout.Roles[i]
+	if bytes, _ := has.Capacity.Storage(); has.Zone != want.Zone || bytes != uint64(max(want.Capacity, 0)) {
+		return fmt.Errorf("its role has zone %s and %d bytes, but Holdfast would assign zone %s and %d bytes, which "+
+			"moves partitions. Make the spec match the layout", has.Zone, bytes, want.Zone, want.Capacity)
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+//go:build integration
+
+package operatortakeover
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const maxWrites = 200
+
+// TestTakeover is one test, because the installation and its CRDs exist once per API server.
+func TestTakeover(t *testing.T) {
+	f := newFixture(t)
+	f.Eventually(func() []string { return f.plan(-1).Blockers }).Should(gomega.BeEmpty())
+	if !tier.Full() {
+		f.Expect(f.run(reversible(f.plan(20)))).To(gomega.BeFalse())
+		f.Expect(f.run(reversible(f.plan(-1)))).To(gomega.BeTrue())
+		f.checkHandedOver()
+		return
+	}
+	f.checkBlockers()
+	original := f.snapshot()
+
+	f.Expect(f.run(reversible(f.plan(-1)))).To(gomega.BeTrue())
+	f.checkHandedOver()
+	handedOver := f.snapshot()
+	f.Expect(f.run(reversible(f.plan(1)))).To(gomega.BeTrue(), "a second run must write nothing")
+	f.rollBack(original)
+
+	f.interrupt(original, handedOver)
+	f.Expect(f.run(reversible(f.plan(-1)))).To(gomega.BeTrue())
+	f.Expect(cmp.Diff(handedOver, f.snapshot())).To(gomega.BeEmpty())
+	f.finish()
+}
+
+func reversible(plan takeover.Plan) []takeover.Step {
+	if len(plan.Blockers) > 0 {
+		panic(fmt.Sprint(plan.Blockers))
+	}
+	return plan.Steps[:slices.IndexFunc(plan.Steps, func(step takeover.Step) bool { return step.Final })]
+}
+
+// snapshot returns what a rollback must restore. Workloads and webhook configurations get new UIDs.
+func (f *fixture) snapshot() map[string]any {
+	f.adoptPods()
+	all := map[string]any{}
+	for _, o := range f.everything() {
+		kind := o.GetKind()
+		state := []any{o.GetLabels(), o.GetAnnotations(), o.Object["spec"], o.Object["data"], o.Object["webhooks"]}
+		if !strings.HasSuffix(kind, "Set") && !strings.HasSuffix(kind, "Configuration") {
+			state = append(state, o.GetUID(), slices.Sorted(slices.Values(o.GetFinalizers())))
+		}
+		if strings.HasPrefix(kind, "Garage") {
+			status, _ := o.Object["status"].(map[string]any)
+			delete(status, "layoutVersion")
+			delete(o.Object["spec"].(map[string]any), "deletionPolicy") // a default of Holdfast's CRDs
+			state = append(state, status)
+		}
+		all[kind+"/"+o.GetName()] = state
+	}
+	return all
+}
+
+func (f *fixture) rollBack(original map[string]any) {
+	f.Helper()
+	plan := f.plan(-1)
+	f.Expect(plan.NoReturn).To(gomega.BeEmpty())
+	f.Expect(f.run(plan.Back)).To(gomega.BeTrue())
+	f.Expect(cmp.Diff(original, f.snapshot())).To(gomega.BeEmpty())
+	f.expectNoRecords()
+}
+
+func (f *fixture) expectNoRecords() {
+	var secrets corev1.SecretList
+	f.must(f.Client.List(f.Context(), &secrets, client.InNamespace("kube-system")))
+	f.Expect(secrets.Items).To(gomega.BeEmpty())
+}
+
+// crashAtEachWrite starts a new process after every write, until one finishes.
+func (f *fixture) crashAtEachWrite(what string, steps func(takeover.Plan) []takeover.Step) int {
+	for crashes := range maxWrites {
+		if f.run(steps(f.plan(1))) {
+			f.Logf("%s: resumed after each of %d writes", what, crashes)
+			return crashes
+		}
+	}
+	f.Fatalf("%s does not finish within %d writes", what, maxWrites)
+	return 0
+}
+
+func (f *fixture) interrupt(original, handedOver map[string]any) {
+	writes := f.crashAtEachWrite("takeover", reversible)
+	f.Expect(cmp.Diff(handedOver, f.snapshot())).To(gomega.BeEmpty())
+	f.crashAtEachWrite("rollback", func(plan takeover.Plan) []takeover.Step { return plan.Back })
+	f.Expect(cmp.Diff(original, f.snapshot())).To(gomega.BeEmpty())
+	for write := 1; write < writes; write += 5 {
+		f.run(reversible(f.plan(write)))
+		f.rollBack(original)
+	}
+}
+
+// checkBlockers changes one thing at a time. The plan would crash at its first write.
+func (f *fixture) checkBlockers() {
+	expect := func(want string) {
+		f.Helper()
+		f.Eventually(func() string { return fmt.Sprint(f.plan(1).Blockers) }).Should(gomega.ContainSubstring(want))
+		f.Expect(f.writesLeft).To(gomega.Equal(1))
+	}
+	for _, c := range []struct{ kind, name, op, path, value, want string }{
+		{"Deployment", "garage-operator", "replace", "/spec/template/spec/containers/0/image", `"a:v0.6.29"`, "unknown"},
+		{"GarageCluster", "garage", "add", "/spec/security", `{"tls":{"enabled":true}}`, "spec.security.tls"},
+		{"GarageCluster", "garage", "add", "/spec/s3Api", `{"region":"other"}`, "s3_region would change"},
+		{"GarageCluster", "garage", "replace", "/spec/storage/replicas", `3`, "which Holdfast would add"},
+		{"GarageCluster", "garage", "add", "/spec/network/rpcSecretRef", `{"name":"token","key":"admin-token"}`, "RPC"},
+		{"GarageNode", "manual", "replace", "/spec/capacity", `"1Gi"`, "moves partitions"},
+		{"GarageNode", "manual", "replace", "/spec/storage/data", `{"existingClaim":"other"}`, "would use PVC other"},
+		{"GarageNode", "manual", "add", "/metadata/annotations", `{"garage.rajsingh.info/drain":"true"}`, "/drain"},
+	} {
+		before := f.get(c.kind, c.name)
+		changed := before.DeepCopy()
+		f.must(f.Client.Patch(f.Context(), changed, client.RawPatch(types.JSONPatchType,
+			fmt.Appendf(nil, `[{"op":%q,"path":%q,"value":%s}]`, c.op, c.path, c.value))))
+		expect(c.want)
+		before.SetResourceVersion(changed.GetResourceVersion())
+		f.must(f.Client.Update(f.Context(), before))
+	}
+
+	service := &corev1.Service{Spec: corev1.ServiceSpec{
+		Selector: map[string]string{"fixture": "garage"}, Ports: []corev1.ServicePort{{Port: 3900}},
+	}}
+	service.Namespace, service.Name = f.Namespace, "own"
+	f.must(f.Client.Create(f.Context(), service))
+	expect("Holdfast's Pods would not match")
+	f.must(f.Client.Delete(f.Context(), service))
+
+	admin := f.servers[0].Admin
+	f.servers[0].Admin = "http://127.0.0.1:1"
+	expect("garage-storage-0 did not report its status")
+	f.servers[0].Admin = admin
+
+	plan := f.plan(1)
+	f.Expect(plan.Blockers).To(gomega.BeEmpty())
+	f.Expect(fmt.Sprint(plan.Dropped)).To(gomega.And(gomega.ContainSubstring("of-the-operator"),
+		gomega.ContainSubstring("adminTokenSecretRef.optional")))
+	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("stay valid: of-the-user"))
+	f.Expect(plan.Manifests).To(gomega.HaveLen(1), "the manual GarageNode inherits the settings")
+}
+
+func (f *fixture) checkHandedOver() {
+	var cluster v1beta2.GarageCluster
+	f.must(f.Client.Get(f.Context(), f.key("garage"), &cluster))
+	f.Expect(cluster.Spec.Image).To(gomega.Equal(f.Image))
+	f.Expect(cluster.Spec.Storage.SecurityContext.RunAsUser).To(gomega.HaveValue(gomega.BeZero()))
+	f.Expect(cluster.Spec.Storage.NodeLocalPools[0].PodTemplate.SecurityContext.RunAsUser).
+		To(gomega.HaveValue(gomega.BeZero()))
+	for name, id := range f.IDs {
+		var node v1beta1.GarageNode
+		f.must(f.Client.Get(f.Context(), f.key(name), &node))
+		f.Expect(node.Status.NodeID).To(gomega.Equal(id))
+	}
+	var bucket v1beta1.GarageBucket
+	f.must(f.Client.Get(f.Context(), f.key("ledger"), &bucket))
+	f.Expect(bucket.Status.BucketID).To(gomega.Equal(f.BucketID))
+	f.Expect(bucket.OwnerReferences).To(gomega.BeEmpty())
+	f.Expect(bucket.Finalizers).To(gomega.BeEmpty())
+	f.Expect(f.get("PersistentVolumeClaim", "metadata-manual-0").GetFinalizers()).
+		NotTo(gomega.ContainElement(gomega.ContainSubstring("storage-rollout")))
+	f.Expect(f.list("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")).
+		To(gomega.BeEmpty())
+}
+
+// finish stands in for Holdfast's operator, which the e2e test runs.
+func (f *fixture) finish() {
+	var holdfast appsv1.Deployment
+	f.must(f.Client.Get(f.Context(), f.key("garage-operator"), &holdfast))
+	f.Expect(holdfast.Spec.Replicas).To(gomega.HaveValue(gomega.BeZero()))
+	holdfast.Name, holdfast.ResourceVersion, holdfast.Spec.Replicas = "holdfast", "", nil
+	holdfast.Labels = map[string]string{
+		"app.kubernetes.io/part-of": "holdfast", "app.kubernetes.io/name": "garage-operator",
+	}
+	holdfast.Spec.Template.Labels = map[string]string{"app": "holdfast"}
+	holdfast.Spec.Selector.MatchLabels = holdfast.Spec.Template.Labels
+	f.must(f.Client.Create(f.Context(), &holdfast))
+	f.Expect(f.plan(-1).NoReturn).NotTo(gomega.BeEmpty())
+	for _, pod := range f.list("v1", "Pod") {
+		f.patch(&pod, `{"metadata":{"annotations":{"holdfast.dev/taken-over":null}}}`)
+	}
+	for _, cluster := range f.list("garage.rajsingh.info/v1beta2", "GarageCluster") {
+		f.must(f.Client.Status().Patch(f.Context(), &cluster, client.RawPatch(types.MergePatchType, []byte(
+			`{"status":{"conditions":[{"type":"Ready","status":"True","reason":"Ready","message":"",`+
+				`"lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`))))
+	}
+	f.crashAtEachWrite("finish", func(plan takeover.Plan) []takeover.Step { return plan.Steps })
+
+	tokens, err := f.call("manual", "ListAdminTokens", "null")
+	f.must(err)
+	f.Expect(string(tokens)).To(gomega.ContainSubstring("of-the-user"))
+	f.Expect(string(tokens)).NotTo(gomega.ContainSubstring("of-the-operator"))
+	f.Expect(f.get("Node", f.Host).GetLabels()).To(gomega.And(gomega.HaveLen(1),
+		gomega.Not(gomega.HaveKey("garage.rajsingh.info/gc-fixture"))))
+	f.expectNoRecords()
+}
