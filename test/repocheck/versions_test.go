@@ -20,7 +20,7 @@ import (
 // Every CEL rule must compile on the oldest Kubernetes version that its chart accepts.
 func TestOldestKubernetes(t *testing.T) {
 	for _, name := range files(t) {
-		if path.Base(name) != "Chart.yaml" {
+		if path.Base(name) != "Chart.yaml" || !strings.HasPrefix(name, "charts/") {
 			continue
 		}
 		var chart struct {

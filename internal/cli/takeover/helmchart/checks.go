@@ -108,8 +108,8 @@ func (r *run) readPods(ctx context.Context, plan *takeover.Plan) (ready []*corev
 			plan.Block("Pod %s is not ready. %s", name, remedy)
 		case pod.Labels[appsv1.ControllerRevisionHashLabelKey] != r.set.Status.UpdateRevision ||
 			r.set.Status.ObservedGeneration != r.set.Generation:
-			plan.Block("Pod %s does not run the current template. Finish the rollout: kubectl rollout status "+
-				"statefulset/%s -n %s", name, r.set.Name, r.namespace)
+			plan.Block("Pod %s does not run the current template. Finish the rollout: "+
+				"kubectl rollout status statefulset/%s -n %s", name, r.set.Name, r.namespace)
 		default:
 			ready = append(ready, pod)
 		}

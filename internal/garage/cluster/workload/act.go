@@ -54,7 +54,9 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 		errs = append(errs, eject(ctx, env, snap.Cluster, node.GarageNode))
 	}
 	for _, node := range snap.Nodes {
-		errs = append(errs, createNamedPVCs(ctx, env, snap, node))
+		if node.Workload != nil {
+			errs = append(errs, createNamedPVCs(ctx, env, snap, node))
+		}
 	}
 	for _, name := range plan.Create {
 		node, _ := snap.Nodes.Get(name)
@@ -130,7 +132,7 @@ func eject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, no
 	return nil
 }
 
-// createWorkload applies the ConfigMap first, because the Pod cannot start without it.
+// createWorkload applies the ConfigMap and named PVCs first, because the Pod cannot start without them.
 func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	desired := snap.Rendered[node.Name()]
 	users := client.Reader(env.Client)
@@ -143,7 +145,7 @@ func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, no
 	); err != nil {
 		return err
 	}
-	if err := applyConfig(ctx, env, snap, node); err != nil {
+	if err := errors.Join(applyConfig(ctx, env, snap, node), createNamedPVCs(ctx, env, snap, node)); err != nil {
 		return err
 	}
 	if err := env.Backing.Create(ctx, env.Applier, node.GarageNode, desired); err != nil {

@@ -48,7 +48,7 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 // createNamedPVCs does for storage.claimNames what the StatefulSet controller does for its templates: it creates the
 // missing PVCs of a Pod that is not scheduled yet.
 func createNamedPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	if node.Workload == nil || node.Pod != nil && node.Pod.Spec.NodeName != "" || node.Suspended() != "" ||
+	if node.Pod != nil && node.Pod.Spec.NodeName != "" || node.Suspended() != "" ||
 		node.GarageNode.DeletionTimestamp != nil {
 		return nil
 	}
