@@ -170,7 +170,11 @@ func (f *operatorTest) partitions() (rings []string) {
 	f.Must(err)
 	// The file is MessagePack: the key, and then a binary value of 3 replicas for each of 256 partitions.
 	for _, rest := range strings.Split(string(file), "ring_assignment_data\xc5\x03\x00")[1:] {
-		rings = append(rings, rest[:3*256])
+		ring := []byte(rest[:3*256])
+		for replicas := range slices.Chunk(ring, 3) {
+			slices.Sort(replicas) // their order can change, and has no effect on where data is stored
+		}
+		rings = append(rings, string(ring))
 	}
 	if len(rings) == 0 {
 		f.Fatal("the layout file has no partition assignment")
