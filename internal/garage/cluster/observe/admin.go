@@ -94,8 +94,8 @@ func (a Admin) Relay(
 // RememberToken sets Secret and Token to those of the Pod, so that clients for similar Pods read no Secret.
 func (a *Admin) RememberToken(ctx context.Context, pod *corev1.Pod) error {
 	token, err := a.token(ctx, pod)
-	if err == nil {
-		a.Secret, a.Token = tokenRef(pod).Name, token
+	if ref := tokenRef(pod); err == nil && ref != nil {
+		a.Secret, a.Token = ref.Name, token
 	}
 	return err
 }
