@@ -134,12 +134,18 @@ func listOf[T any](o *object, field string, read func(*object) T) []T {
 	return list(o, required[json.RawMessage](o, field), field, read)
 }
 
-// list reads a list of objects.
+// maxReserved limits the items for which list allocates memory before it has seen that they are valid.
+const maxReserved = 1024
+
+// list reads a list of objects, up to the first error.
 func list[T any](o *object, text json.RawMessage, label string, read func(*object) T) []T {
 	items := as[[]json.RawMessage](o, text, label)
-	values := make([]T, 0, len(items))
+	values := make([]T, 0, min(len(items), maxReserved))
 	for i, item := range items {
 		values = append(values, read(o.inner(item, fmt.Sprintf("%s[%d]", label, i))))
+		if *o.err != nil {
+			break
+		}
 	}
 	return values
 }

@@ -133,16 +133,18 @@ func readTrackers(o *object) map[NodeID]Tracker {
 	if len(o.fields) == 0 {
 		o.errorf("updateTrackers has no node")
 	}
-	for _, field := range o.fields.names() {
+	for field, text := range o.fields.all {
 		node, err := ParseNodeID(field)
 		if err != nil {
 			o.errorf("updateTrackers: %v", err)
 		}
-		trackers[node] = nested(o, field, func(o *object) Tracker {
-			return Tracker{
-				Ack: required[uint64](o, "ack"), Sync: required[uint64](o, "sync"), SyncAck: required[uint64](o, "syncAck"),
-			}
-		})
+		t := o.inner(text, field)
+		trackers[node] = Tracker{
+			Ack: required[uint64](t, "ack"), Sync: required[uint64](t, "sync"), SyncAck: required[uint64](t, "syncAck"),
+		}
+		if *o.err != nil {
+			break
+		}
 	}
 	return trackers
 }

@@ -41,12 +41,13 @@ func (f fields) get(name string) (json.RawMessage, bool) {
 	return nil, false
 }
 
-// names returns the keys in order.
-func (f fields) names() (names []string) {
+// all yields the keys and values in order. Calling get for every key would take quadratic time.
+func (f fields) all(yield func(string, json.RawMessage) bool) {
 	for i := 0; i < len(f); i += 2 {
-		names = append(names, string(f[i]))
+		if !yield(string(f[i]), f[i+1]) {
+			return
+		}
 	}
-	return names
 }
 
 // isPlainString reports whether a value is a string that needs no decoding.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -37,11 +38,28 @@ func FuzzScanningAgreesWithTheStandardLibrary(f *testing.F) {
 		var want map[string]json.RawMessage
 		_ = json.Unmarshal(text, &want) // stays nil unless it is an object
 		found, got := fieldsOf(text), map[string]json.RawMessage{}
-		for _, name := range found.names() {
+		for name := range found.all {
 			got[name], _ = found.get(name)
 		}
 		if (found == nil) != (want == nil) || found != nil && !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got the fields %q, want %q", text, got, want)
 		}
 	})
+}
+
+// A tenant chooses the server, so a reply can have millions of invalid entries.
+func TestDecodingStopsAtTheFirstInvalidEntry(t *testing.T) {
+	var nodes []NodeStatus
+	err := decode([]byte(`{"nodes":[{}`+strings.Repeat(`,{}`, 4096)+`]}`), func(o *object) {
+		nodes = listOf(o, "nodes", readNodeStatus)
+	})
+	if err == nil || len(nodes) > 1 || cap(nodes) > 1024 {
+		t.Errorf("decoded %d nodes and reserved %d, with error %v", len(nodes), cap(nodes), err)
+	}
+	var trackers map[NodeID]Tracker
+	text := `{"` + strings.Repeat("a", 64) + `":0,"` + strings.Repeat("b", 64) + `":0}`
+	err = decode([]byte(text), func(o *object) { trackers = readTrackers(o) })
+	if err == nil || len(trackers) > 1 {
+		t.Errorf("decoded %d trackers, with error %v", len(trackers), err)
+	}
 }
