@@ -242,6 +242,14 @@ linters:
       - path: ^api/nats/auth/
         linters: [kubeapilinter]
         text: \.(Spec|Status|\w+Ref|Credentials|At|ObservedGeneration) has a valid zero value|\.(Revocations|Exports) is an array
+      # The same for backups, where an unset field means its zero value. A NATS source has a reference or a selector.
+      - path: ^api/backup/
+        linters: [kubeapilinter]
+        text: "(optional|required)fields: .* has a valid zero value|Sources\\.NATS is an array|nophase: "
+      # These fields have the shapes that they have in the Gateway API and in a Service. Empty claimNames are unset.
+      - path: ^api/garage/
+        linters: [kubeapilinter]
+        text: field (BackendReference\.(Group|Kind)|IPFamilySpec\.IPFamilyPolicy|NodeStorage\.ClaimNames) .*zero value
       # The linter asks for omitempty on the structs exempted above. It has no effect on a struct, and omitzero does.
       - path: ^api/
         linters: [kubeapilinter]

@@ -59,6 +59,8 @@ compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 ch
 test-env: ## Print the variables that "go test -tags integration" needs
 	@$(dev) env
 
+# The linter's first run analyses every dependency, and would otherwise take 15 GiB.
+verify lint: export GOMEMLIMIT ?= 10GiB
 verify: ## Generate, format and lint, then check that no file changed
 	@$(dev) verify
 

@@ -33,8 +33,8 @@ const (
 	// AnnotationPodSpecHash is the hash of the Pod template, excluding garage.toml. It is set on a StatefulSet and its
 	// Pod template.
 	AnnotationPodSpecHash = "garage.rajsingh.info/pod-spec-hash"
-	// AnnotationAdminTokenSecret, on a Pod that another installation started, names the Secret whose key admin-token the
-	// Pod accepts.
+	// AnnotationAdminTokenSecret is set on a Pod that another installation started. It names the Secret whose key
+	// admin-token the Pod accepts.
 	AnnotationAdminTokenSecret = "garage.rajsingh.info/admin-token-secret"
 	// AnnotationSpecDigest is the hash of an object as the operator rendered it.
 	AnnotationSpecDigest = "garage.rajsingh.info/spec-digest"

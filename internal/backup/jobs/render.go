@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// Container is the name of the agent's container, and TaskKey is the key of the task in the Job's Secret.
+	// Container is the name of the agent's container.
 	Container = "agent"
-	TaskKey   = "task.json.gz"
+	// TaskKey is the key of the task in the Job's Secret.
+	TaskKey = "task.json.gz"
 
 	labelOwner  = "backup.holdfast.dev/owner-uid"
 	labelSerial = "backup.holdfast.dev/serial"

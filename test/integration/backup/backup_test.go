@@ -35,8 +35,8 @@ func TestBackupAndRestore(t *testing.T) {
 	destination := f.destination(f.home)
 	f.create(f.home, "NatsStream", "orders", "connectionRef: {name: app}, subjects: [orders]")
 	f.create(f.home, "GarageBucket", "photos", "clusterRef: {name: demo}")
-	f.create(f.home, schedule, "nightly", destination+", retention: {keepLast: 5}, "+
-		"sources: {nats: [{connectionRef: {name: app}}], garage: [{clusterRef: {name: demo}}]}")
+	f.create(f.home, schedule, "nightly", "%s, retention: {keepLast: 5}, "+
+		"sources: {nats: [{connectionRef: {name: app}}], garage: [{clusterRef: {name: demo}}]}", destination)
 	f.await(f.home, "NatsStream", "orders", "True")
 	f.await(f.home, "GarageBucket", "photos", "True")
 	value(f.jetStream().Publish(t.Context(), "orders", []byte("first")))(f)

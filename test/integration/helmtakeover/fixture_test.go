@@ -208,10 +208,9 @@ func (f *fixture) plan(victim *crashinject.Victim) takeover.Plan {
 	return plan
 }
 
-func (f *fixture) awaitUnblocked() (plan takeover.Plan) {
+func (f *fixture) awaitUnblocked() {
 	f.Helper()
-	f.Eventually(func() []string { plan = f.plan(nil); return plan.Blockers }).Should(gomega.BeEmpty())
-	return plan
+	f.Eventually(func() []string { return f.plan(nil).Blockers }).Should(gomega.BeEmpty())
 }
 
 // run returns the error of the steps. It tells the victim, if any, which step is running.

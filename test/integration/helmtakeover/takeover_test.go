@@ -12,7 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/api/errors"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
@@ -92,7 +92,7 @@ func TestTakeover(t *testing.T) {
 	f.mustHelm("uninstall", release)
 	config := client.ObjectKey{Namespace: f.namespace, Name: name + "-config"}
 	err = f.env.Client.Get(f.Context(), config, &corev1.ConfigMap{})
-	f.Expect(err).To(gomega.MatchError(errors.IsNotFound, "the chart's configuration is deleted"))
+	f.Expect(err).To(gomega.MatchError(apierrors.IsNotFound, "the chart's configuration is deleted"))
 	f.Expect(get(f, name, &corev1.Service{}).Spec.ClusterIP).To(gomega.Equal(service.Spec.ClusterIP))
 	f.Expect(get(f, name+"-metrics", &corev1.Service{}).Spec.Selector).To(gomega.HaveKey(v1beta2.LabelCluster))
 	f.Expect(get(f, claim.Name, &corev1.PersistentVolumeClaim{}).Finalizers).
@@ -133,7 +133,7 @@ func (f *fixture) expectChartCannotReturn() {
 		object.SetNamespace(f.namespace)
 		err := f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object),
 			client.FieldOwner("gitops"), client.ForceOwnership)
-		f.Expect(errors.IsInvalid(err)).To(gomega.Equal(object.GetKind() == "StatefulSet"), "%v", err)
+		f.Expect(apierrors.IsInvalid(err)).To(gomega.Equal(object.GetKind() == "StatefulSet"), "%v", err)
 	}
 	f.Eventually(func() map[string]string { return get(f, name, &corev1.Service{}).Spec.Selector }).
 		Should(gomega.HaveKey(v1beta2.LabelS3Member))

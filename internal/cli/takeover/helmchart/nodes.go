@@ -31,7 +31,7 @@ func (c *conversion) convertLayout(garage takeover.Garage) {
 	}
 	if zones := garage.Layout.Redundancy.AtLeast; zones > 0 {
 		c.spec.Replication.ZoneRedundancyMode = v1beta2.ZoneRedundancyAtLeast
-		c.spec.Replication.ZoneRedundancyMinZones = int32(zones) //nolint:gosec // at most the replication factor
+		c.spec.Replication.ZoneRedundancyMinZones = int32(zones)
 	}
 	for ordinal := range c.replicas() {
 		at := slices.IndexFunc(garage.Layout.Roles, func(role adminapi.NodeRole) bool {
@@ -68,7 +68,7 @@ func (c *conversion) node(ordinal int, role adminapi.NodeRole) *v1beta1.GarageNo
 		ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: render.NodeName(c.set.Name, ordinal)},
 		Spec: v1beta1.GarageNodeSpec{
 			ClusterRef: v1beta1.ClusterReference{Name: c.set.Name}, NodeID: string(role.ID), Zone: role.Zone, Tags: role.Tags,
-			Capacity: resource.NewQuantity(int64(bytes), format), //nolint:gosec // validation rejects an overflow
+			Capacity: resource.NewQuantity(int64(bytes), format),
 			Storage: &v1beta1.NodeStorage{
 				ClaimNames: names, Metadata: c.volume(names.Metadata), Data: new(c.volume(names.Data)),
 			},
