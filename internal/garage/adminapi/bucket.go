@@ -155,7 +155,8 @@ func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 		KeyID string `json:"accessKeyId"`
 		Alias string `json:"alias"`
 	}
-	return invoke(ctx, c, readCall("ListBuckets", nil), nil, func(o *object) []Bucket {
+	// Garage 2.5 stops at 10,000 by default, without saying so. Older versions always use this limit.
+	return invoke(ctx, c, readCall("ListBuckets", url.Values{"limit": {"1000000"}}), nil, func(o *object) []Bucket {
 		return list(o, o.raw, "the reply", func(o *object) Bucket {
 			bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
 			for _, local := range required[[]localAlias](o, "localAliases") {

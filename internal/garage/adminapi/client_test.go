@@ -603,3 +603,15 @@ func TestPrintsWithoutItsToken(t *testing.T) {
 		}
 	}
 }
+
+// Garage 2.5 lists only 10,000 buckets by default, and does not say that there are more.
+func TestListBucketsAsksForAll(t *testing.T) {
+	var limit string
+	_, err := client(t, "http://garage", transport(func(r *http.Request) (*http.Response, error) {
+		limit = r.URL.Query().Get("limit")
+		return replying(http.StatusOK, "[]")(r)
+	})).ListBuckets(t.Context())
+	if err != nil || limit != "1000000" {
+		t.Errorf("the limit is %q: %v", limit, err)
+	}
+}
