@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -41,9 +42,11 @@ func KindOf(spec v1beta2.Route) string {
 	return KindHTTPRoute
 }
 
-// Service returns the name of the Service that routes lead to. It is that of the gateways, if the operator runs any.
+// Service returns the name of the Service that routes lead to. It is that of the gateways while one of them is ready,
+// because new gateways can take any time to start and to join the layout.
 func Service(cluster *v1beta2.GarageCluster) string {
-	if !cluster.IsEdge() && len(render.GatewayNames(cluster)) > 0 {
+	ready := ptr.Deref(cluster.Status.GatewayReadyReplicas, 0)
+	if !cluster.IsEdge() && len(render.GatewayNames(cluster)) > 0 && ready > 0 {
 		return render.GatewayName(cluster.Name)
 	}
 	return render.ServiceName(cluster.Name)
