@@ -102,6 +102,19 @@ func PostponesRepairs(workers []Worker) bool {
 	return exists
 }
 
+// RetryAdvice tells how to retry a node's failed blocks at once. Since Garage 2.5, only the repair wakes the workers.
+const RetryAdvice = "run /garage block retry-now --all and then /garage repair --yes blocks"
+
+// AwaitsRetry reports whether a node that lists no block errors may not have retried those blocks. Since Garage 2.5,
+// "block retry-now" clears the errors without waking the resync workers, which can sleep for another hour. A sleeping
+// worker still reports the count from its last step.
+func AwaitsRetry(workers []Worker) bool {
+	return PostponesRepairs(workers) && slices.ContainsFunc(ResyncWorkers(workers), func(w Worker) bool {
+		count, _ := w.PersistentErrors.Get()
+		return count > 0
+	})
+}
+
 func findResyncBuffer(workers []Worker) (Worker, bool) {
 	if i := slices.IndexFunc(workers, func(w Worker) bool { return w.Name == ResyncBuffer }); i >= 0 {
 		return workers[i], true

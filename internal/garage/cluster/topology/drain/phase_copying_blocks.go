@@ -184,8 +184,8 @@ const resyncFailed = " has blocks that failed to resync"
 func joinReasons(why []string) string {
 	if slices.ContainsFunc(why, func(one string) bool { return strings.Contains(one, resyncFailed) }) {
 		return msgfmt.Reasons(why) +
-			". This is common after a restart, and Garage retries within about an hour; to retry now, run " +
-			"/garage block retry-now --all in that Pod. If errors remain, inspect them with /garage block list-errors"
+			". This is common after a restart, and Garage retries within about an hour; to retry now, " +
+			adminapi.RetryAdvice + " in that Pod. If errors remain, inspect them with /garage block list-errors"
 	}
 	return msgfmt.Reasons(why)
 }
@@ -197,7 +197,7 @@ func blockErrors(name string, state MemberState) []string {
 	switch {
 	case !known && !predatesCounts(state): // older versions still list the errors, which is enough to restore a role
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
-	case blocks.ResyncErrors > 0 || len(state.BlockErrors) > 0:
+	case blocks.ResyncErrors > 0 || len(state.BlockErrors) > 0 || adminapi.AwaitsRetry(state.Workers):
 		why = append(why, name+resyncFailed)
 	}
 	workers := adminapi.ResyncWorkers(state.Workers)

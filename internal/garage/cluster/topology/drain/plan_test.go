@@ -135,6 +135,17 @@ func TestExternalDestinationsAreSkipped(t *testing.T) {
 	d.expect(idleGrace, PhaseWaitingForBlockGC, "", GateDelays)
 }
 
+func TestClearedBlockErrorsCountUntilTheRetry(t *testing.T) {
+	worker := adminapi.Worker{
+		Name: adminapi.ResyncWorker + "1", QueueLength: fact.Known[uint64](1), PersistentErrors: fact.Known[uint64](1),
+	}
+	state := MemberState{Workers: []adminapi.Worker{worker, {Name: adminapi.ResyncBuffer}}}
+	state.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1})
+	if why := blockErrors("a", state); len(why) != 1 || why[0] != "a"+resyncFailed {
+		t.Errorf("the node is blocked by %q", why)
+	}
+}
+
 func TestBlockErrorHintAppearsOnce(t *testing.T) {
 	const hint = "retry-now"
 	for want, why := range map[int][]string{0: {"a repairs"}, 1: {"a" + resyncFailed, "b" + resyncFailed, "c repairs"}} {

@@ -41,6 +41,10 @@ func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
 		"buffer busy": {blocks, func(_ *Member, w workers) {
 			w[0] = adminapi.Worker{Name: adminapi.ResyncBuffer, State: adminapi.WorkerBusy}
 		}, "fetching", false},
+		"errors cleared without a retry": {blocks, func(_ *Member, w workers) {
+			w[0] = adminapi.Worker{Name: adminapi.ResyncBuffer, State: adminapi.WorkerIdle}
+			w[1].PersistentErrors = fact.Known[uint64](1)
+		}, "has not retried", false},
 		"missing block": {blocks, func(m *Member, _ workers) { m.FailedBlocks = 1 }, "cannot fetch", false},
 	} {
 		p, after := Progress{round: c.round}, finished()

@@ -144,6 +144,8 @@ func (r *repair) checkBlocks(workers []adminapi.Worker, failed int, now time.Tim
 	switch {
 	case failed > 0:
 		return "is retrying blocks that it cannot fetch (if this persists, run /garage block list-errors there)", false
+	case adminapi.AwaitsRetry(workers):
+		return resync.NotRetried, false
 	case now.Sub(r.doneAt) < startDelay || !r.allSeenIdle(adminapi.ResyncWorkers(workers), busy):
 		return "is fetching blocks", false
 	}

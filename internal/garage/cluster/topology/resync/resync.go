@@ -48,6 +48,8 @@ type MemberState struct {
 	Workers []adminapi.Worker
 	// Untransferred is the number of blocks that the node no longer references but failed to send to their new owners.
 	Untransferred int
+	// Unfetched is the number of blocks that it references but failed to fetch.
+	Unfetched int
 }
 
 // Progress records, by member name, what has been observed since a layout version settled.
@@ -82,6 +84,9 @@ const (
 	// Margin allows time for the resync itself.
 	Margin = 30 * time.Second
 )
+
+// NotRetried describes a node for which adminapi.AwaitsRetry is true.
+const NotRetried = "has not retried its failed blocks yet (to start now, run /garage repair --yes blocks in its Pod)"
 
 // WriteCheckDelay returns how long Garage waits to resync a block after the node gains a reference to it. An rpcTimeout
 // of 0 means Garage's default.
@@ -132,8 +137,9 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) string {
 		return "is offloading metadata or has just started"
 	case state.Untransferred > 0:
 		return "failed to transfer blocks that may have no other replica. Expand the other nodes' volumes if they " +
-			"are full. Garage retries within " +
-			"about an hour; to retry now, run /garage block retry-now --all in its Pod"
+			"are full. Garage retries within about an hour; to retry now, " + adminapi.RetryAdvice + " in its Pod"
+	case state.Unfetched == 0 && adminapi.AwaitsRetry(state.Workers):
+		return NotRetried
 	case len(workers) == 0:
 		return "reported no resync workers"
 	case queueEmpty(workers):
@@ -321,5 +327,6 @@ func queryWorkers(
 			report.Untransferred++
 		}
 	}
+	report.Unfetched = len(blocks.Value) - report.Untransferred
 	return fact.Known(report)
 }

@@ -42,6 +42,8 @@ func withWorkers(workers ...adminapi.Worker) MemberState { return MemberState{Wo
 
 func TestDecide(t *testing.T) {
 	quiet, nothing := table(idle, 0), resyncWorker(1, idle, 0)
+	buffer, asleep := adminapi.Worker{Name: adminapi.ResyncBuffer, State: idle}, resyncWorker(1, idle, 9)
+	asleep.PersistentErrors = fact.Known[uint64](1)
 	for name, observations := range map[string][]observation{
 		"nothing to move after the startup grace period": {
 			{0, "1", withWorkers(quiet, nothing), offloading}, {29, "1", withWorkers(quiet, nothing), offloading},
@@ -82,6 +84,13 @@ func TestDecide(t *testing.T) {
 			{0, "1", withWorkers(quiet), offloading},
 			{900, "1", MemberState{Workers: []adminapi.Worker{quiet, nothing}, Untransferred: 1}, "a failed to transfer blocks"},
 			{901, "1", withWorkers(quiet, nothing), ""},
+		},
+		"errors cleared without a retry": {
+			{0, "1", withWorkers(quiet), offloading},
+			{30, "1", withWorkers(quiet, asleep, buffer), "a has not retried"},
+			{900, "1", withWorkers(quiet, asleep, buffer), "a has not retried"},
+			{901, "1", withWorkers(quiet, resyncWorker(1, busy, 9), buffer), "a is still resyncing blocks"},
+			{902, "1", MemberState{Workers: []adminapi.Worker{quiet, asleep, buffer}, Unfetched: 1}, ""},
 		},
 		"no resync workers": {
 			{0, "1", withWorkers(quiet), offloading}, {30, "1", withWorkers(quiet), "a reported no resync workers"},
