@@ -8,6 +8,8 @@ const (
 	LabelSchedule = "backup.holdfast.dev/schedule"
 	// AnnotationScheduleUID is the UID of that schedule. A copy of the HoldfastBackup in another cluster does not run.
 	AnnotationScheduleUID = "backup.holdfast.dev/schedule-uid"
+	// AnnotationRanAs is the UID of a backup or a restore whose first Job has ended. A copy with it does not run.
+	AnnotationRanAs = "backup.holdfast.dev/ran-as"
 	// AnnotationOverwrite is set by the user on a HoldfastRestore, to its status.overwriteToken.
 	AnnotationOverwrite = "backup.holdfast.dev/overwrite"
 	// Finalizer blocks the deletion of a backup or a restore until its temporary credentials are revoked.

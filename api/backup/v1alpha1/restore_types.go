@@ -36,7 +36,7 @@ type HoldfastRestoreList struct {
 }
 
 // HoldfastRestoreSpec is the desired state of a restore. Without nats and garage, every source in the run is restored
-// through the NatsConnection or GarageCluster of the same name in this namespace.
+// through the NatsConnection or GarageCluster of the same name in the schedule's sources, or else in this namespace.
 // +kubebuilder:validation:XValidation:rule="has(self.scheduleName) != has(self.destination)",message="exactly one of scheduleName and destination must be set"
 // +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination)",message="path and destination must be set together"
 type HoldfastRestoreSpec struct {

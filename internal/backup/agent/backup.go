@@ -187,6 +187,9 @@ func (a *agent) listRuns(ctx context.Context) error {
 		for _, item := range manifest.Items {
 			run.Entries += item.Entries
 			run.Bytes += item.Bytes
+			if !a.Selects(item.Item) {
+				run.Unselected += item.Entries
+			}
 		}
 		a.result.Runs = append(a.result.Runs, run)
 	}

@@ -109,6 +109,9 @@ func (b *backup) backUp(ctx context.Context) error {
 	if result == nil {
 		return err
 	}
+	if result.Failure == nil && len(result.Items) == 0 { // as a verified run, it would silence the alerts
+		result.Failure = &task.Failure{Reason: v1alpha1.ReasonNothingSelected, Message: "No stream or bucket was selected"}
+	}
 	b.Status.Phase = v1alpha1.PhaseVerifying
 	if b.recordItems(result.Items); result.Failure != nil {
 		// Pruning removes what the failed run left, which may have filled the destination.
@@ -143,6 +146,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 		return resource.Waiting(v1alpha1.ReasonNothingSelected,
 			"The schedule selects no NatsConnection and no bucket. Check its spec.sources.")
 	}
+	b.WarnOfSettings(sources.FitSettings(t))
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
 	b.Status.StartedAt = b.now()
 	t.Run = b.Status.StartedAt.UTC().Format("20060102T150405Z") + "-" + digest.Of(b.Status.Job.Name)[:8]

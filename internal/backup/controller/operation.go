@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -55,9 +58,54 @@ func (o *operation) advance(ctx context.Context, step func(context.Context) erro
 		o.Status.Phase = v1alpha1.PhasePending
 		o.SetCondition(v1alpha1.ConditionReady, false, v1alpha1.ReasonJobPending, "Preparing the first Job.")
 	}
+	if o.abortIfForbidden(ctx) { // the loop saves the phase before the next reconcile deletes the Job
+		o.RequeueAfter(0)
+		return nil
+	}
+	return o.proceed(ctx, step)
+}
+
+// abortIfForbidden fails an operation that has lost a grant, or that is a copy of one that ran. The revocation depends
+// on neither the Job, its Secrets nor a status write, all of which the namespace's users can obstruct.
+func (o *operation) abortIfForbidden(ctx context.Context) bool {
+	if o.Status.Phase.IsFinal() {
+		return false
+	}
+	uid, hasRun := o.Owner.GetAnnotations()[v1alpha1.AnnotationRanAs]
+	switch withdrawn := o.Recheck(ctx); {
+	case withdrawn != nil:
+		o.fail(v1alpha1.ReasonReferenceNotPermitted, "%v", withdrawn)
+	case hasRun && uid != string(o.Owner.GetUID()):
+		o.fail(v1alpha1.ReasonSkipped, "This is a copy of an object that has run. To run it again, create it without "+
+			"the annotation %s.", v1alpha1.AnnotationRanAs)
+	default:
+		return false
+	}
+	if o.Kind == v1alpha1.KindBackup {
+		o.Status.Run = ""
+	}
+	o.Status.Job = v1alpha1.JobStatus{Serial: o.Status.Job.Serial + 1}
+	_ = o.Revoke(ctx, "") // what remains in the journal is retried and reported by the next reconcile
+	return true
+}
+
+// markAsRun records outside the status that a Job has ended. Restoring the namespace brings back old objects without
+// their status: as backups they would displace good runs, and as restores they would write old data.
+func (o *operation) markAsRun(ctx context.Context) error {
+	if _, marked := o.Owner.GetAnnotations()[v1alpha1.AnnotationRanAs]; marked || o.Status.Job.Serial == 0 {
+		return nil
+	}
+	return apply.Edit(ctx, o.Client, o.Owner, func(next client.Object) {
+		annotations := map[string]string{v1alpha1.AnnotationRanAs: string(next.GetUID())}
+		maps.Copy(annotations, next.GetAnnotations())
+		next.SetAnnotations(annotations)
+	})
+}
+
+func (o *operation) proceed(ctx context.Context, step func(context.Context) error) error {
 	for {
 		unrevoked := o.Cleanup(ctx, false) // an unreachable source must not delay the verification
-		if err := resource.IgnoreProblem(unrevoked); err != nil {
+		if err := cmp.Or(resource.IgnoreProblem(unrevoked), o.markAsRun(ctx)); err != nil {
 			return err
 		}
 		if o.Status.Phase.IsFinal() {
@@ -128,14 +176,14 @@ func (o *operation) schedule(ctx context.Context, name string) (*v1alpha1.Holdfa
 
 // advice has the next action after each kind of failure.
 var advice = map[string]string{
-	v1alpha1.ReasonSourceFailed:          "Check the server, and that the Job's Pod can reach it.",
-	v1alpha1.ReasonDestinationFailed:     "Check the destination's address, credentials and free space.",
-	v1alpha1.ReasonWrongKey:              "Use the password of the earlier backups, or another prefix.",
-	v1alpha1.ReasonCorrupt:               "Use another run, and check the destination's storage.",
-	v1alpha1.ReasonRunNotFound:           "List the runs with a HoldfastRestore that has spec.dryRun.",
-	v1alpha1.ReasonInterrupted:           "",
-	v1alpha1.ReasonTimedOut:              "Raise it, or check why the Pod is slow or does not start.",
-	v1alpha1.ReasonReferenceNotPermitted: "",
+	v1alpha1.ReasonSourceFailed:      "Check the server, and that the Job's Pod can reach it.",
+	v1alpha1.ReasonDestinationFailed: "Check the destination's address, credentials and free space.",
+	v1alpha1.ReasonWrongKey:          "Use the password of the earlier backups, or another prefix.",
+	v1alpha1.ReasonCorrupt:           "Use another run, and check the destination's storage.",
+	v1alpha1.ReasonRunNotFound:       "List the runs with a HoldfastRestore that has spec.dryRun.",
+	v1alpha1.ReasonInterrupted:       "",
+	v1alpha1.ReasonTimedOut:          "Raise it, or check why the Pod is slow or does not start.",
+	v1alpha1.ReasonNothingSelected:   "Check the schedule's spec.sources.",
 }
 
 // describe converts an agent's failure. Users of the namespace can write a log, so its contents are bounded.

@@ -64,11 +64,18 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
 	r.Status.Phase, r.Status.StartedAt = v1alpha1.PhaseInspecting, cmp.Or(r.Status.StartedAt, r.now())
 	job.Operation, job.Complete = task.Inspect, func(_ context.Context, t *task.Task) error {
 		t.Run = cmp.Or(r.Status.Run, r.object.Spec.Run)
+		for _, route := range routesOf(r.object.Spec, nil) {
+			t.Filters = append(t.Filters, route.filter())
+		}
 		return nil
 	}
 	before := r.Status.Job
 	result, err := r.run(ctx, job)
 	if result == nil {
+		return err
+	}
+	if err := r.locateSources(ctx, result.Items); err != nil {
+		r.Status.Job = before
 		return err
 	}
 	if r.choose(result); r.Status.Phase.IsFinal() {
@@ -81,6 +88,18 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
 	}
 	r.Status.Phase = v1alpha1.PhaseRunning
 	return nil
+}
+
+// locateSources sets the items' namespaces, which then no longer depend on the schedule.
+func (r *restore) locateSources(ctx context.Context, items []task.Item) (err error) {
+	schedule := &v1alpha1.HoldfastBackupSchedule{}
+	if name := r.object.Spec.ScheduleName; name != "" {
+		schedule, err = r.schedule(ctx, name)
+	}
+	for i, item := range items {
+		items[i].Namespace = namespaceOf(item, schedule.Spec.Sources)
+	}
+	return err
 }
 
 // choose records the run and what is selected from it. It finishes the restore if it cannot or need not continue.
@@ -100,8 +119,8 @@ func (r *restore) choose(found *task.Result) {
 		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified run in this folder. Check the prefix and the "+
 			"path, or create a HoldfastRestore whose spec.run is one of status.runs.")
 	case fuller != "" && !isPinned:
-		r.fail(v1alpha1.ReasonRunAmbiguous, "The newest verified run, %s, has less than half the messages and objects of "+
-			"%s. Create a HoldfastRestore whose spec.run is the one that you want.", found.Run, fuller)
+		r.fail(v1alpha1.ReasonRunAmbiguous, "The newest verified run, %s, has less than half the selected messages and "+
+			"objects of %s. Create a HoldfastRestore whose spec.run is the one that you want.", found.Run, fuller)
 	case invalid != nil:
 		r.fail(resource.ReasonOf(invalid), "%v", invalid)
 	default:
@@ -245,7 +264,7 @@ func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, [
 	if err != nil {
 		return nil, nil, err
 	}
-	buckets, err := cluster.Prepare(ctx, route.targets)
+	buckets, err := cluster.Prepare(ctx, route.targets, route.rename)
 	return cluster, buckets, err
 }
 

@@ -39,10 +39,30 @@ func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []ro
 	}
 	for _, item := range items {
 		if !slices.ContainsFunc(routes, func(r route) bool { return r.kind == item.Kind && r.source == item.Source }) {
-			routes = append(routes, route{kind: item.Kind, source: item.Source, to: v1alpha1.ObjectReference{Name: item.Source}})
+			to := v1alpha1.ObjectReference{Namespace: item.Namespace, Name: item.Source}
+			routes = append(routes, route{kind: item.Kind, source: item.Source, to: to})
 		}
 	}
 	return routes
+}
+
+func (r *route) filter() task.Filter {
+	return task.Filter{Kind: r.kind, Source: r.source, Names: task.Selection(r.selection)}
+}
+
+// namespaceOf returns the namespace in which a schedule has the item's source, or "" for its own.
+func namespaceOf(item task.Item, sources v1alpha1.Sources) string {
+	for _, source := range sources.NATS {
+		if item.Kind == task.Stream && source.ConnectionRef.Name == item.Source {
+			return source.ConnectionRef.Namespace
+		}
+	}
+	for _, source := range sources.Garage {
+		if item.Kind == task.Bucket && source.ClusterRef.Name == item.Source {
+			return source.ClusterRef.Namespace
+		}
+	}
+	return ""
 }
 
 // planRestore returns the routes with their targets, and the selected items. An entry of the spec that selects nothing
@@ -54,7 +74,7 @@ func planRestore(
 	for i := range routes {
 		r := &routes[i]
 		for _, item := range items {
-			if item.Kind != r.kind || item.Source != r.source || !task.Selection(r.selection).Matches(item.Name) {
+			if !r.filter().Matches(item) {
 				continue
 			}
 			target := task.Target{Name: item.Name, As: r.nameOf(item.Name), Settings: item.Settings}
@@ -102,12 +122,12 @@ func (r *route) checkUsed() error {
 	return nil
 }
 
-// fullerRun returns the newest verified run with over twice the entries of the named one, or "". After a loss, the
-// schedule may have backed up the empty servers before the user restores.
+// fullerRun returns the newest verified run with over twice the selected entries of the named one, or "". After a
+// loss, the schedule may have backed up the empty servers before the user restores.
 func fullerRun(runs []task.Run, name string) string {
 	chosen := runOf(runs, name)
 	for _, run := range slices.Backward(runs) {
-		if run.Verified && run.Entries > 2*chosen.Entries {
+		if run.Verified && run.Entries-run.Unselected > 2*(chosen.Entries-chosen.Unselected) {
 			return run.Name
 		}
 	}

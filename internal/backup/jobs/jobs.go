@@ -192,9 +192,6 @@ func (r Runner) observe(ctx context.Context, job *batchv1.Job) (task.Result, err
 	case ended != nil:
 		return failed(task.Interrupted, "The Job's Pod was deleted"), nil
 	}
-	if err := r.Recheck(ctx); resource.ReasonOf(err) == v1alpha1.ReasonReferenceNotPermitted {
-		return failed(v1alpha1.ReasonReferenceNotPermitted, err.Error()), nil
-	}
 	return task.Result{}, r.describe(ctx, job, pod).After(poll)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -109,8 +110,59 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 			return nil, err
 		}
 		buckets = append(buckets, bucket)
+		c.access.WarnOfSettings(dropRules(&buckets[len(buckets)-1].Target, maxBucketSettings))
 	}
 	return buckets, nil
+}
+
+// The settings travel in a Secret, which holds 1 MiB, and a tenant chooses the size of its own.
+const (
+	maxBucketSettings, minBucketSettings = 256 << 10, 512
+	maxSettings, maxEncodedTask          = 4 << 20, 896 << 10
+)
+
+// dropRules keeps only the quotas and the marker of settings above the limit, and then returns the bucket's name.
+func dropRules(bucket *task.Target, limit int) []string {
+	if len(bucket.Settings) <= limit {
+		return nil
+	}
+	saved := settingsOf(*bucket)
+	bucket.Settings, _ = json.Marshal(settings{Quotas: saved.Quotas, Marker: saved.Marker}) // it cannot fail
+	return []string{bucket.Name}
+}
+
+// FitSettings drops the largest rules until the task fits in a Secret, and returns the names of their buckets.
+func FitSettings(t *task.Task) (names []string) {
+	for limit := maxBucketSettings / 2; limit >= minBucketSettings && !fits(t); limit /= 2 {
+		for _, cluster := range t.Garage {
+			for i := range cluster.Buckets {
+				names = append(names, dropRules(&cluster.Buckets[i], limit)...)
+			}
+		}
+	}
+	return names
+}
+
+func fits(t *task.Task) bool {
+	size := 0
+	for _, cluster := range t.Garage {
+		for _, bucket := range cluster.Buckets {
+			size += len(bucket.Settings)
+		}
+	}
+	if size > maxSettings {
+		return false
+	}
+	encoded, err := task.Encode(*t)
+	return err == nil && len(encoded) <= maxEncodedTask
+}
+
+// WarnOfSettings reports the buckets whose rules were dropped, if there are any.
+func (a Access) WarnOfSettings(buckets []string) {
+	if len(buckets) > 0 {
+		a.Events.Warning(a.Owner, nil, "SettingsTooLarge", string(task.Backup),
+			"These buckets are backed up without their website, lifecycle and CORS rules: "+msgfmt.Names(buckets))
+	}
 }
 
 func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) ([]adminapi.Bucket, error) {
@@ -139,10 +191,14 @@ func isDestination(bucket adminapi.Bucket, to task.Destination) bool {
 }
 
 // Prepare returns the buckets that a restore writes to, and creates those that are missing.
-func (c *Cluster) Prepare(ctx context.Context, targets []task.Target) ([]Bucket, error) {
+func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []v1alpha1.Rename) ([]Bucket, error) {
 	own, err := c.resources(ctx, labels.Everything())
 	if err != nil {
 		return nil, err
+	}
+	listed, err := c.garage.ListBuckets(ctx) // only the list has the markers in Garage 2.2
+	if adminapi.IgnoreTooLarge(err) != nil {
+		return nil, c.explain(err)
 	}
 	var buckets []Bucket
 	for _, target := range targets {
@@ -150,12 +206,33 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target) ([]Bucket,
 		if bucket.observed, err = c.ensureBucket(ctx, target, manager); err != nil {
 			return nil, c.explain(err)
 		}
+		if markers, found := marker.Listed(listed, bucket.observed.ID); found {
+			bucket.observed.Markers = markers
+		}
+		isNamed := slices.Contains(renames, v1alpha1.Rename{From: target.Name, To: target.As})
+		if !isNamed && !c.mayReceive(bucket, manager) {
+			return nil, resource.Stalled(v1alpha1.ReasonReferenceNotPermitted, "Bucket %[1]s now belongs to another "+
+				"GarageBucket than in the backup, whose users could read the data. Delete this restore. In the next, "+
+				"exclude or rename the bucket, or confirm with rename: [{from: %[1]s, to: %[1]s}].", target.As)
+		}
 		if bucket.id = bucket.observed.ID; manager != nil {
 			bucket.declared = manager.Spec
 		}
 		buckets = append(buckets, bucket)
 	}
 	return buckets, nil
+}
+
+// mayReceive reports whether the bucket belongs to no GarageBucket, to the one in the backup, or to one of the owner's
+// namespace. Any tenant can take the name of a bucket that was lost.
+func (c *Cluster) mayReceive(bucket Bucket, manager *garagev1beta1.GarageBucket) bool {
+	holder := marker.OfBucket(bucket.observed).Identity
+	return holder == "" || holder == savedMarker(bucket.Target).Identity || manager != nil &&
+		(manager.Status.BucketID == bucket.observed.ID || holder == c.markerOf(manager, bucket.As).Identity)
+}
+
+func savedMarker(target task.Target) marker.Bucket {
+	return marker.OfBucket(adminapi.Bucket{Markers: []adminapi.Alias{{Local: settingsOf(target).Marker}}})
 }
 
 // managerOf returns the GarageBucket that declares the alias, or nil. It prefers one that has a bucket.
@@ -204,7 +281,7 @@ func (c *Cluster) createBucket(
 		}
 		marked = c.markerOf(manager, target.As)
 	} else if target.As == target.Name { // only the cluster's own namespace gets here, so the marker can be trusted
-		marked = marker.OfBucket(adminapi.Bucket{Markers: []adminapi.Alias{{Local: settingsOf(target).Marker}}})
+		marked = savedMarker(target)
 	}
 	if marked.Identity == "" {
 		created, err = c.garage.CreateBucket(ctx, target.As)

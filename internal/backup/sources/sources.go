@@ -102,7 +102,8 @@ func (a Access) journal(
 	return stored.ExpiresAt.Time, a.SaveStatus(ctx)
 }
 
-// Recheck returns a problem if a grant that the current Job depends on was withdrawn.
+// Recheck returns a problem if a grant that the current Job depends on was withdrawn. It skips a grant that it cannot
+// read, which must not hide the others.
 func (a Access) Recheck(ctx context.Context) error {
 	for _, credential := range a.Status.Credentials {
 		authorize := a.authorizeConnection
@@ -112,7 +113,7 @@ func (a Access) Recheck(ctx context.Context) error {
 		if credential.Job != a.Status.Job.Name {
 			continue
 		}
-		if err := authorize(ctx, keyOf(credential.Source)); err != nil {
+		if err := authorize(ctx, keyOf(credential.Source)); resource.ReasonOf(err) == v1alpha1.ReasonReferenceNotPermitted {
 			return err
 		}
 	}

@@ -1,7 +1,10 @@
 package sources
 
 import (
+	"crypto/rand"
 	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 )
 
@@ -54,4 +58,25 @@ func TestARestoreOverwritesNoSettings(t *testing.T) {
 		c.change(&bucket)
 		gomega.NewWithT(t).Expect(json.Marshal(bucket.missingSettings(began))).To(gomega.MatchJSON("{"+c.want+"}"), name)
 	}
+}
+
+func TestLargeSettingsDoNotBlockABackup(t *testing.T) {
+	g := gomega.NewWithT(t)
+	bucket := func(name string, words int) task.Target {
+		var origin strings.Builder
+		for range words {
+			origin.WriteString(rand.Text())
+		}
+		const format = `{"marker":"m","cors":[{"AllowedOrigin":[%q]}]}`
+		return task.Target{Name: name, Settings: fmt.Appendf(nil, format, origin.String())}
+	}
+	buckets := []task.Target{bucket("modest", 100)}
+	work := &task.Task{Garage: []task.Garage{{Buckets: buckets}}}
+	g.Expect(FitSettings(work)).To(gomega.BeEmpty())
+	for range 30 {
+		buckets = append(buckets, bucket("large", 2300))
+	}
+	work.Garage[0].Buckets = buckets
+	g.Expect(FitSettings(work)).To(gomega.And(gomega.HaveLen(30), gomega.HaveEach("large")))
+	g.Expect(buckets[1].Settings).To(gomega.MatchJSON(`{"marker":"m"}`))
 }

@@ -37,6 +37,37 @@ type Result struct {
 	Conflicts []Item `json:"conflicts,omitempty"`
 }
 
+// maxListed bounds each list of a Result. An element of three bytes would otherwise occupy a hundred in the controller.
+const maxListed = 50_000
+
+// UnmarshalJSON checks the lengths of the lists before it allocates them.
+func (r *Result) UnmarshalJSON(data []byte) error {
+	var lists struct{ Items, Runs, Removed, Conflicts boundedList }
+	if err := json.Unmarshal(data, &lists); err != nil {
+		return err
+	}
+	type plain Result
+	return json.Unmarshal(data, (*plain)(r))
+}
+
+type (
+	boundedList struct{}
+	skipped     struct{}
+)
+
+// UnmarshalJSON only counts the elements.
+func (*boundedList) UnmarshalJSON(data []byte) error {
+	var elements []skipped
+	err := json.Unmarshal(data, &elements)
+	if len(elements) > maxListed {
+		return fmt.Errorf("a list has more than %d elements", maxListed)
+	}
+	return err
+}
+
+// UnmarshalJSON accepts any value.
+func (*skipped) UnmarshalJSON([]byte) error { return nil }
+
 // A Failure explains why an operation failed.
 type Failure struct {
 	Reason  Reason `json:"reason"`
@@ -83,6 +114,8 @@ type Item struct {
 	Bytes   int64 `json:"bytes,omitempty"`
 	// Settings is Target.Settings. Only Inspect needs to return it.
 	Settings json.RawMessage `json:"settings,omitempty"`
+	// Namespace is that of the source, if the restore's schedule names one. The controller sets it after Inspect.
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // A Run summarizes one complete run.
@@ -94,6 +127,8 @@ type Run struct {
 	Items   int   `json:"items,omitempty"`
 	Entries int64 `json:"entries,omitempty"`
 	Bytes   int64 `json:"bytes,omitempty"`
+	// Unselected is the part of Entries that is in items which Task.Filters leave out.
+	Unselected int64 `json:"unselected,omitempty"`
 }
 
 // reportPrefix tells reports from other lines, because a Pod's log also has standard error.

@@ -50,6 +50,8 @@ type Task struct {
 	NATS   []NATS   `json:"nats,omitempty"`
 	Garage []Garage `json:"garage,omitempty"`
 
+	// Filters, if there are any, choose the items that Inspect does not count in Run.Unselected.
+	Filters []Filter `json:"filters,omitempty"`
 	// SamplePercent, from 1 to 100, is the share of each bucket's objects that Verify reads back.
 	SamplePercent int       `json:"samplePercent,omitempty"`
 	Retention     Retention `json:"retention,omitzero"`
@@ -149,6 +151,23 @@ func (s Selection) Matches(name string) bool {
 		return matched
 	}
 	return (len(s.Include) == 0 || slices.ContainsFunc(s.Include, matches)) && !slices.ContainsFunc(s.Exclude, matches)
+}
+
+// A Filter chooses items of one source.
+type Filter struct {
+	Kind   Kind      `json:"kind"`
+	Source string    `json:"source"`
+	Names  Selection `json:"names,omitzero"`
+}
+
+// Matches reports whether the filter chooses the item.
+func (f Filter) Matches(item Item) bool {
+	return item.Kind == f.Kind && item.Source == f.Source && f.Names.Matches(item.Name)
+}
+
+// Selects reports whether the task's filters choose the item.
+func (t Task) Selects(item Item) bool {
+	return len(t.Filters) == 0 || slices.ContainsFunc(t.Filters, func(f Filter) bool { return f.Matches(item) })
 }
 
 // Retention keeps a run if either rule that is set keeps it. The zero value keeps every run.

@@ -121,11 +121,17 @@ func ParseRestore(manifest []byte, namespace string) (*v1alpha1.HoldfastRestore,
 // ItemName returns SOURCE/NAME.
 func ItemName(item v1alpha1.Item) string { return item.Source + "/" + item.Name }
 
-// Unaccepted returns the names of the conflicts that accepted does not list.
+// Unaccepted returns the names of the conflicts that accepted does not list. If a stream and a bucket have the same
+// name, each is listed as KIND/SOURCE/NAME.
 func Unaccepted(conflicts []v1alpha1.Item, accepted []string) (names []string) {
 	for _, item := range conflicts {
-		if !slices.Contains(accepted, ItemName(item)) {
-			names = append(names, ItemName(item))
+		name := ItemName(item)
+		isNamesake := func(other v1alpha1.Item) bool { return other.Kind != item.Kind && ItemName(other) == name }
+		if slices.ContainsFunc(conflicts, isNamesake) {
+			name = strings.ToLower(item.Kind) + "/" + name
+		}
+		if !slices.Contains(accepted, name) {
+			names = append(names, name)
 		}
 	}
 	return names

@@ -73,3 +73,14 @@ func TestExpiring(t *testing.T) {
 		}
 	}
 }
+
+func TestOneOverwriteCoversOneTarget(t *testing.T) {
+	conflicts := []v1alpha1.Item{
+		{Kind: "Stream", Source: "demo", Name: "orders"}, {Kind: "Bucket", Source: "demo", Name: "orders"},
+		{Kind: "Bucket", Source: "demo", Name: "photos"},
+	}
+	got := Unaccepted(conflicts, []string{"demo/orders", "stream/demo/orders", "demo/photos"})
+	if diff := cmp.Diff([]string{"bucket/demo/orders"}, got); diff != "" {
+		t.Error(diff)
+	}
+}

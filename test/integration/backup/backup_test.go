@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -57,6 +59,9 @@ func TestBackupAndRestore(t *testing.T) {
 		{"an overwrite needs an acknowledgement", (*fixture).checkOverwrite, true},
 		{"a killed Job never looks complete", (*fixture).checkKilledJob, true},
 		{"a tenant is limited to its own data", (*fixture).checkTenant, true},
+		{"a tenant cannot obstruct a revocation", (*fixture).checkObstruction, true},
+		{"a bucket is not restored into another tenant's", (*fixture).checkTakenName, true},
+		{"empty runs and copied objects do no harm", (*fixture).checkEmptyAndCopied, true},
 		{"scheduled runs do not overlap", (*fixture).checkSchedule, true},
 		{"the idle controller writes nothing", (*fixture).checkIdle, true},
 	} {
@@ -286,11 +291,87 @@ func (f *fixture) checkTenant() {
 	f.Expect(f.admin.GetBucketByAlias(ctx, "unclaimed")).Error().To(gomega.MatchError(adminapi.ErrNoSuchBucket))
 	f.create(tenant, restore, "own", "scheduleName: both, garage: [{%s}]", cluster)
 	f.await(tenant, restore, "own", v1alpha1.ReasonCompleted)
+	f.create(tenant, backup, "garage", "scheduleName: garage")
+	f.await(tenant, backup, "garage", v1alpha1.ReasonCompleted)
+	f.create(tenant, restore, "everything", "scheduleName: garage") // into the cluster that the schedule names
+	f.await(tenant, restore, "everything", v1alpha1.ReasonCompleted)
 
 	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "withdrawn", "scheduleName: both") })
 	f.delete(f.home, "NatsReferenceGrant", "tenant")
 	f.expectRevoked(work)
 	f.await(tenant, backup, "withdrawn", v1alpha1.ReasonReferenceNotPermitted)
+}
+
+// tenant returns a namespace with a grant of the same name, and the clusterRef for its objects.
+func (f *fixture) tenant() (namespace, cluster string) {
+	namespace = f.env.Namespace(f.T)
+	f.create(f.home, "GarageReferenceGrant", namespace,
+		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}]", namespace)
+	return namespace, fmt.Sprintf("clusterRef: {name: demo, namespace: %s}", f.home)
+}
+
+func (f *fixture) checkObstruction() {
+	tenant, cluster := f.tenant()
+	f.create(tenant, "GarageBucket", "obstructed", "%s", cluster)
+	f.await(tenant, "GarageBucket", "obstructed", "True")
+	f.create(tenant, schedule, "own", f.destination(tenant)+", sources: {garage: [{%s}]}", cluster)
+	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "own", "scheduleName: own") })
+	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: f.backup(tenant, "own").Job.Name}}
+	disown := []byte(`{"metadata":{"ownerReferences":null,"annotations":{"ran":"1"}}}`)
+	f.must(f.env.Client.Patch(f.Context(), job, client.RawPatch(types.MergePatchType, disown)))
+	f.Eventually(func() bool {
+		return meta.IsStatusConditionTrue(f.backup(tenant, "own").Conditions, v1alpha1.ConditionStalled)
+	}).Should(gomega.BeTrue())
+	f.delete(f.home, "GarageReferenceGrant", tenant)
+	f.await(tenant, backup, "own", v1alpha1.ReasonReferenceNotPermitted)
+	f.Expect(f.admin.GetKey(f.Context(), work.Garage[0].S3.AccessKeyID)).Error().
+		To(gomega.MatchError(adminapi.ErrNoSuchKey))
+}
+
+func (f *fixture) checkTakenName() {
+	const only = "garage: [{clusterRef: {name: demo}, buckets: {include: [contested]}%s}]"
+	ctx := f.Context()
+	lost := value(f.admin.CreateBucket(ctx, "contested"))(f)
+	f.create(f.home, backup, "contested", "scheduleName: nightly")
+	f.await(f.home, backup, "contested", v1alpha1.ReasonCompleted)
+	f.must(f.admin.DeleteBucket(ctx, lost.ID))
+	tenant, cluster := f.tenant()
+	f.create(tenant, "GarageBucket", "contested", "%s", cluster)
+	f.await(tenant, "GarageBucket", "contested", "True")
+	f.create(f.home, restore, "contested", "scheduleName: nightly, "+only, "")
+	f.await(f.home, restore, "contested", v1alpha1.ReasonReferenceNotPermitted)
+	f.delete(f.home, restore, "contested")
+	f.create(f.home, restore, "contested", "scheduleName: nightly, "+only, ", rename: [{from: contested, to: contested}]")
+	f.await(f.home, restore, "contested", v1alpha1.ReasonCompleted)
+}
+
+func (f *fixture) checkEmptyAndCopied() {
+	ctx := f.Context()
+	f.must(value(f.jetStream().Stream(ctx, "orders"))(f).Purge(ctx))
+	f.create(f.home, backup, "purged", "scheduleName: nightly")
+	f.await(f.home, backup, "purged", v1alpha1.ReasonCompleted)
+	f.create(f.home, restore, "purged", "scheduleName: nightly, nats: [{connectionRef: {name: app}}]")
+	f.await(f.home, restore, "purged", v1alpha1.ReasonRunAmbiguous)
+
+	// A restored namespace has its objects with their annotations, but without their status.
+	var oldBackup v1alpha1.HoldfastBackup
+	var oldRestore v1alpha1.HoldfastRestore
+	f.get(f.home, "purged", &oldBackup)
+	f.get(f.home, "contested", &oldRestore)
+	for kind, object := range map[string]client.Object{backup: &oldBackup, restore: &oldRestore} {
+		object.SetName("restored")
+		object.SetResourceVersion("")
+		f.must(f.env.Client.Create(ctx, object))
+		f.await(f.home, kind, "restored", v1alpha1.ReasonSkipped)
+	}
+
+	var nightly v1alpha1.HoldfastBackupSchedule
+	f.get(f.home, "nightly", &nightly)
+	f.create(f.home, schedule, "typo", "destination: %s, sources: {nats: [{connectionRef: {name: app}, "+
+		"streams: {include: [TYPO]}}]}", value(json.Marshal(nightly.Spec.Destination))(f))
+	f.create(f.home, backup, "typo", "scheduleName: typo")
+	f.await(f.home, backup, "typo", v1alpha1.ReasonNothingSelected)
+	f.Expect(f.backup(f.home, "typo").Phase).To(gomega.Equal(v1alpha1.PhaseFailed))
 }
 
 func (f *fixture) scheduled() []v1alpha1.HoldfastBackup {
