@@ -43,7 +43,7 @@ func TestOperatorTakeover(t *testing.T) {
 	system := framework.GarageShortDelay()
 	f := &operatorTest{Test: garageenv.Wrap(operatorShard.Start(t, system))}
 	f.install()
-	load, err := f.RunLedger(f.Context(), f.Namespace, "ledger-s3.yaml", []string{"--rate=1", "--sdk-defaults"},
+	load, err := f.RunLedger(f.Context(), f.Namespace, "ledger-s3.yaml", []string{"--rate=1", "--sdk-defaults", "--debug"},
 		"http://demo-headless:3900", "http://garage-headless:3900")
 	f.Must(err)
 	ring, pods := f.partitions()[0], f.podUIDs()
@@ -78,6 +78,9 @@ func TestOperatorTakeover(t *testing.T) {
 			t.Fail()
 		}
 	}
+	attempts, err := f.Kubectl(f.Context(), "logs", "-n", f.Namespace, "deployment/ledger")
+	f.Must(err)
+	f.Logf("the ledger's log, with each failed request and retry:\n%s", attempts)
 }
 
 // takeover runs the plugin, and returns its output.

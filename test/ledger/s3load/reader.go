@@ -33,12 +33,14 @@ func (r *reader) read(ctx context.Context, stop <-chan struct{}) {
 		if o == nil {
 			return true
 		}
+		begun, before := time.Now(), o.keyState()
 		through, err := r.endpoint(ctx)
 		if err == nil {
 			_, _, err = through.check(ctx, o)
 		}
 		if err != nil {
-			r.Failed(err)
+			r.Failed(fmt.Errorf("GET %s after %s (written meanwhile: %t): %w", o.key,
+				time.Since(begun).Round(time.Millisecond), o.keyState().last > before.acked, err))
 			return true
 		}
 		r.Counted(readBack)
