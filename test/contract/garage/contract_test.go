@@ -129,10 +129,11 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 			names[g.name+"/"+r.name] = true
 		}
 	}
-	// The fake has no buckets or keys to compare. Those are tested on real servers in test/integration/garageresources.
+	// The fake has no buckets, keys or admin tokens to compare. Buckets and keys are tested on real servers in
+	// test/integration/garageresources.
 	for call := range strings.FieldsSeq(`CreateBucket GetBucket GetBucketByAlias ListBuckets ListBucketIDs UpdateBucket
 		DeleteBucket AddBucketAlias RemoveBucketAlias AllowBucketKey DenyBucketKey ImportKey GetKey ListKeys
-		UpdateKey DeleteKey`) {
+		UpdateKey DeleteKey ListBucketsInfo ListKeysInfo ListAdminTokens DeleteAdminToken`) {
 		called[call] = true
 	}
 	methods := map[string]bool{}
