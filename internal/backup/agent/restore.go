@@ -91,7 +91,7 @@ func (a *agent) apply(ctx context.Context, p *plan) error {
 	if err := a.checkConflicts(ctx, p); err != nil {
 		return err
 	}
-	err := a.each(ctx, p.items, func(ctx context.Context, i int) error { return p.restorers[i].Apply(ctx) })
+	err := a.applyAll(ctx, p)
 	if failure.Reason(err) == task.WouldOverwrite { // a client has written to a target meanwhile
 		for i, r := range p.restorers {
 			if bucket, is := r.(buckets.Restore); is {
@@ -108,6 +108,36 @@ func (a *agent) apply(ctx context.Context, p *plan) error {
 		a.setItems(a.Run, p.items)
 	}
 	return err
+}
+
+// applyAll goes on after a failure. The other items may be intact, and a stream that is cancelled halfway has already
+// lost its earlier messages.
+func (a *agent) applyAll(ctx context.Context, p *plan) error {
+	results := make([]error, len(p.items))
+	if err := a.each(ctx, p.items, func(ctx context.Context, i int) error {
+		if err := p.restorers[i].Apply(ctx); err != nil {
+			results[i] = fmt.Errorf("%s: %w", p.items[i], err)
+		}
+		return ctx.Err()
+	}); err != nil {
+		return err
+	}
+	var failed error
+	for _, err := range results {
+		switch {
+		case err == nil:
+			continue
+		case failed == nil:
+			failed = err
+		default:
+			failed = fmt.Errorf("%w; %w", failed, err)
+		}
+		a.done.Add(-1)
+	}
+	if failed == nil {
+		return nil
+	}
+	return fmt.Errorf("restored %d of %d streams and buckets: %w", a.done.Load(), len(p.items), failed)
 }
 
 func (a *agent) checkConflicts(ctx context.Context, p *plan) error {

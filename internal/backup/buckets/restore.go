@@ -5,10 +5,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
+	"net/http"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -38,8 +43,10 @@ func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
 	}
 	if r.Resume {
 		err := r.each(ctx, func(ctx context.Context, object repository.Object, existing *repository.Object) error {
-			_, err := r.needsUpload(ctx, object, existing)
-			return err
+			return failure.Retry(ctx, func() error {
+				_, err := r.needsUpload(ctx, object, existing)
+				return err
+			})
 		})
 		if failure.Reason(err) != task.WouldOverwrite {
 			return nil, err
@@ -59,17 +66,61 @@ func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
 	return &current, nil
 }
 
-// Apply uploads the objects that are missing or, with an acknowledgement, different.
+// Apply uploads the objects that are missing or, with an acknowledgement, different. It goes on after a damaged
+// object, because other runs share its file and would fail at the same place.
 func (r Restore) Apply(ctx context.Context) error {
-	return r.each(ctx, func(ctx context.Context, object repository.Object, existing *repository.Object) error {
-		if needed, err := r.needsUpload(ctx, object, existing); err != nil || !needed {
-			return err
-		}
-		return r.upload(ctx, object)
+	var lost losses
+	err := r.each(ctx, func(ctx context.Context, object repository.Object, existing *repository.Object) error {
+		return lost.add(ctx, object.Key, failure.Retry(ctx, func() error {
+			if needed, err := r.needsUpload(ctx, object, existing); err != nil || !needed {
+				return err
+			}
+			return r.upload(ctx, object)
+		}))
 	})
+	if err != nil || lost.count == 0 {
+		return err
+	}
+	slices.Sort(lost.examples)
+	return fmt.Errorf("%d objects are not restored, such as %q, and all others are: %w",
+		lost.count, lost.examples, lost.first)
 }
 
-// each visits the objects of the backup in parallel, with retries. existing is the target's object of that key, if any.
+const (
+	// maxUnreadable is the number of objects that cannot be read at which the destination counts as failing.
+	maxUnreadable = 32
+	maxExamples   = 5
+)
+
+// losses counts the objects that the destination cannot supply.
+type losses struct {
+	mutex             sync.Mutex
+	count, unreadable int
+	examples          []string
+	first             error
+}
+
+// add records the result for one object, and returns an error if the restore should stop.
+func (l *losses) add(ctx context.Context, key string, err error) error {
+	reason := failure.Reason(err)
+	if ctx.Err() != nil || reason != task.Corrupt && reason != task.DestinationFailed {
+		return err
+	}
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if reason == task.DestinationFailed {
+		if l.unreadable++; l.unreadable >= maxUnreadable {
+			return err
+		}
+	}
+	if l.count++; l.count <= maxExamples {
+		l.examples = append(l.examples, key)
+	}
+	l.first = cmp.Or(l.first, err)
+	return nil
+}
+
+// each visits the objects of the backup in parallel. existing is the target's object of that key, if any.
 func (r Restore) each(
 	ctx context.Context, visit func(ctx context.Context, object repository.Object, existing *repository.Object) error,
 ) error {
@@ -89,9 +140,7 @@ func (r Restore) each(
 				existing = nil
 			}
 			if err = cmp.Or(indexErr, err); err == nil {
-				err = r.Slots.start(ctx, group, object.Key, func() error {
-					return failure.Retry(ctx, func() error { return visit(ctx, object, existing) })
-				})
+				err = r.Slots.start(ctx, group, object.Key, func() error { return visit(ctx, object, existing) })
 			}
 			if err != nil {
 				return err
@@ -119,6 +168,23 @@ func (r Restore) needsUpload(ctx context.Context, object repository.Object, exis
 		return false, failure.New(task.WouldOverwrite, "it exists with other content")
 	}
 	return true, nil
+}
+
+// checkUnwritten fails if a client has written the key since the target was listed, which can be hours ago.
+func (r Restore) checkUnwritten(ctx context.Context, object repository.Object) error {
+	if r.Target.Overwrite {
+		return nil
+	}
+	head, err := r.Client.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &r.Target.As, Key: &object.Key})
+	if failure.Status(err) == http.StatusNotFound {
+		return nil
+	}
+	if err == nil {
+		_, err = r.needsUpload(ctx, object, &repository.Object{
+			Digest: repository.Digest{Size: aws.ToInt64(head.ContentLength)}, ETag: aws.ToString(head.ETag),
+		})
+	}
+	return failure.Wrap(task.SourceFailed, err)
 }
 
 // isRestored compares the target's object by content, because an ETag also depends on how the object was uploaded.
@@ -153,6 +219,9 @@ func (r Restore) upload(ctx context.Context, object repository.Object) error {
 	}
 	content := bytes.NewBuffer(make([]byte, 0, object.Size+bytes.MinRead))
 	if _, err := content.ReadFrom(body); err != nil {
+		return err
+	}
+	if err := r.checkUnwritten(ctx, object); err != nil {
 		return err
 	}
 	_, err = r.Client.s3.PutObject(ctx, &s3.PutObjectInput{
@@ -195,6 +264,9 @@ func (r Restore) uploadParts(ctx context.Context, object repository.Object, body
 			return err
 		}
 		parts = append(parts, types.CompletedPart{ETag: part.ETag, PartNumber: new(number)})
+	}
+	if err := r.checkUnwritten(ctx, object); err != nil {
+		return err
 	}
 	_, err = client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 		Bucket: bucket, Key: key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},

@@ -72,7 +72,7 @@ func isPermanent(err error) bool {
 	default:
 		status := Status(err)
 		return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) ||
-			errors.Is(err, syscall.EACCES) ||
+			errors.Is(err, syscall.EACCES) || errors.Is(err, syscall.ELOOP) ||
 			status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests
 	}
 }

@@ -278,17 +278,31 @@ func (r *Repository) list(ctx context.Context, folder string) (names []string, e
 }
 
 func (r *Repository) listStored(ctx context.Context, folder string) ([]string, error) {
+	if r.volume != "" {
+		return listDirectory(path.Join(r.files.Root(), folder))
+	}
 	entries, err := r.files.List(ctx, folder)
 	if errors.Is(err, fs.ErrorDirNotFound) {
-		if r.volume != "" {
-			return nil, nil
-		}
 		bucket, _, _ := strings.Cut(r.files.Root(), "/")
 		return nil, fmt.Errorf("the bucket %s does not exist", bucket) // S3 has no other reason for this error
 	}
 	names := make([]string, len(entries))
 	for i, entry := range entries {
 		names[i] = path.Base(entry.Remote())
+	}
+	return names, err
+}
+
+// listDirectory does without rclone, which lists what it cannot read as absent. A prune would then remove the objects
+// that an unreadable run needs.
+func listDirectory(directory string) ([]string, error) {
+	entries, err := os.ReadDir(directory)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	names := make([]string, len(entries))
+	for i, entry := range entries {
+		names[i] = entry.Name()
 	}
 	return names, err
 }

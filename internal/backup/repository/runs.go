@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path"
+	"regexp"
 	"slices"
 	"time"
 
@@ -113,9 +114,17 @@ type Folder struct {
 	Started, Complete, Verified bool
 }
 
+var runName = regexp.MustCompile(`^\d{8}T\d{6}Z-`)
+
+// runs returns the names of all runs, oldest first. Anything else in their folder belongs to someone else.
+func (r *Repository) runs(ctx context.Context) ([]string, error) {
+	names, err := r.list(ctx, runsFolder)
+	return slices.DeleteFunc(names, func(name string) bool { return !runName.MatchString(name) }), err
+}
+
 // Folders lists the folders of all runs, oldest first.
 func (r *Repository) Folders(ctx context.Context) ([]Folder, error) {
-	runs, err := r.list(ctx, runsFolder)
+	runs, err := r.runs(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +161,7 @@ type Draft struct {
 
 // Begin starts a run. The caller must have checked that it is not complete already.
 func (r *Repository) Begin(ctx context.Context, run string) (*Draft, error) {
-	if !isPortable(run) {
+	if !isPortable(run) || !runName.MatchString(run) {
 		return nil, fmt.Errorf("%q is not a valid name for a run", run)
 	}
 	d := &Draft{Repository: r, Run: run, Base: &Manifest{}, started: time.Now().UTC()}
@@ -168,7 +177,7 @@ func (r *Repository) Begin(ctx context.Context, run string) (*Draft, error) {
 }
 
 func (d *Draft) findBase(ctx context.Context) error {
-	runs, err := d.list(ctx, runsFolder)
+	runs, err := d.runs(ctx)
 	if err != nil {
 		return err
 	}

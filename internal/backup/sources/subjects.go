@@ -10,21 +10,21 @@ const (
 	// userPoll is the interval while the auth controller issues a temporary user.
 	userPoll = time.Second
 	// maxNamedStreams is the number of streams whose subjects fit in the permissions of one NatsUser.
-	maxNamedStreams = 28
+	maxNamedStreams = 23
 )
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
 func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
 	var requests []string
+	subjects = []string{"$JS.SNAPSHOT.ACK.>"}
 	if len(restored) == 0 {
 		requests = []string{"STREAM.NAMES", "STREAM.INFO.*", "STREAM.SNAPSHOT.*", "STREAM.MSG.GET.*"}
-		subjects = []string{"$JS.SNAPSHOT.ACK.>"}
 	}
 	if len(restored) > maxNamedStreams {
 		restored = []task.Target{{As: "*"}}
 	}
 	for _, stream := range restored {
-		for _, verb := range []string{"INFO", "RESTORE", "DELETE", "UPDATE"} {
+		for _, verb := range []string{"INFO", "SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
 			requests = append(requests, "STREAM."+verb+"."+stream.As)
 		}
 		subjects = append(subjects, "$JS.SNAPSHOT.RESTORE."+stream.As+".>")

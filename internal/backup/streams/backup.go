@@ -35,11 +35,11 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		if err == nil && current != nil {
 			a, err = c.completeSnapshot(ctx, draft.Repository, item.Name)
 		}
+		if current == nil || hasCode(err, codeStreamNotFound) {
+			return c.checkDeleted(ctx, item.Name)
+		}
 		return err
 	})
-	if hasCode(err, codeStreamNotFound) {
-		return nil, nil
-	}
 	if a == nil {
 		return nil, err
 	}
@@ -54,6 +54,16 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		item.Files[a.fileName()], err = draft.PutFile(ctx, item.Path(draft.Run, a.fileName()), a.file)
 	}
 	return &item, err
+}
+
+// checkDeleted fails if the account still has a stream. "Not found" is also the answer of a server that has not loaded
+// it.
+func (c *Client) checkDeleted(ctx context.Context, stream string) error {
+	names, err := c.Names(ctx)
+	if err == nil && slices.Contains(names, stream) {
+		return failure.New(task.SourceFailed, "the account has this stream, but its server has not loaded it")
+	}
+	return err
 }
 
 // completeSnapshot returns a snapshot that has every key.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -62,10 +63,15 @@ func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
 	}, nil
 }
 
-// mayReplace allows an acknowledged target, an empty one, and a partial restore to which no client has written.
+// mayReplace allows an acknowledged target, an unused one, and a partial restore to which no client has written.
 func (r Restore) mayReplace(current *description) bool {
-	return current == nil || r.Target.Overwrite || current.State.Msgs == 0 ||
-		r.hasMark(current, restoringKey) && !current.State.LastTime.After(r.Manifest.Finished)
+	return current == nil || r.Target.Overwrite || isUnused(current) || r.hasMark(current, restoringKey) &&
+		(current.State.Msgs == 0 || !current.State.LastTime.After(r.Manifest.Finished))
+}
+
+// isUnused reports whether a stream has never had a message. Being empty is not enough: a busy work queue often is.
+func isUnused(stream *description) bool {
+	return stream.State.Msgs == 0 && int64(stream.State.LastSeq) < max(stream.Config.number("first_seq"), 1)
 }
 
 // Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
@@ -89,10 +95,46 @@ func (r Restore) Apply(ctx context.Context) error {
 	if err := r.checkMessageSizes(a); err != nil {
 		return err
 	}
-	if err := failure.Retry(ctx, func() error { return r.replace(ctx, a, config) }); err != nil {
+	if err := r.replaceOrPutBack(ctx, a, config, current); err != nil {
 		return err
 	}
 	return failure.Retry(ctx, func() error { return r.finish(ctx, a.Config) })
+}
+
+// replaceOrPutBack holds a snapshot of the target meanwhile, because the server examines a restore only after the
+// target is gone. A target that cannot be read is still replaced: that may be the reason for the restore.
+func (r Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
+	var previous *archive
+	var err error
+	if current != nil && !r.hasMark(current, restoringKey) {
+		if previous, err = r.Client.snapshot(ctx, r.Repository, r.Target.As); err != nil {
+			slog.Warn("The existing stream cannot be put back if the restore fails", "stream", r.Target.As, "error", err)
+		} else {
+			defer previous.close()
+		}
+	}
+	err = failure.Retry(ctx, func() error { return r.replace(ctx, a, config) })
+	if err == nil || previous == nil || ctx.Err() != nil {
+		return err
+	}
+	return r.putBack(ctx, previous, err)
+}
+
+// putBack restores the target's snapshot, and returns the cause with the outcome.
+func (r Restore) putBack(ctx context.Context, previous *archive, cause error) error {
+	current, err := r.Client.describe(ctx, r.Target.As)
+	if err == nil && current != nil && !r.hasMark(current, restoringKey) && !isUnused(current) {
+		return cause // it was not deleted, or a client uses its successor
+	}
+	if err = failure.Retry(ctx, func() error {
+		if err := r.deleteTarget(ctx); err != nil {
+			return err
+		}
+		return r.Client.send(ctx, previous, previous.Config, edits{})
+	}); err != nil {
+		return fmt.Errorf("%w. Putting the earlier stream back failed too: %w", cause, err)
+	}
+	return fmt.Errorf("%w. The earlier stream was put back", cause)
 }
 
 // checkMessageSizes finds a refusal that the server would report only after the target is gone.

@@ -130,6 +130,7 @@ func startThrowaway(scratch string) (c *Client, stop func(), err error) {
 	throwaway, err := server.NewServer(&server.Options{
 		DontListen: true, NoLog: true, NoSigs: true, MaxPayload: maxPayload, MaxPending: 2 * maxPayload,
 		JetStream: true, StoreDir: dir, JetStreamMaxStore: 1 << 60, JetStreamMaxMemory: maxPayload,
+		JetStreamLimits: server.JSLimitOpts{DefaultMaxConsumers: -1},
 	})
 	if err != nil {
 		return nil, nil, errors.Join(err, os.RemoveAll(dir))

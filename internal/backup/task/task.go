@@ -134,7 +134,7 @@ type Target struct {
 	Settings json.RawMessage `json:"settings,omitempty"`
 	// As is the name on the server in a Restore, where it is always set. The controller has created a bucket already.
 	As string `json:"as,omitempty"`
-	// Overwrite allows a Restore to replace a stream that has messages, or to write into a bucket that has objects.
+	// Overwrite allows a Restore to replace a stream that was used, or to write into a bucket that has objects.
 	Overwrite bool `json:"overwrite,omitempty"`
 }
 

@@ -160,3 +160,16 @@ func TestBucketRestoreResumesAndOverwritesOnlyWithAcknowledgement(t *testing.T) 
 	want["extra"] = newer["extra"]
 	equal(t, "objects", target.contents(), want)
 }
+
+func TestObjectWrittenDuringARestoreIsKept(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("key", "old")
+	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	g.at(http.MethodGet, "/objects/key", func() { target.put("key", "new") }, func() {
+		equal(t, "conflicts", len(fail(t, s.restoreBucket(1, "source", target), task.WouldOverwrite, "target").Conflicts), 1)
+	})
+	equal(t, "content", string(target.get("key")), "new")
+}

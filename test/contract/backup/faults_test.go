@@ -299,3 +299,54 @@ func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
 	succeed(t, s.keepLast(1))
 	equal(t, "folders", len(must(os.ReadDir(filepath.Join(s.Directory, s.Path, "runs")))), 1)
 }
+
+func TestDamagedFileDoesNotStopTheRestOfARestore(t *testing.T) {
+	t.Parallel()
+	g, accounts := startGarage(t), startNATS(t, "", 1)
+	source, target := g.bucket("source"), g.bucket("target")
+	for i := range 20 {
+		source.put(fmt.Sprint(i), "content")
+	}
+	fillOrders(accounts[0], 1)
+	s := schedule{Destination: directory(t, ""), garage: source.asSource(), nats: accounts[0].asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	damage(t, s, 1, "streams/app/ORDERS/stream.arc.s2", flip)
+	damage(t, s, 1, "buckets/main/source/objects/0", nil)
+	damage(t, s, 1, "buckets/main/source/objects/1", flip)
+	restore := s.restoreBucket(1, "source", target)
+	restore.NATS, restore.Workers = s.restoreStreams(1, accounts[1], "ORDERS").NATS, 1
+	fail(t, restore, task.Corrupt, `2 objects are not restored, such as ["0" "1"]`)
+	equal(t, "restored objects", target.keys(), source.keys()[2:])
+}
+
+func TestPruneDoesNotTakeAnUnreadableFolderForAnEmptyOne(t *testing.T) {
+	t.Parallel()
+	source := startGarage(t).bucket("source")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	source.put("key", "one")
+	s.backUpAndVerify(t, 1)
+	s.backUpAndVerify(t, 2)
+	source.put("key", "two")
+	s.backUpAndVerify(t, 3)
+	succeed(t, s.keepLast(2))
+
+	folder, aside := pathOf(s, 2, ""), filepath.Join(s.Directory, "aside")
+	check(os.Rename(folder, aside))
+	check(os.Symlink(folder, folder)) // unlike a file mode, this stops root too
+	result := attempt(t, s.keepLast(2))
+	check(os.Remove(folder))
+	check(os.Rename(aside, folder))
+	succeed(t, s.task(task.Verify, 2))
+	equal(t, "the prune failed", result.Failure != nil, true)
+}
+
+func TestPruneLeavesWhatIsNoRun(t *testing.T) {
+	t.Parallel()
+	s := schedule{Destination: directory(t, "")}
+	s.backUpAndVerify(t, 1)
+	runs := filepath.Join(s.Directory, s.Path, "runs")
+	check(os.Mkdir(filepath.Join(runs, "1"), 0o700))
+	check(os.WriteFile(filepath.Join(runs, "1", "notes"), nil, 0o600))
+	succeed(t, s.keepLast(1))
+	equal(t, "folders", len(must(os.ReadDir(runs))), 2)
+}

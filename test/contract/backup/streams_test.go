@@ -304,3 +304,65 @@ func TestDeletingEveryKeyOrObjectKeepsTheRunFromBefore(t *testing.T) {
 	s.backUpAndVerify(t, 4)
 	equal(t, "pruned runs", succeed(t, s.keepLast(1)).Removed, []string{runName(3)})
 }
+
+// A member of a cluster gives this answer for a stream that it has not loaded yet.
+func TestListedStreamThatIsNotFoundIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	source := startNATS(t, "", 1)[0]
+	fillOrders(source, 1)
+	loaded := false
+	must(source.Conn().Subscribe("$JS.relay.API.>", func(m *nats.Msg) {
+		if !loaded && strings.Contains(m.Subject, ".STREAM.INFO.") {
+			loaded = true
+			check(m.Respond([]byte(`{"error":{"code":404,"err_code":10059,"description":"stream not found"}}`)))
+			return
+		}
+		check(source.Conn().PublishRequest(strings.Replace(m.Subject, ".relay", "", 1), m.Reply, m.Data))
+	}))
+	check(source.Conn().Flush())
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	s.nats[0].Connection.JetStreamDomain = "relay"
+	equal(t, "streams", len(succeed(t, s.task(task.Backup, 1)).Items), 1)
+}
+
+func TestDrainedStreamIsReplacedOnlyWithAcknowledgement(t *testing.T) {
+	t.Parallel()
+	source, ctx := startNATS(t, "", 1)[0], t.Context()
+	fillOrders(source, 1)
+	must(source.CreateStream(ctx, jetstream.StreamConfig{Name: "UNUSED", FirstSeq: 100}))
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	check(must(source.Stream(ctx, "ORDERS")).Purge(ctx))
+	result := fail(t, s.restoreStreams(1, source, "ORDERS", "UNUSED"), task.WouldOverwrite, "ORDERS")
+	equal(t, "conflicts", len(result.Conflicts), 1)
+}
+
+func TestRefusedRestorePutsTheStreamBack(t *testing.T) {
+	tier.FullOnly(t) // the agent retries for 20 seconds
+	t.Parallel()
+	source, ctx := startNATS(t, "", 1)[0], t.Context()
+	fillOrders(source, 1)
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	must(source.UpdateStream(ctx, jetstream.StreamConfig{Name: "ORDERS", Subjects: []string{"moved"}}))
+	must(source.Publish(ctx, "moved", []byte("newer")))
+	must(source.CreateStream(ctx, jetstream.StreamConfig{Name: "OTHER", Subjects: []string{"orders.>"}}))
+	messages, before := source.messages("ORDERS"), source.info("ORDERS")
+	restore := s.restoreStreams(1, source, "ORDERS")
+	restore.NATS[0].Streams[0].Overwrite = true
+	fail(t, restore, task.SourceFailed, "was put back")
+	equal(t, "messages", source.messages("ORDERS"), messages)
+	equal(t, "configuration", source.info("ORDERS").Config, before.Config)
+	equal(t, "consumers", source.info("ORDERS").State.Consumers, 1)
+}
+
+func TestStreamAboveTheDefaultConsumerLimitIsVerified(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	source, ctx := startNATS(t, "", 1)[0], t.Context()
+	stream := must(source.CreateStream(ctx, jetstream.StreamConfig{Name: "WIDE", MaxConsumers: 2000}))
+	for i := range 1001 {
+		must(stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: fmt.Sprint(i), MemoryStorage: true}))
+	}
+	schedule{Destination: directory(t, ""), nats: source.asSource()}.backUpAndVerify(t, 1)
+}
