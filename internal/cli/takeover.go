@@ -95,6 +95,7 @@ func (a *app) takeOver(ctx context.Context, plan *takeover.Plan, options takeove
 	case options.rollback:
 		return a.runSteps(ctx, "Rollback to "+plan.Source, plan.Back, options.timeout)
 	case options.apply && len(plan.Blockers) == 0:
+		plan.PrintRemarks(a.printer)
 		return a.runSteps(ctx, "Takeover of "+plan.Source, plan.Steps, options.timeout)
 	}
 	a.answer(len(plan.Blockers) > 0, false)

@@ -73,6 +73,11 @@ func (p *Plan) Print(out *view.Printer) {
 		}
 		out.Field(view.Plain, fmt.Sprintf("Step %d", i+1), step.Name)
 	}
+	p.PrintRemarks(out)
+}
+
+// PrintRemarks writes the notes, what is dropped and the blockers.
+func (p *Plan) PrintRemarks(out *view.Printer) {
 	for _, text := range p.Notes {
 		out.Field(view.Cyan, "Note", text)
 	}

@@ -12,8 +12,10 @@ import (
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -148,6 +150,8 @@ func (f *fixture) checkBlockers() {
 	expect("Holdfast's Pods would not match")
 	f.must(f.Client.Delete(f.Context(), service))
 
+	f.checkSurroundings(expect)
+
 	admin := f.servers[0].Admin
 	f.servers[0].Admin = "http://127.0.0.1:1"
 	expect("garage-storage-0 did not report its status")
@@ -159,6 +163,39 @@ func (f *fixture) checkBlockers() {
 		gomega.ContainSubstring("adminTokenSecretRef.optional")))
 	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("stay valid: of-the-user"))
 	f.Expect(plan.Manifests).To(gomega.HaveLen(1), "the manual GarageNode inherits the settings")
+}
+
+func (f *fixture) checkSurroundings(expect func(blocker string)) {
+	create := func(manifest string) *unstructured.Unstructured {
+		object := &unstructured.Unstructured{}
+		f.must(yaml.Unmarshal([]byte(manifest), object))
+		object.SetNamespace(f.Namespace)
+		f.Eventually(func() error { return f.Client.Create(f.Context(), object) }).Should(gomega.Succeed())
+		return object
+	}
+	for want, manifest := range map[string]string{
+		"/client selects labels": `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: client},
+  spec: {egress: [{to: [{podSelector: {matchLabels: {fixture: garage}}}]}]}}`,
+		"evicts no Pod that has two": `{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: own},
+  spec: {maxUnavailable: 1, selector: {matchLabels: {garage.rajsingh.info/cluster: garage}}}}`,
+	} {
+		object := create(manifest)
+		expect(want)
+		f.must(f.Client.Delete(f.Context(), object))
+	}
+
+	create(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
+  metadata: {name: kustomizations.kustomize.toolkit.fluxcd.io},
+  spec: {group: kustomize.toolkit.fluxcd.io, scope: Namespaced, names: {kind: Kustomization, plural: kustomizations},
+    versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
+	create(`{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {name: git}}`)
+	for kind, name := range map[string]string{
+		"CustomResourceDefinition": "garagekeys.garage.rajsingh.info", "GarageCluster": "garage",
+	} {
+		f.patch(f.get(kind, name), `{"metadata":{"labels":{"kustomize.toolkit.fluxcd.io/name":"git"}}}`)
+		expect("Flux would restore " + name + ".")
+		f.patch(f.get(kind, name), `{"metadata":{"labels":{"kustomize.toolkit.fluxcd.io/name":null}}}`)
+	}
 }
 
 func (f *fixture) checkHandedOver() {

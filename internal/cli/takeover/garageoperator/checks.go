@@ -9,15 +9,16 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/export"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -38,8 +39,9 @@ func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) (err err
 	}
 	s.checkWorkloads(plan)
 	for _, c := range s.clusters {
-		s.checkSelectors(plan, c)
-		if err := s.checkGarage(ctx, plan, c); err != nil {
+		s.checkServices(plan, c)
+		s.checkBudgets(plan, c)
+		if err := cmp.Or(s.checkPolicies(ctx, plan, c), s.checkGarage(ctx, plan, c)); err != nil {
 			return err
 		}
 	}
@@ -48,7 +50,16 @@ func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) (err err
 			"unless its deletionPolicy is Delete")
 	}
 	plan.Notes, plan.Blockers = slices.Compact(plan.Notes), slices.Compact(plan.Blockers)
-	return nil
+	var pinned []client.Object
+	for _, resource := range s.objects.resources() {
+		if slices.ContainsFunc(plan.Manifests, func(m export.Manifest) bool {
+			return m.Kind == resource.GetKind() && m.Metadata["name"] == resource.GetName() &&
+				m.Metadata["namespace"] == resource.GetNamespace()
+		}) {
+			pinned = append(pinned, resource)
+		}
+	}
+	return s.checkGitOps(ctx, plan, pinned)
 }
 
 // checkIdle blocks on operations in progress, whose journals Holdfast cannot continue.
@@ -102,34 +113,68 @@ func (s *Source) checkWorkloads(plan *takeover.Plan) {
 	}
 }
 
-// checkSelectors blocks on Services and NetworkPolicies that would stop selecting the Pods.
-func (s *Source) checkSelectors(plan *takeover.Plan, c *cluster) {
+// nextLabels returns the labels of the Pod that replaces the member's.
+func (c *cluster) nextLabels(m *member) map[string]string {
+	return podspec.Overlay(m.next().Labels, m.podLabels(c))
+}
+
+// stopsMatching reports whether a selector of a running Pod would miss its replacement.
+func (c *cluster) stopsMatching(selector *metav1.LabelSelector) bool {
+	return slices.ContainsFunc(c.running(), func(m *member) bool {
+		return takeover.Matches(selector, m.pod.Labels) && !takeover.Matches(selector, c.nextLabels(m))
+	})
+}
+
+func (c *cluster) blockSelector(plan *takeover.Plan, what string) {
+	plan.Block("%s selects labels that Holdfast's Pods would not match. Select %s=%s instead, or add the labels to "+
+		"podLabels", what, v1beta2.LabelCluster, c.Name)
+}
+
+// checkServices blocks on Services that would stop selecting the Pods.
+func (s *Source) checkServices(plan *takeover.Plan, c *cluster) {
 	rendered := c.services()
-	for _, child := range s.objects.of(kindService, kindPolicy) {
-		if child.GetNamespace() != c.Namespace {
-			continue
-		}
-		if next := rendered[child.GetName()]; next != nil && child.GetKind() == kindService {
-			reportDroppedPorts(plan, as[corev1.Service](child), next)
-			continue
-		}
-		selector := selectorOf(child)
-		if slices.ContainsFunc(c.running(), func(m *member) bool {
-			return selector.Matches(labels.Set(m.pod.Labels)) &&
-				!selector.Matches(labels.Set(podspec.Overlay(m.next().Labels, m.podLabels(c))))
-		}) {
-			plan.Block("%s selects %s, which Holdfast's Pods would not match. Select %s=%s instead, or add the labels to "+
-				"podLabels", describe(child), selector, v1beta2.LabelCluster, c.Name)
+	for _, child := range s.objects.of(kindService) {
+		switch service := as[corev1.Service](child); {
+		case service.Namespace != c.Namespace:
+		case rendered[service.Name] != nil:
+			reportDroppedPorts(plan, service, rendered[service.Name])
+		case c.stopsMatching(&metav1.LabelSelector{MatchLabels: service.Spec.Selector}):
+			c.blockSelector(plan, describe(child))
 		}
 	}
 }
 
-func selectorOf(child *object) labels.Selector {
-	if child.GetKind() == kindService {
-		return labels.SelectorFromSet(as[corev1.Service](child).Spec.Selector)
+func (s *Source) checkPolicies(ctx context.Context, plan *takeover.Plan, c *cluster) error {
+	lost, err := takeover.LostPolicies(ctx, s.Client, plan, c.Namespace, c.stopsMatching)
+	for _, name := range lost {
+		c.blockSelector(plan, "NetworkPolicy "+name)
 	}
-	selector, _ := metav1.LabelSelectorAsSelector(&as[networkingv1.NetworkPolicy](child).Spec.PodSelector)
-	return cmp.Or(selector, labels.Nothing())
+	return err
+}
+
+// checkBudgets blocks if a Pod would have both a user's PodDisruptionBudget and Holdfast's, which exists by default.
+func (s *Source) checkBudgets(plan *takeover.Plan, c *cluster) {
+	for _, child := range s.objects.of(kindBudget) {
+		if child.GetNamespace() != c.Namespace || controllerOf(child) == c.UID {
+			continue
+		}
+		for _, m := range c.running() {
+			next := c.nextLabels(m)
+			if takeover.Matches(as[policyv1.PodDisruptionBudget](child).Spec.Selector, next) && c.hasBudget(next) {
+				plan.Block("The Pods would have %s and Holdfast's own, and Kubernetes evicts no Pod that has two. Delete it, "+
+					"or set podDisruptionBudget.enabled to false in spec.storage and any spec.gateway of %s", describe(child),
+					describe(c.saved))
+			}
+		}
+	}
+}
+
+// hasBudget reports whether Holdfast renders a PodDisruptionBudget for a Pod with the labels.
+func (c *cluster) hasBudget(labels map[string]string) bool {
+	return slices.ContainsFunc(append(c.plan.Shared(1, true), c.plan.GatewayObjects(0)...), func(o client.Object) bool {
+		budget, is := o.(*policyv1.PodDisruptionBudget)
+		return is && takeover.Matches(budget.Spec.Selector, labels)
+	})
 }
 
 // services returns the Services that Holdfast renders, by name.

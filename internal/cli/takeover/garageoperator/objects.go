@@ -9,7 +9,6 @@ import (
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -35,7 +34,6 @@ const (
 	kindService     = "Service"
 	kindConfigMap   = "ConfigMap"
 	kindBudget      = "PodDisruptionBudget"
-	kindPolicy      = "NetworkPolicy"
 
 	labelName = "app.kubernetes.io/name"
 )
@@ -187,7 +185,7 @@ func readChildren(ctx context.Context, c client.Client, namespace string, owners
 	for _, kind := range []schema.GroupVersionKind{ // owners first
 		appsv1.SchemeGroupVersion.WithKind(kindStatefulSet), appsv1.SchemeGroupVersion.WithKind(kindDaemonSet),
 		core.WithKind(kindPod), core.WithKind(kindConfigMap), policyv1.SchemeGroupVersion.WithKind(kindBudget),
-		core.WithKind(kindPVC), core.WithKind(kindService), networkingv1.SchemeGroupVersion.WithKind(kindPolicy),
+		core.WithKind(kindPVC), core.WithKind(kindService),
 	} {
 		list, err := kube.List(ctx, c, kind, client.InNamespace(namespace))
 		if err != nil {
@@ -195,7 +193,7 @@ func readChildren(ctx context.Context, c client.Client, namespace string, owners
 		}
 		for _, child := range list {
 			owned := owners[controllerOf(&child)]
-			if owned || slices.Contains([]string{kindPVC, kindService, kindPolicy}, kind.Kind) {
+			if owned || slices.Contains([]string{kindPVC, kindService, kindBudget}, kind.Kind) {
 				found, owners[child.GetUID()] = append(found, child), owned
 			}
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmchart"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -36,12 +37,6 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 	}
 	for _, deployment := range deployments {
 		checkRelease(plan, deployment)
-		blocker, err := takeover.CheckGitOps(ctx, s.Client, deployment)
-		if err != nil {
-			return err
-		} else if blocker != "" {
-			plan.Block("%s", blocker)
-		}
 	}
 	crds := typed[apiextensionsv1.CustomResourceDefinition](s.operator, kindCRD)
 	if len(crds) != len(s.schemas) {
@@ -50,6 +45,34 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 	}
 	for _, crd := range crds {
 		s.checkCRD(plan, crd)
+	}
+	return cmp.Or(s.checkUninstall(ctx, plan), s.checkGitOps(ctx, plan, s.operator.all()))
+}
+
+// checkGitOps blocks once for each Flux or Argo CD object that would undo a change to one of the objects.
+func (s *Source) checkGitOps(ctx context.Context, plan *takeover.Plan, changed []client.Object) error {
+	for _, one := range changed {
+		blocker, err := takeover.CheckGitOps(ctx, s.Client, one)
+		if err != nil {
+			return err
+		}
+		_, remedy, found := strings.Cut(blocker, ". ")
+		if found && !slices.ContainsFunc(plan.Blockers, func(b string) bool { return strings.HasSuffix(b, remedy) }) {
+			plan.Block("%s", blocker)
+		}
+	}
+	return nil
+}
+
+func (s *Source) checkUninstall(ctx context.Context, plan *takeover.Plan) error {
+	for _, crd := range s.operator.of(kindCRD) {
+		if deletes, err := helmchart.UninstallDeletes(ctx, s.Client, crd); err != nil {
+			return err
+		} else if deletes {
+			plan.Block("Uninstalling Helm release %s would delete CRD %s with all its resources. Upgrade the release with "+
+				"crds.keep=true, because Helm ignores annotations that are added by hand",
+				crd.GetAnnotations()["meta.helm.sh/release-name"], crd.GetName())
+		}
 	}
 	return nil
 }
@@ -76,11 +99,6 @@ func (s *Source) checkCRD(plan *takeover.Plan, crd *apiextensionsv1.CustomResour
 	stored, _ := apihelpers.GetCRDStorageVersion(crd)
 	if ours, known := s.schemas[crd.Spec.Names.Kind]; !known || ours.version != stored {
 		plan.Block("CRD %s stores the unknown version %s. Install a supported release of garage-operator", crd.Name, stored)
-	}
-	// Helm decides by the release's manifest, so annotating the CRD would not protect it.
-	if release := crd.Annotations["meta.helm.sh/release-name"]; release != "" && crd.Annotations[helmPolicy] != "keep" {
-		plan.Block("Uninstalling Helm release %s would delete CRD %s with all its resources. Upgrade the release with "+
-			"crds.keep=true", release, crd.Name)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -161,14 +160,9 @@ func (r *run) checkRPCSecret(ctx context.Context, c *conversion, pod *corev1.Pod
 	}
 }
 
-func matches(selector *metav1.LabelSelector, set map[string]string) bool {
-	parsed, err := metav1.LabelSelectorAsSelector(selector)
-	return err == nil && parsed.Matches(labels.Set(set))
-}
-
 // stopsMatching reports whether a selector of the Garage Pods would miss them after the takeover.
 func (in installation) stopsMatching(selector *metav1.LabelSelector) bool {
-	return matches(selector, in.set.Spec.Template.Labels) && !matches(selector, in.newLabels())
+	return takeover.Matches(selector, in.set.Spec.Template.Labels) && !takeover.Matches(selector, in.newLabels())
 }
 
 // losesName reports whether a port is one of the chart's container port names, which the operator's Pods do not have.
@@ -177,7 +171,7 @@ func (in installation) losesName(port intstr.IntOrString) bool {
 		!slices.Contains([]string{render.PortS3, render.PortWeb, render.PortAdmin, render.PortRPC}, port.StrVal)
 }
 
-// checkSelectors finds the objects in the namespace that depend on the labels or port names of the chart's Pods.
+// checkSelectors finds the objects that depend on the labels or port names of the chart's Pods.
 func (r *run) checkSelectors(ctx context.Context, c *conversion) error {
 	var (
 		services corev1.ServiceList
@@ -196,12 +190,16 @@ func (r *run) checkSelectors(ctx context.Context, c *conversion) error {
 		c.checkPolicy(policy)
 	}
 	for _, budget := range budgets.Items {
-		if matches(budget.Spec.Selector, c.newLabels()) { // Kubernetes evicts no Pod that has two budgets
+		if takeover.Matches(budget.Spec.Selector, c.newLabels()) { // Kubernetes evicts no Pod that has two budgets
 			c.spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
 			c.plan.Note("PodDisruptionBudget %s stays, so the operator's own is disabled", budget.Name)
 		}
 	}
-	return nil
+	lost, err := takeover.LostPolicies(ctx, r.Session, c.plan, r.namespace, c.stopsMatching)
+	for _, name := range lost {
+		c.blockSelector("NetworkPolicy " + name)
+	}
+	return err
 }
 
 func (c *conversion) checkService(service corev1.Service) {
@@ -210,7 +208,7 @@ func (c *conversion) checkService(service corev1.Service) {
 	switch {
 	case !own && service.Name == render.HeadlessName(c.set.Name):
 		c.plan.Block("The operator needs the name of Service %s. Rename that Service", service.Name)
-	case len(service.Spec.Selector) == 0 || !matches(selector, c.set.Spec.Template.Labels):
+	case len(service.Spec.Selector) == 0 || !takeover.Matches(selector, c.set.Spec.Template.Labels):
 	case !own && c.stopsMatching(selector):
 		c.blockSelector("Service " + service.Name)
 	case service.Name != c.set.Name && slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool {
@@ -221,22 +219,17 @@ func (c *conversion) checkService(service corev1.Service) {
 }
 
 func (c *conversion) checkPolicy(policy networkingv1.NetworkPolicy) {
-	var peers []networkingv1.NetworkPolicyPeer
 	var ports []networkingv1.NetworkPolicyPort
 	for _, rule := range policy.Spec.Ingress {
-		peers, ports = append(peers, rule.From...), append(ports, rule.Ports...)
+		ports = append(ports, rule.Ports...)
 	}
 	for _, rule := range policy.Spec.Egress {
-		peers, ports = append(peers, rule.To...), append(ports, rule.Ports...)
-	}
-	peers = append(peers, networkingv1.NetworkPolicyPeer{PodSelector: &policy.Spec.PodSelector})
-	if slices.ContainsFunc(peers, func(p networkingv1.NetworkPolicyPeer) bool { return c.stopsMatching(p.PodSelector) }) {
-		c.blockSelector("NetworkPolicy " + policy.Name)
+		ports = append(ports, rule.Ports...)
 	}
 	if slices.ContainsFunc(ports, func(p networkingv1.NetworkPolicyPort) bool { return c.losesName(deref(p.Port)) }) {
 		c.plan.Block("NetworkPolicy %s has a port name that the Pods will not have. Use the number", policy.Name)
 	}
-	if matches(&policy.Spec.PodSelector, c.newLabels()) {
+	if takeover.Matches(&policy.Spec.PodSelector, c.newLabels()) {
 		c.plan.Note("NetworkPolicy %s applies to the Pods. No Pod moves until the operator can reach their admin port",
 			policy.Name)
 	}

@@ -223,11 +223,8 @@ func TestBlocksOnObjectsThatWouldMissThePods(t *testing.T) {
 	for spec, blocks := range map[string]bool{
 		"selector: " + changes: true,
 		"selector: " + stays:   false,
-		"selector: " + stays + ", ports: [{targetPort: s3-api}]":          true,
-		"podSelector: {matchLabels: " + changes + "}":                     true,
-		"podSelector: {matchLabels: " + stays + "}":                       false,
-		"egress: [{to: [{podSelector: {matchLabels: " + changes + "}}]}]": true,
-		"ingress: [{ports: [{port: s3-api}]}]":                            true,
+		"selector: " + stays + ", ports: [{targetPort: s3-api}]": true,
+		"ingress: [{ports: [{port: s3-api}]}]":                   true,
 	} {
 		c, text := converted(t, "", "", nil), "{metadata: {name: other}, spec: {"+spec+"}}"
 		c.checkService(decode[corev1.Service](t, text))

@@ -31,7 +31,9 @@ const (
 	kindServiceAccount = "ServiceAccount"
 	kindStatefulSet    = "StatefulSet"
 
-	annotationRelease = "meta.helm.sh/release-name"
+	annotationRelease          = "meta.helm.sh/release-name"
+	annotationReleaseNamespace = "meta.helm.sh/release-namespace"
+	annotationPolicy           = "helm.sh/resource-policy"
 )
 
 // companions are the kinds that a release can have in front of its Pods. They stay as they are.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -88,6 +89,31 @@ func without(manifest string, kept objects) string {
 		var head metav1.PartialObjectMetadata
 		return yaml.Unmarshal([]byte(document), &head) == nil && kept.get(head.Kind, head.Name) != nil
 	}), "---\n")
+}
+
+// UninstallDeletes reports whether helm uninstall would delete the object, which can belong to any release. The live
+// object's resource policy counts only if the release has no readable record.
+func UninstallDeletes(ctx context.Context, c client.Client, object *unstructured.Unstructured) (bool, error) {
+	marks := object.GetAnnotations()
+	if marks[annotationRelease] == "" {
+		return false, nil
+	}
+	session := &kube.Session{Client: c, Namespace: marks[annotationReleaseNamespace]}
+	records, err := Source{Session: session, Release: marks[annotationRelease]}.findRecords(ctx)
+	if err != nil || len(records) == 0 {
+		return marks[annotationPolicy] != "keep", err
+	}
+	revision := func(o unstructured.Unstructured) int {
+		number, _ := strconv.Atoi(o.GetLabels()["version"]) // Helm writes a number
+		return number
+	}
+	last := slices.MaxFunc(records, func(a, b unstructured.Unstructured) int { return revision(a) - revision(b) })
+	release, err := decodeRecord(&last)
+	return slices.ContainsFunc(documentStart.Split(release.text("manifest"), -1), func(document string) bool {
+		var head metav1.PartialObjectMetadata
+		return yaml.Unmarshal([]byte(document), &head) == nil && head.Kind == object.GetKind() &&
+			head.Name == object.GetName() && head.Annotations[annotationPolicy] != "keep"
+	}), err
 }
 
 // writeRecords sets each revision's manifest to the saved one without the given objects. Every revision is changed, so

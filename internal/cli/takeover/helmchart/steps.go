@@ -32,7 +32,7 @@ const (
 
 // protection keeps Helm, Argo CD and Flux from deleting an object that they once applied.
 var protection = map[string]string{
-	"helm.sh/resource-policy":           "keep",
+	annotationPolicy:                    "keep",
 	"argocd.argoproj.io/sync-options":   "Prune=false,Delete=false",
 	"kustomize.toolkit.fluxcd.io/prune": "disabled",
 }

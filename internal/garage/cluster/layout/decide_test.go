@@ -817,3 +817,30 @@ func TestOnlyOwnerTags(t *testing.T) {
 		}
 	}
 }
+
+func TestTakeoverChangesAllCapacitiesAtOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*fixture)
+		roles  int
+	}{
+		"all nodes are known":     {func(*fixture) {}, 4},
+		"a node has no ID":        {func(b *fixture) { b.node(3).ID = "" }, 0},
+		"a node is not confirmed": {func(b *fixture) { b.node(3).Blocked = "unverified" }, 0},
+		"a GarageNode is missing": {func(b *fixture) { b.Nodes = b.Nodes[:3] }, 0},
+		"the takeover has ended":  {func(b *fixture) { b.Nodes, b.node(0).Predecessor = b.Nodes[:3], false }, 3},
+	} {
+		b := settled(4)
+		for i := range b.Nodes {
+			b.node(i).Role = role("z1", 100*gib)
+		}
+		b.node(0).Predecessor = true
+		c.change(b)
+		roles := 0
+		if action := Decide(b.input()).Action; action != nil {
+			roles = len(action.Change.Roles)
+		}
+		if roles != c.roles {
+			t.Errorf("%s: changed %d roles, want %d", name, roles, c.roles)
+		}
+	}
+}

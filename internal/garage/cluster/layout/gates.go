@@ -56,7 +56,7 @@ func unidentified(v view) (string, bool) {
 		}
 	}
 	if len(v.at.Roles) > 0 {
-		return "", false
+		return v.partlyTakenOver()
 	}
 	if v.requested(RequestForce, Hash(v.change)) {
 		why = nil // the missing nodes join later
@@ -65,6 +65,26 @@ func unidentified(v view) (string, bool) {
 		why = append(why, v.explainTooFewNodes(storage, going))
 	}
 	return msgfmt.Reasons(why), len(why) > 0
+}
+
+// partlyTakenOver blocks a change of capacities during a takeover until it includes every storage role. Partitions stay
+// where they are only if the capacities keep their proportions.
+func (v view) partlyTakenOver() (string, bool) {
+	var missing []string
+	resizes := false
+	for _, role := range v.at.Roles {
+		has, stores := role.Capacity.Storage()
+		resizes = resizes || slices.ContainsFunc(v.change.Roles, func(change adminapi.RoleChange) bool {
+			next, assigned := change.Role()
+			wants, _ := next.Capacity.Storage()
+			return assigned && change.Node() == role.ID && wants != has
+		})
+		if stores && !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.ID == role.ID && n.assignable() }) {
+			missing = append(missing, fmt.Sprintf("node %.16s", role.ID))
+		}
+	}
+	return "the takeover changes all capacities at once, and no GarageNode is confirmed as " + msgfmt.Names(missing),
+		resizes && len(missing) > 0 && slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Predecessor })
 }
 
 func (v view) explainTooFewNodes(storage int, leaving []string) string {

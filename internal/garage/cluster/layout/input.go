@@ -80,6 +80,8 @@ type Node struct {
 	Gateway, Serves bool
 	// Stopping reports whether the node's Pod is terminating or has lost its workload.
 	Stopping bool
+	// Predecessor reports whether the node still runs in the Pod of an installation that was taken over.
+	Predecessor bool
 	// Remote reports whether this is the node behind another site's Admin API. Only its ID and View are used.
 	Remote bool
 	// External reports whether the node is reachable only over RPC, and so has no View.

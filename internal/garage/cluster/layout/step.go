@@ -105,6 +105,7 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 		Stopping:  node.Pod != nil && (node.Workload == nil || node.Pod.DeletionTimestamp != nil),
 		View:      fact.Unknown[View](response.Why()),
 	}
+	built.Predecessor = node.Pod != nil && node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
 	if !joinsUndersized(node, c.Shares) {
 		built.Undersized = c.Undersized[name]
 	}

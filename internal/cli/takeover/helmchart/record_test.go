@@ -1,0 +1,54 @@
+package helmchart
+
+import (
+	"encoding/json"
+	"strconv"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+)
+
+func TestUninstallDeletes(t *testing.T) {
+	const (
+		plain = "---\nkind: Thing\nmetadata: {name: a}\n"
+		kept  = "---\nkind: Thing\nmetadata: {name: a, annotations: {helm.sh/resource-policy: keep}}\n"
+	)
+	for name, c := range map[string]struct {
+		// revisions are the manifests from revision 9 on.
+		revisions  []string
+		livePolicy string
+		want       bool
+	}{
+		"annotated by hand":        {[]string{plain}, "keep", true},
+		"kept by the last upgrade": {[]string{plain, kept}, "keep", false},
+		"no longer kept":           {[]string{kept, plain}, "keep", true},
+		"not in the release":       {[]string{"---\nkind: Thing\nmetadata: {name: b}\n"}, "", false},
+		"no record":                {nil, "", true},
+		"no record, but annotated": {nil, "keep", false},
+	} {
+		api := fake.NewClientBuilder()
+		for i, manifest := range c.revisions {
+			secret, version := &unstructured.Unstructured{}, strconv.Itoa(i+9)
+			secret.SetAPIVersion("v1")
+			secret.SetKind(kindSecret)
+			secret.SetNamespace("system")
+			secret.SetName("v" + version)
+			secret.SetLabels(map[string]string{"owner": "helm", "name": "operator", "version": version})
+			release := record{"namespace": json.RawMessage(`"system"`), "manifest": json.RawMessage(strconv.Quote(manifest))}
+			if err := release.storeIn(secret); err != nil {
+				t.Fatal(err)
+			}
+			api.WithObjects(secret)
+		}
+		live := &unstructured.Unstructured{}
+		live.SetKind("Thing")
+		live.SetName("a")
+		live.SetAnnotations(map[string]string{
+			annotationRelease: "operator", annotationReleaseNamespace: "system", annotationPolicy: c.livePolicy,
+		})
+		if got, err := UninstallDeletes(t.Context(), api.Build(), live); got != c.want || err != nil {
+			t.Errorf("%s: got %t, %v", name, got, err)
+		}
+	}
+}

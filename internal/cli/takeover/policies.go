@@ -1,0 +1,59 @@
+package takeover
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Matches reports whether a selector matches the labels. A nil or invalid selector matches nothing.
+func Matches(selector *metav1.LabelSelector, set map[string]string) bool {
+	parsed, err := metav1.LabelSelectorAsSelector(selector)
+	return err == nil && parsed.Matches(labels.Set(set))
+}
+
+// LostPolicies returns the NetworkPolicies of all namespaces that select Pods in namespace, as their subject or as a
+// peer, with a selector for which lost is true. If it may not read other namespaces, it adds a note to the plan.
+func LostPolicies(
+	ctx context.Context, c client.Reader, plan *Plan, namespace string, lost func(*metav1.LabelSelector) bool,
+) (names []string, _ error) {
+	var list networkingv1.NetworkPolicyList
+	var home corev1.Namespace
+	err := c.Get(ctx, client.ObjectKey{Name: namespace}, &home)
+	if err == nil {
+		err = c.List(ctx, &list)
+	}
+	if apierrors.IsForbidden(err) {
+		plan.Note("Make sure that no NetworkPolicy in another namespace needs the Pods' old labels. You may not read them")
+		err = c.List(ctx, &list, client.InNamespace(namespace))
+	}
+	for _, policy := range list.Items {
+		if slices.ContainsFunc(peersOf(policy.Spec), func(peer networkingv1.NetworkPolicyPeer) bool {
+			if peer.NamespaceSelector == nil {
+				return policy.Namespace == namespace && lost(peer.PodSelector)
+			}
+			return (home.Name == "" || Matches(peer.NamespaceSelector, home.Labels)) && lost(peer.PodSelector)
+		}) {
+			names = append(names, policy.Namespace+"/"+policy.Name)
+		}
+	}
+	return names, err
+}
+
+// peersOf includes the policy's own Pods.
+func peersOf(policy networkingv1.NetworkPolicySpec) []networkingv1.NetworkPolicyPeer {
+	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &policy.PodSelector}}
+	for _, rule := range policy.Ingress {
+		peers = append(peers, rule.From...)
+	}
+	for _, rule := range policy.Egress {
+		peers = append(peers, rule.To...)
+	}
+	return peers
+}
