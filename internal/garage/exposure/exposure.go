@@ -112,16 +112,49 @@ func (w Writer) apply(ctx context.Context, route Route) (*unstructured.Unstructu
 	return live, w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)
 }
 
-// Remove deletes the owner's object of the given kind, if it has one.
-func (w Writer) Remove(ctx context.Context, kind string) error {
+// owned returns the owner's object of the given kind, or nil.
+func (w Writer) owned(ctx context.Context, kind string) (*unstructured.Unstructured, error) {
 	live := w.empty(kind)
 	switch err := w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live); {
 	case meta.IsNoMatchError(err), apierrors.IsNotFound(err):
-		return nil
+		return nil, nil
 	case err != nil:
-		return fmt.Errorf("reading %s %s: %w", kind, w.Name, err)
+		return nil, fmt.Errorf("reading %s %s: %w", kind, w.Name, err)
 	}
-	if owned, err := w.Applier.Reclaim(ctx, w.Owner, live); !owned || err != nil || live.GetDeletionTimestamp() != nil {
+	if owned, err := w.Applier.Reclaim(ctx, w.Owner, live); !owned || err != nil {
+		return nil, err
+	}
+	return live, nil
+}
+
+// Hostnames returns the hosts that the owner's object of the given kind routes, if it has one.
+func (w Writer) Hostnames(ctx context.Context, kind string) ([]string, error) {
+	live, err := w.owned(ctx, kind)
+	if live == nil {
+		return nil, err
+	}
+	var route struct {
+		Spec struct {
+			Hostnames []string `json:"hostnames"`
+			Rules     []struct {
+				Host string `json:"host"`
+			} `json:"rules"`
+		} `json:"spec"`
+	}
+	err = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &route)
+	hosts := route.Spec.Hostnames
+	for _, rule := range route.Spec.Rules {
+		if rule.Host != "" { // only the rules of an Ingress have one
+			hosts = append(hosts, rule.Host)
+		}
+	}
+	return hosts, err
+}
+
+// Remove deletes the owner's object of the given kind, if it has one.
+func (w Writer) Remove(ctx context.Context, kind string) error {
+	live, err := w.owned(ctx, kind)
+	if live == nil || live.GetDeletionTimestamp() != nil {
 		return err
 	}
 	if err := w.Applier.Delete(ctx, live, apply.At(live)); err != nil {

@@ -84,8 +84,7 @@ func (s *site) expose(ctx context.Context) (message string, _ error) {
 	return message, refused
 }
 
-// write records and applies the route. If an update that drops a hostname fails, it deletes the route, because a
-// tenant could otherwise keep a withdrawn hostname by making its spec invalid.
+// write records and applies the route.
 func (s *site) write(ctx context.Context, route exposure.Route) (reason, message string, err error) {
 	status, before := &s.bucket.Status, s.routedHosts()
 	next := &v1beta1.WebsiteExposureStatus{
@@ -98,11 +97,34 @@ func (s *site) write(ctx context.Context, route exposure.Route) (reason, message
 			return "", "", err
 		}
 	}
-	if reason, message = s.writer.Apply(ctx, route); drops && reason == v1beta2.ReasonExposureFailed {
-		return reason, message, s.removeRecorded(ctx, "")
+	if reason, message = s.writer.Apply(ctx, route); reason != v1beta2.ReasonExposureFailed {
+		status.WebsiteExposure = next
+	} else if served, err := s.writer.Hostnames(ctx, next.Type); err == nil { // otherwise the next attempt decides
+		return reason, message, s.keepIfPermitted(ctx, next, served)
 	}
-	status.WebsiteExposure = next
 	return reason, message, nil
+}
+
+// keepIfPermitted handles a route that could not be updated to next. It stays online and keeps its hostnames, unless
+// one of them is refused by now. A tenant could otherwise keep a withdrawn hostname by making its spec invalid. The
+// status cannot tell what the route serves, because its last write may have failed.
+func (s *site) keepIfPermitted(ctx context.Context, next *v1beta1.WebsiteExposureStatus, served []string) error {
+	wanted := next.Hostnames
+	for _, host := range served {
+		if slices.Contains(wanted, host) {
+			continue
+		}
+		problem := s.checkHost(ctx, host)
+		if err := resource.IgnoreProblem(problem); err != nil {
+			return err
+		}
+		if next.Hostnames = served; problem != nil {
+			s.bucket.Status.WebsiteExposure = next
+			return s.removeRecorded(ctx, "")
+		}
+	}
+	s.bucket.Status.WebsiteExposure = next
+	return nil
 }
 
 func (s *site) routedHosts() []string {
