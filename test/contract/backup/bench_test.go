@@ -102,7 +102,7 @@ func benchmarkBucket(b *testing.B, objects, size, rounds int) {
 	source.Endpoint, target.Endpoint = g.S3, g.S3
 	s := &schedule{garage: source.asSource()}
 	compare(b, s, rounds, "rclone copy source:source $OUT", source.asRemote("SOURCE"),
-		func() task.Task { return s.restoreBucket(1, "source", target) })
+		func() task.Task { return s.restoreBucket(1, target) })
 
 	s.garage[0].S3.Endpoint = g.proxy
 	b.ReportMetric(float64(g.count(http.MethodGet, "/source/", func() {

@@ -63,7 +63,7 @@ func TestEveryKeyAndHeaderIsRestored(t *testing.T) {
 		s, target := schedule{Destination: destination, garage: source.asSource()}, g.bucket("from-"+name)
 		s.backUpAndVerify(t, 1)
 		equal(t, "settings", string(succeed(t, s.task(task.Inspect, 0)).Items[0].Settings), `{"a":1}`)
-		succeed(t, s.restoreBucket(1, "source", target))
+		succeed(t, s.restoreBucket(1, target))
 		equal(t, "objects from "+name, target.contents(), want)
 	}
 }
@@ -94,7 +94,7 @@ func TestBackupDownloadsOnlyWhatChanged(t *testing.T) {
 	equal(t, "pruned runs", succeed(t, prune).Removed, []string{runName(1)})
 	for run, want := range map[int]map[string]object{2: before, 3: source.contents()} {
 		target := g.bucket(fmt.Sprint("run", run))
-		succeed(t, s.restoreBucket(run, "source", target))
+		succeed(t, s.restoreBucket(run, target))
 		equal(t, "objects", target.contents(), want)
 	}
 	fail(t, s.task(task.Inspect, 1), task.RunNotFound, runName(1))
@@ -129,7 +129,7 @@ func TestBucketRestoreResumesAndOverwritesOnlyWithAcknowledgement(t *testing.T) 
 	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
 	succeed(t, s.task(task.Backup, 1))
 
-	restore := s.restoreBucket(1, "source", target)
+	restore := s.restoreBucket(1, target)
 	var uploads atomic.Int64
 	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
 		if r.Method == http.MethodPut && uploads.Add(1) > 12 {
@@ -169,7 +169,7 @@ func TestObjectWrittenDuringARestoreIsKept(t *testing.T) {
 	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
 	succeed(t, s.task(task.Backup, 1))
 	g.at(http.MethodGet, "/objects/key", func() { target.put("key", "new") }, func() {
-		equal(t, "conflicts", len(fail(t, s.restoreBucket(1, "source", target), task.WouldOverwrite, "target").Conflicts), 1)
+		equal(t, "conflicts", len(fail(t, s.restoreBucket(1, target), task.WouldOverwrite, "target").Conflicts), 1)
 	})
 	equal(t, "content", string(target.get("key")), "new")
 }

@@ -262,7 +262,7 @@ func TestPruneDuringOtherOperations(t *testing.T) {
 	prune := func() { pruned = attempt(t, s.keepLast(1)) }
 
 	target := g.bucket("target")
-	g.at(http.MethodGet, "index.jsonl.gz", prune, func() { succeed(t, s.restoreBucket(1, "source", target)) })
+	g.at(http.MethodGet, "index.jsonl.gz", prune, func() { succeed(t, s.restoreBucket(1, target)) })
 	equal(t, "runs pruned during a restore of the first", pruned.Removed, []string{runName(2)})
 	equal(t, "restored content", target.contents()["replaced"].Content, "1")
 
@@ -313,7 +313,7 @@ func TestDamagedFileDoesNotStopTheRestOfARestore(t *testing.T) {
 	damage(t, s, 1, "streams/app/ORDERS/stream.arc.s2", flip)
 	damage(t, s, 1, "buckets/main/source/objects/0", nil)
 	damage(t, s, 1, "buckets/main/source/objects/1", flip)
-	restore := s.restoreBucket(1, "source", target)
+	restore := s.restoreBucket(1, target)
 	restore.NATS, restore.Workers = s.restoreStreams(1, accounts[1], "ORDERS").NATS, 1
 	fail(t, restore, task.Corrupt, `2 objects are not restored, such as ["0" "1"]`)
 	equal(t, "restored objects", target.keys(), source.keys()[2:])

@@ -155,9 +155,9 @@ func (s schedule) runs(tb testing.TB) (names []string) {
 	return names
 }
 
-func (s schedule) restoreBucket(run int, name string, into *bucket) task.Task {
+func (s schedule) restoreBucket(run int, into *bucket) task.Task {
 	t := s.task(task.Restore, run)
-	t.Garage = []task.Garage{{Source: "main", S3: into.S3, Buckets: []task.Target{{Name: name, As: into.name}}}}
+	t.Garage = []task.Garage{{Source: "main", S3: into.S3, Buckets: []task.Target{{Name: "source", As: into.name}}}}
 	return t
 }
 

@@ -74,6 +74,7 @@ func TestHelmTakeover(t *testing.T) {
 }
 
 func takeOverRelease(t *testing.T, chart string, zones ...string) (*helmRelease, *ledger.Client) {
+	t.Helper()
 	r := &helmRelease{
 		Test: garageenv.Wrap(helmShard.StartConcurrent(t, framework.GarageFastClock())), name: "garage", chart: chart,
 	}
