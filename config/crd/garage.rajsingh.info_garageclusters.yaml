@@ -2060,7 +2060,7 @@ spec:
                         x-kubernetes-list-type: set
                       ports:
                         description: ports changes the name or number under which
-                          the Service exposes a listener. Mutable.
+                          the Service exposes a listener, also for the gateways. Mutable.
                         items:
                           description: ServicePort configures one port of the client
                             Service.
