@@ -63,11 +63,26 @@ func (b *backup) step(ctx context.Context) error {
 	case v1alpha1.PhaseRunning:
 		return b.backUp(ctx)
 	case v1alpha1.PhaseVerifying:
-		return b.verify(ctx)
+		return b.endIfStranded(b.verify(ctx))
 	case v1alpha1.PhasePruning:
-		return b.prune(ctx)
+		return b.endIfStranded(b.prune(ctx))
 	}
 	return b.begin(ctx, schedule)
+}
+
+// endIfStranded ends a backup that waits for the Secret or PVC of a destination that the schedule no longer has. Nobody
+// will create those again, and the backup would block all later ones. It returns any other error.
+func (b *backup) endIfStranded(err error) error {
+	if resource.ReasonOf(err) != v1alpha1.ReasonDestinationNotReady || b.spec.Destination == b.object.Status.Destination {
+		return err
+	}
+	b.Status.Job = v1alpha1.JobStatus{Serial: b.Status.Job.Serial + 1}
+	if b.Status.Phase == v1alpha1.PhasePruning { // the outcome is known
+		b.finish()
+	} else {
+		b.fail(v1alpha1.ReasonDestinationFailed, "The destination was replaced before the run was verified. Back up again.")
+	}
+	return nil
 }
 
 // begin starts the backup unless another one of the schedule runs.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -75,4 +76,29 @@ func TestABackupOfEmptiedServersIsNotTheDefault(t *testing.T) {
 	}
 	g.Expect(fullerRun(runs[:3], "smaller")).To(gomega.BeEmpty())
 	g.Expect(fullerRun(runs, "emptied")).To(gomega.Equal("smaller"))
+}
+
+func TestAReplacedDestinationDoesNotBlockTheSchedule(t *testing.T) {
+	missing := resource.Waiting(v1alpha1.ReasonDestinationNotReady, "PVC old does not exist.")
+	for name, c := range map[string]struct {
+		claim       string
+		err         error
+		phase, want v1alpha1.Phase
+	}{
+		"unverified":   {"new", missing, v1alpha1.PhaseVerifying, v1alpha1.PhaseFailed},
+		"verified":     {"new", missing, v1alpha1.PhasePruning, v1alpha1.PhaseCompleted},
+		"not replaced": {"old", missing, v1alpha1.PhasePruning, v1alpha1.PhasePruning},
+		"Job runs": {
+			"new", resource.Waiting(v1alpha1.ReasonJobRunning, "Running."), v1alpha1.PhaseVerifying, v1alpha1.PhaseVerifying,
+		},
+	} {
+		g, object, session := gomega.NewWithT(t), &v1alpha1.HoldfastBackup{}, &resource.Session{}
+		session.Clock = clock.RealClock{}
+		object.Status.Phase, object.Status.Destination.PersistentVolumeClaim.ClaimName = c.phase, "old"
+		b := &backup{object: object}
+		b.Session, b.Status = session, &object.Status.OperationStatus
+		b.spec.Destination.PersistentVolumeClaim.ClaimName = c.claim
+		g.Expect(b.endIfStranded(c.err) == nil).To(gomega.Equal(c.want.IsFinal()), name)
+		g.Expect(object.Status.Phase).To(gomega.Equal(c.want), name)
+	}
 }

@@ -89,8 +89,7 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 	var buckets []Bucket
 	for _, listed := range candidates {
 		bucket := Bucket{id: listed.ID, isUnnamed: len(listed.GlobalAliases) == 0}
-		bucket.Name = cmp.Or(cmp.Or(listed.GlobalAliases...), "unnamed-"+listed.ID[:min(len(listed.ID), 16)])
-		if !task.Selection(source.Buckets).Matches(bucket.Name) {
+		if bucket.Name = selectedName(listed, task.Selection(source.Buckets)); bucket.Name == "" {
 			continue
 		}
 		// A tenant can make the reply too large. Its objects are then backed up without settings.
@@ -113,6 +112,24 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		c.access.WarnOfSettings(dropRules(&buckets[len(buckets)-1].Target, maxBucketSettings))
 	}
 	return buckets, nil
+}
+
+// selectedName returns the bucket's name in a backup, or "" if it is not selected. Any global alias can include it. The
+// name is the alias that its GarageBucket manages, if there is one, because a restore finds the GarageBucket by it.
+func selectedName(bucket adminapi.Bucket, selection task.Selection) string {
+	aliases := bucket.GlobalAliases
+	if len(aliases) == 0 {
+		aliases = []string{"unnamed-" + bucket.ID[:min(len(bucket.ID), 16)]}
+	}
+	i := slices.IndexFunc(aliases, selection.Matches)
+	if i < 0 {
+		return ""
+	}
+	name := cmp.Or(cmp.Or(marker.OfBucket(bucket).Aliases(bucket)...), aliases[i])
+	if !(task.Selection{Exclude: selection.Exclude}).Matches(name) {
+		return ""
+	}
+	return name
 }
 
 // The settings travel in a Secret, which holds 1 MiB, and a tenant chooses the size of its own.
@@ -209,11 +226,8 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 		if markers, found := marker.Listed(listed, bucket.observed.ID); found {
 			bucket.observed.Markers = markers
 		}
-		isNamed := slices.Contains(renames, v1alpha1.Rename{From: target.Name, To: target.As})
-		if !isNamed && !c.mayReceive(bucket, manager) {
-			return nil, resource.Stalled(v1alpha1.ReasonReferenceNotPermitted, "Bucket %[1]s now belongs to another "+
-				"GarageBucket than in the backup, whose users could read the data. Delete this restore. In the next, "+
-				"exclude or rename the bucket, or confirm with rename: [{from: %[1]s, to: %[1]s}].", target.As)
+		if err := c.checkReceiver(bucket, manager, renames); err != nil {
+			return nil, err
 		}
 		if bucket.id = bucket.observed.ID; manager != nil {
 			bucket.declared = manager.Spec
@@ -221,6 +235,23 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 		buckets = append(buckets, bucket)
 	}
 	return buckets, nil
+}
+
+// checkReceiver returns a problem if another tenant could read the restored data. Only a rename to the same name
+// confirms that: whoever chooses a new name expects it to be free.
+func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBucket, renames []v1alpha1.Rename) error {
+	switch {
+	case c.mayReceive(bucket, manager):
+		return nil
+	case bucket.As != bucket.Name:
+		return resource.Stalled(v1alpha1.ReasonReferenceNotPermitted, "Bucket %s belongs to another GarageBucket, whose "+
+			"users could read the data of %s. Delete this restore, and choose another name in the next.", bucket.As, bucket.Name)
+	case slices.Contains(renames, v1alpha1.Rename{From: bucket.Name, To: bucket.Name}):
+		return nil
+	}
+	return resource.Stalled(v1alpha1.ReasonReferenceNotPermitted, "Bucket %[1]s now belongs to another "+
+		"GarageBucket than in the backup, whose users could read the data. Delete this restore. In the next, "+
+		"exclude or rename the bucket, or confirm with rename: [{from: %[1]s, to: %[1]s}].", bucket.As)
 }
 
 // mayReceive reports whether the bucket belongs to no GarageBucket, to the one in the backup, or to one of the owner's

@@ -13,7 +13,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 func TestLocality(t *testing.T) {
@@ -79,4 +82,43 @@ func TestLargeSettingsDoNotBlockABackup(t *testing.T) {
 	work.Garage[0].Buckets = buckets
 	g.Expect(FitSettings(work)).To(gomega.And(gomega.HaveLen(30), gomega.HaveEach("large")))
 	g.Expect(buckets[1].Settings).To(gomega.MatchJSON(`{"marker":"m"}`))
+}
+
+func markersOf(alias string) []adminapi.Alias {
+	marked := marker.NewBucket(owner.Identity{}, "0123abcd", alias, nil)
+	marked.Serial = 1
+	return []adminapi.Alias{{Local: marked.String()}}
+}
+
+func TestASecondAliasNeitherHidesNorRenamesABucket(t *testing.T) {
+	plain := adminapi.Bucket{GlobalAliases: []string{"assets", "data"}}
+	managed := adminapi.Bucket{GlobalAliases: plain.GlobalAliases, Markers: markersOf("data")}
+	for name, c := range map[string]struct {
+		bucket    adminapi.Bucket
+		selection task.Selection
+		want      string
+	}{
+		"all":                  {managed, task.Selection{}, "data"},
+		"included":             {plain, task.Selection{Include: []string{"data"}}, "data"},
+		"other alias included": {managed, task.Selection{Include: []string{"assets"}}, "data"},
+		"other alias excluded": {managed, task.Selection{Exclude: []string{"assets"}}, "data"},
+		"excluded":             {managed, task.Selection{Exclude: []string{"data"}}, ""},
+		"not included":         {managed, task.Selection{Include: []string{"logs"}}, ""},
+		"no alias":             {adminapi.Bucket{ID: "ab"}, task.Selection{}, "unnamed-ab"},
+	} {
+		gomega.NewWithT(t).Expect(selectedName(c.bucket, c.selection)).To(gomega.Equal(c.want), name)
+	}
+}
+
+func TestANewNameIsNoConsentToAnotherTenantsBucket(t *testing.T) {
+	g := gomega.NewWithT(t)
+	check := func(as string, markers []adminapi.Alias, renames ...v1alpha1.Rename) error {
+		bucket := Bucket{Target: task.Target{Name: "data", As: as}, observed: adminapi.Bucket{Markers: markers}}
+		return (&Cluster{}).checkReceiver(bucket, nil, renames)
+	}
+	rename := v1alpha1.Rename{From: "data", To: "copy"}
+	g.Expect(check("copy", nil, rename)).To(gomega.Succeed())
+	g.Expect(check("copy", markersOf("copy"), rename)).To(gomega.MatchError(gomega.ContainSubstring("another name")))
+	g.Expect(check("data", markersOf("data"))).To(gomega.MatchError(gomega.ContainSubstring("confirm")))
+	g.Expect(check("data", markersOf("data"), v1alpha1.Rename{From: "data", To: "data"})).To(gomega.Succeed())
 }
