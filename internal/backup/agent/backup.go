@@ -97,7 +97,7 @@ func (a *agent) verify(ctx context.Context) error {
 	percent := cmp.Or(a.SamplePercent, 100)
 	manifest, err := a.repo.Manifest(ctx, a.Run)
 	if err == nil {
-		err = a.verifyItems(ctx, manifest.Items, percent)
+		err = a.verifySample(ctx, manifest.Items, percent)
 	}
 	if failure.Reason(err) == task.Corrupt && ctx.Err() == nil {
 		return cmp.Or(a.repo.Unverify(ctx, a.Run), err)
@@ -109,11 +109,25 @@ func (a *agent) verify(ctx context.Context) error {
 	return a.repo.MarkVerified(ctx, a.Run, percent)
 }
 
-// verifyItems goes on after a corrupt item, so that the next run repairs all buckets at once.
-func (a *agent) verifyItems(ctx context.Context, items []repository.Item, percent int) error {
-	var mutex sync.Mutex
-	var corrupt error
+// verifySample reads all of a bucket whose sample has damage. Later runs would otherwise inherit the rest of it, and
+// pass as soon as a sample misses that. The sample's damage is recorded first, in case the Job runs out of time.
+func (a *agent) verifySample(ctx context.Context, items []repository.Item, percent int) error {
 	damage := repository.Damage{}
+	err := a.verifyItems(ctx, items, percent, damage)
+	suspects := slices.DeleteFunc(slices.Clone(items), func(item repository.Item) bool {
+		return len(damage[item.Folder()]) == 0
+	})
+	if percent == 100 || len(suspects) == 0 {
+		return err
+	}
+	return cmp.Or(a.verifyItems(ctx, suspects, 100, damage), err)
+}
+
+// verifyItems adds to damage, and records it. It goes on after a damaged item, so that the next run repairs all buckets
+// at once.
+func (a *agent) verifyItems(ctx context.Context, items []repository.Item, percent int, damage repository.Damage) error {
+	var mutex sync.Mutex
+	var damaged error
 	err := a.each(ctx, items, func(ctx context.Context, i int) (err error) {
 		var keys []string
 		if items[i].Kind == task.Stream {
@@ -124,13 +138,13 @@ func (a *agent) verifyItems(ctx context.Context, items []repository.Item, percen
 		mutex.Lock()
 		defer mutex.Unlock()
 		if keys != nil {
-			damage[items[i].Folder()] = keys
+			damage.Add(items[i], keys)
 		}
-		if failure.Reason(err) != task.Corrupt || ctx.Err() != nil {
+		if keys == nil && failure.Reason(err) != task.Corrupt || ctx.Err() != nil {
 			return err
 		}
-		slog.Error("Corrupt", "item", items[i], "error", err)
-		corrupt = cmp.Or(corrupt, fmt.Errorf("%s: %w", items[i], err))
+		slog.Error("Damaged", "item", items[i], "error", err)
+		damaged = cmp.Or(damaged, fmt.Errorf("%s: %w", items[i], err))
 		return nil
 	})
 	if len(damage) > 0 {
@@ -138,7 +152,7 @@ func (a *agent) verifyItems(ctx context.Context, items []repository.Item, percen
 			slog.Error("Cannot record the damaged objects for the next run", "error", err)
 		}
 	}
-	return cmp.Or(corrupt, err)
+	return cmp.Or(damaged, err)
 }
 
 func (a *agent) prune(ctx context.Context) (err error) {

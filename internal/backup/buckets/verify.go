@@ -16,7 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// maxDamaged is the number of corrupt objects at which verification gives up, and the whole bucket counts as damaged.
+// maxDamaged is the number of damaged objects at which verification gives up, and the whole bucket counts as damaged.
+// The same applies to maxUnreadable objects in a row.
 const maxDamaged = 1000
 
 // Verify reads back a random sample of a bucket's objects, of the given percentage rounded up, and compares their
@@ -48,10 +49,10 @@ func Verify(
 		return nil
 	})
 	err = group.Wait()
-	if found.corrupt != nil {
-		err = fmt.Errorf("%d damaged objects, such as %w", len(found.keys), found.corrupt)
+	if example := cmp.Or(found.corrupt, found.unreadable); example != nil {
+		err = fmt.Errorf("%d damaged or unreadable objects, such as %w", len(found.keys), example)
 	}
-	if len(found.keys) >= maxDamaged {
+	if found.gaveUp {
 		return []string{}, err
 	}
 	if err != nil {
@@ -71,23 +72,36 @@ func readBack(ctx context.Context, repo *repository.Repository, item repository.
 }
 
 type findings struct {
-	mutex   sync.Mutex
-	keys    []string
-	corrupt error
+	mutex sync.Mutex
+	keys  []string
+	// corrupt and unreadable are the first errors of their kinds.
+	corrupt, unreadable error
+	// inARow counts the unreadable objects since the destination last delivered one.
+	inARow int
+	gaveUp bool
 }
 
 // add records the result for one object, and returns an error if verification should stop. An unreadable object counts
 // as damaged too, because some S3 services report a lost block by breaking the connection.
 func (f *findings) add(ctx context.Context, key string, err error) error {
-	if err == nil || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return err
 	}
 	f.mutex.Lock()
 	defer f.mutex.Unlock()
-	f.keys = append(f.keys, key)
-	if failure.Reason(err) != task.Corrupt || len(f.keys) >= maxDamaged {
+	switch {
+	case err == nil:
+		f.inARow = 0
+		return nil
+	case failure.Reason(err) == task.Corrupt:
+		f.corrupt = cmp.Or(f.corrupt, fmt.Errorf("%q: %w", key, err))
+	default:
+		f.inARow++
+		f.unreadable = cmp.Or(f.unreadable, fmt.Errorf("%q: %w", key, err))
+	}
+	if f.keys = append(f.keys, key); len(f.keys) >= maxDamaged || f.inARow >= maxUnreadable {
+		f.gaveUp = true
 		return err
 	}
-	f.corrupt = cmp.Or(f.corrupt, fmt.Errorf("%q: %w", key, err))
 	return nil
 }

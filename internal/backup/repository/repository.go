@@ -35,6 +35,7 @@ import (
 	"github.com/rclone/rclone/fs/config/configmap"
 	"github.com/rclone/rclone/fs/config/obscure"
 	"github.com/rclone/rclone/lib/encoder"
+	"github.com/rclone/rclone/lib/version"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -160,6 +161,11 @@ const (
 func (r *Repository) CanStore(name string) bool {
 	for segment := range strings.SplitSeq(name, "/") {
 		if !isPortable(segment) {
+			return false
+		}
+	}
+	if version.Match(name) { // the cipher moves such a suffix, and does not always put it back
+		if plain, _ := r.plain(r.stored(name)); plain != name {
 			return false
 		}
 	}

@@ -257,6 +257,15 @@ func (r *Repository) Unverify(ctx context.Context, run string) error {
 // empty list stands for all objects of the bucket.
 type Damage map[string][]string
 
+// Add adds keys to the damage of a bucket that is not yet damaged as a whole.
+func (d Damage) Add(item Item, keys []string) {
+	if len(keys) > 0 {
+		keys = slices.Concat(d[item.Folder()], keys)
+		slices.Sort(keys)
+	}
+	d[item.Folder()] = slices.Compact(keys)
+}
+
 // MarkDamaged records the damage of a run.
 func (r *Repository) MarkDamaged(ctx context.Context, run string, damage Damage) error {
 	data, err := json.Marshal(damage)

@@ -2,6 +2,7 @@
 package retention
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +30,8 @@ const collapse = 10
 //
 //   - the newest verified run, and every run after it
 //   - pinned runs
-//   - for each stream or bucket that was emptied or has vanished, the last verified runs from before
+//   - for each stream or bucket that was emptied or has vanished, the last verified runs from before, and any
+//     unverified ones that are as recent: verification may have failed only as long as the data was there
 func Expired(runs []Run, policy task.Retention, now time.Time) []string {
 	if policy.KeepLast <= 0 && policy.KeepFor <= 0 {
 		return nil
@@ -40,6 +42,9 @@ func Expired(runs []Run, policy task.Retention, now time.Time) []string {
 	kept := beforeCollapse(verified, count)
 	for _, run := range verified[:min(count, len(verified))] {
 		kept[run.Name] = true
+	}
+	if newest := slices.IndexFunc(newestFirst, func(run Run) bool { return run.Verified }); newest >= 0 {
+		maps.Copy(kept, beforeCollapse(newestFirst[newest:], count))
 	}
 	var expired []string
 	superseded := false

@@ -101,7 +101,7 @@ func replacesMessages(config object) bool {
 // completeLegacy returns nil if the archive is complete. A completed archive is in the current format.
 func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository, a *archive) (*archive, error) {
 	current, err := c.describe(ctx, a.Config.text("name"))
-	if err != nil || current == nil || current.State.LastSeq == a.State.LastSeq {
+	if err != nil || current == nil || !current.isLeaderless() && current.State.LastSeq == a.State.LastSeq {
 		return nil, err
 	}
 	converted, err := convert(ctx, repo, a)
@@ -203,10 +203,13 @@ func (t *tail) collect(ctx context.Context, a *archive) error {
 	group.SetLimit(16)
 	err = eachSorted(ctx, func(offset int) ([]string, int, error) {
 		var page struct {
-			Total int             `json:"total"`
-			State api.StreamState `json:"state"`
+			description
+			Total int `json:"total"`
 		}
 		err := t.client.call(ctx, "STREAM.INFO."+t.stream, object{"subjects_filter": ">", "offset": offset}, &page)
+		if err == nil && page.isLeaderless() {
+			err = errNoLeader
+		}
 		return slices.Collect(maps.Keys(page.State.Subjects)), page.Total, err
 	}, func(subject string) error {
 		switch {

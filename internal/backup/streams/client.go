@@ -158,14 +158,31 @@ func (c *Client) request(ctx context.Context, subject string, body []byte, respo
 type description struct {
 	Config object          `json:"config"`
 	State  api.StreamState `json:"state"`
+	// Cluster is set only in the answer to STREAM.INFO.
+	Cluster object `json:"cluster,omitempty"`
 }
 
-// describe returns nil if the stream does not exist.
+var errNoLeader = failure.New(task.SourceFailed, "the stream has no leader")
+
+// isLeaderless reports whether the state is only that of one member, which may be behind or have an empty disk.
+func (d *description) isLeaderless() bool { return d.Cluster != nil && d.Cluster.text("leader") == "" }
+
+// describe returns nil if the stream does not exist. It waits for an election, but the result can still be leaderless.
 func (c *Client) describe(ctx context.Context, stream string) (*description, error) {
 	var found description
-	err := failure.Retry(ctx, func() error { return c.call(ctx, "STREAM.INFO."+stream, nil, &found) })
+	err := failure.Retry(ctx, func() error {
+		found = description{}
+		err := c.call(ctx, "STREAM.INFO."+stream, nil, &found)
+		if err == nil && found.isLeaderless() {
+			return errNoLeader
+		}
+		return err
+	})
 	if hasCode(err, codeStreamNotFound) {
 		return nil, nil
+	}
+	if errors.Is(err, errNoLeader) {
+		return &found, nil
 	}
 	return &found, err
 }

@@ -66,12 +66,13 @@ func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
 // mayReplace allows an acknowledged target, an unused one, and a partial restore to which no client has written.
 func (r Restore) mayReplace(current *description) bool {
 	return current == nil || r.Target.Overwrite || isUnused(current) || r.hasMark(current, restoringKey) &&
-		(current.State.Msgs == 0 || !current.State.LastTime.After(r.Manifest.Finished))
+		!current.isLeaderless() && (current.State.Msgs == 0 || !current.State.LastTime.After(r.Manifest.Finished))
 }
 
 // isUnused reports whether a stream has never had a message. Being empty is not enough: a busy work queue often is.
 func isUnused(stream *description) bool {
-	return stream.State.Msgs == 0 && int64(stream.State.LastSeq) < max(stream.Config.number("first_seq"), 1)
+	return !stream.isLeaderless() && stream.State.Msgs == 0 &&
+		int64(stream.State.LastSeq) < max(stream.Config.number("first_seq"), 1)
 }
 
 // Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
@@ -160,7 +161,7 @@ func (r Restore) config(archived object, current *description) object {
 	delete(metadata, restoredKey)
 	metadata[restoringKey] = r.ID
 	if r.isRenamed() {
-		delete(config, "republish")
+		detach(config)
 		r.moveSubjects(config, "subjects")
 	}
 	if current == nil {
@@ -177,6 +178,17 @@ func (r Restore) config(archived object, current *description) object {
 		}
 	}
 	return config
+}
+
+// detach keeps a copy apart from the live streams. Sources would repeat what happened after the backup, and a named
+// consumer belongs to the original. A mirror stays one, because that cannot be set later.
+func detach(config object) {
+	delete(config, "republish")
+	delete(config, "sources")
+	if mirror := maps.Clone(config.child("mirror")); mirror != nil {
+		delete(mirror, "consumer")
+		config["mirror"] = mirror
+	}
 }
 
 func isMarker(key string, _ any) bool { return strings.HasPrefix(key, markerPrefix) }
@@ -216,7 +228,8 @@ func (r Restore) deleteTarget(ctx context.Context) error {
 		return err
 	}
 	if !r.mayReplace(current) {
-		return failure.New(task.WouldOverwrite, "%s has received messages since the restore began", r.Target.As)
+		return failure.New(task.WouldOverwrite, "%s has received messages or lost its leader during the restore",
+			r.Target.As)
 	}
 	slog.Info("Deleting the existing stream", "stream", r.Target.As, "messages", current.State.Msgs)
 	if err := r.Client.call(ctx, "STREAM.DELETE."+r.Target.As, nil, nil); !hasCode(err, codeStreamNotFound) {

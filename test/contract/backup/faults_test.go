@@ -350,3 +350,45 @@ func TestPruneLeavesWhatIsNoRun(t *testing.T) {
 	succeed(t, s.keepLast(1))
 	equal(t, "folders", len(must(os.ReadDir(runs))), 2)
 }
+
+func TestOneRunRepairsAllDamage(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	for i := range 12 {
+		source.put(fmt.Sprint("lost-", i), "content")
+	}
+	downloads := func(t *testing.T, s schedule) int {
+		return g.count(http.MethodGet, "/source/", func() { succeed(t, s.task(task.Backup, 2)) })
+	}
+	t.Run("beyond the sample", func(t *testing.T) {
+		s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+		succeed(t, s.task(task.Backup, 1))
+		check(os.RemoveAll(pathOf(s, 1, "buckets/main/source/objects")))
+		verify := s.task(task.Verify, 1)
+		verify.SamplePercent = 1
+		fail(t, verify, task.Corrupt, "missing")
+		equal(t, "downloads", downloads(t, s), 12)
+	})
+	t.Run("unreadable objects", func(t *testing.T) {
+		source.put("intact", "content")
+		s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
+		succeed(t, s.task(task.Backup, 1))
+		g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+			if strings.Contains(r.URL.Path, "/objects/lost-") {
+				w.WriteHeader(http.StatusForbidden)
+			} else {
+				forward()
+			}
+		}, func() { fail(t, s.task(task.Verify, 1), task.DestinationFailed, "403") })
+		equal(t, "downloads", downloads(t, s), 12)
+	})
+	t.Run("a prune causes none", func(t *testing.T) {
+		source.put("-v2001-02-03-040506-123.txt", "rclone takes this name for a version")
+		s := schedule{Destination: directory(t, "secret"), garage: source.asSource()}
+		s.backUpAndVerify(t, 1)
+		s.backUpAndVerify(t, 2)
+		succeed(t, s.keepLast(1))
+		succeed(t, s.task(task.Verify, 2))
+	})
+}

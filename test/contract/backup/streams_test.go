@@ -366,3 +366,19 @@ func TestStreamAboveTheDefaultConsumerLimitIsVerified(t *testing.T) {
 	}
 	schedule{Destination: directory(t, ""), nats: source.asSource()}.backUpAndVerify(t, 1)
 }
+
+func TestCopyDoesNotFollowTheSourcesOfItsOriginal(t *testing.T) {
+	t.Parallel()
+	source, ctx := startNATS(t, "", 1)[0], t.Context()
+	fillOrders(source, 1)
+	must(source.CreateStream(ctx, jetstream.StreamConfig{
+		Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "ORDERS"}},
+	}))
+	gomega.NewWithT(t).Eventually(func() []string { return source.messages("ALL") }, time.Minute, 20*time.Millisecond).
+		Should(gomega.HaveLen(9))
+	s := schedule{Destination: directory(t, ""), nats: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	succeed(t, s.restoreStreams(1, source, "ALL>COPY"))
+	equal(t, "sources of the copy", len(source.info("COPY").Config.Sources), 0)
+	equal(t, "messages of the copy", source.messages("COPY"), source.messages("ALL"))
+}
