@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -137,7 +139,7 @@ func (s *Source) checkServices(plan *takeover.Plan, c *cluster) {
 		switch service := as[corev1.Service](child); {
 		case service.Namespace != c.Namespace:
 		case rendered[service.Name] != nil:
-			reportDroppedPorts(plan, service, rendered[service.Name])
+			s.checkPorts(plan, service, rendered[service.Name])
 		case c.stopsMatching(&metav1.LabelSelector{MatchLabels: service.Spec.Selector}):
 			c.blockSelector(plan, describe(child))
 		}
@@ -195,14 +197,43 @@ func (c *cluster) services() map[string]*corev1.Service {
 	return found
 }
 
-func reportDroppedPorts(plan *takeover.Plan, old, next *corev1.Service) {
+// checkPorts lists the ports that a Service loses, and blocks if a GarageCluster connects to one.
+func (s *Source) checkPorts(plan *takeover.Plan, old, next *corev1.Service) {
 	for _, port := range old.Spec.Ports {
-		if old.Spec.ClusterIP != corev1.ClusterIPNone &&
-			!slices.ContainsFunc(next.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port.Port }) {
-			plan.Dropped = append(plan.Dropped, fmt.Sprintf("Port %d (%s) of Service %s/%s. If clients use it, create a "+
-				"Service of your own first", port.Port, port.Name, old.Namespace, old.Name))
+		if old.Spec.ClusterIP == corev1.ClusterIPNone ||
+			slices.ContainsFunc(next.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port.Port }) {
+			continue
+		}
+		what := fmt.Sprintf("%d (%s) of Service %s/%s", port.Port, port.Name, old.Namespace, old.Name)
+		plan.Dropped = append(plan.Dropped, "Port "+what+". If clients use it, create a Service of your own first")
+		for _, c := range s.clusters {
+			if c.connectsTo(old, port.Port) {
+				plan.Block("%s connects to port %s, which would be removed. Create a Service of your own with that port, "+
+					"and set adminApiEndpoint to it", describe(c.saved), what)
+			}
 		}
 	}
+}
+
+// connectsTo reports whether an Admin API endpoint in the spec is a port of the Service.
+func (c *cluster) connectsTo(service *corev1.Service, port int32) bool {
+	endpoints := []string{ptr.Deref(c.Spec.ConnectTo, v1beta2.ConnectToSpec{}).AdminAPIEndpoint}
+	for _, remote := range c.Spec.RemoteClusters {
+		endpoints = append(endpoints, remote.Connection.AdminAPIEndpoint)
+	}
+	name := service.Name + "." + service.Namespace
+	hosts := []string{name, service.Spec.ClusterIP}
+	if c.Namespace == service.Namespace {
+		hosts = append(hosts, service.Name)
+	}
+	for _, ingress := range service.Status.LoadBalancer.Ingress {
+		hosts = append(hosts, ingress.IP, ingress.Hostname)
+	}
+	return slices.ContainsFunc(endpoints, func(endpoint string) bool {
+		to, err := url.Parse(endpoint)
+		return err == nil && to.Port() == strconv.Itoa(int(port)) &&
+			(slices.Contains(hosts, to.Hostname()) || strings.HasPrefix(to.Hostname(), name+".svc"))
+	})
 }
 
 // checkGarage compares each member with its running Pod and its role.

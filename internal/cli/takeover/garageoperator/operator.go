@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
@@ -46,7 +47,7 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 	for _, crd := range crds {
 		s.checkCRD(plan, crd)
 	}
-	return cmp.Or(s.checkUninstall(ctx, plan), s.checkGitOps(ctx, plan, s.operator.all()))
+	return cmp.Or(s.checkUninstall(ctx, plan), s.checkExtraObjects(ctx, plan), s.checkGitOps(ctx, plan, s.operator.all()))
 }
 
 // checkGitOps blocks once for each Flux or Argo CD object that would undo a change to one of the objects.
@@ -72,6 +73,25 @@ func (s *Source) checkUninstall(ctx context.Context, plan *takeover.Plan) error 
 			plan.Block("Uninstalling Helm release %s would delete CRD %s with all its resources. Upgrade the release with "+
 				"crds.keep=true, because Helm ignores annotations that are added by hand",
 				crd.GetAnnotations()["meta.helm.sh/release-name"], crd.GetName())
+		}
+	}
+	return nil
+}
+
+// checkExtraObjects blocks on the user's own objects in garage-operator's release, such as the RPC secret.
+func (s *Source) checkExtraObjects(ctx context.Context, plan *takeover.Plan) error {
+	for _, deployment := range s.operator.of(kindDeployment) {
+		all, err := helmchart.Uninstalled(ctx, s.Client, deployment)
+		if err != nil {
+			return err
+		}
+		for _, one := range all {
+			if one.GroupVersionKind().Group == group || strings.HasSuffix(one.Template, "/extra-objects.yaml") ||
+				one.Template == "" && strings.HasSuffix(one.Kind, "Secret") {
+				plan.Block("Uninstalling Helm release %s would delete %s %s. Give it the annotation %s: keep in the "+
+					"release's values or templates, and upgrade the release",
+					deployment.GetAnnotations()["meta.helm.sh/release-name"], one.Kind, one.Name, helmPolicy)
+			}
 		}
 	}
 	return nil
@@ -161,6 +181,27 @@ func (s *Source) stopOperator(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// whileStopped makes a step after the handover wait if GitOps or Helm has started garage-operator again.
+func (s *Source) whileStopped(run func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for _, saved := range s.operator.of(kindDeployment) {
+			live := &object{}
+			live.SetGroupVersionKind(saved.GroupVersionKind())
+			err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live)
+			if client.IgnoreNotFound(err) != nil {
+				return err
+			}
+			if err == nil && belongsToOperator(live) && ptr.Deref(as[appsv1.Deployment](live).Spec.Replicas, 1) > 0 {
+				return takeover.Waiting("%s runs garage-operator again. Suspend what started it, which may also have "+
+					"restored its CRDs and webhooks. If Holdfast is not installed yet, use --rollback and begin again. "+
+					"Otherwise uninstall garage-operator without its CRDs, and upgrade the holdfast-garage release",
+					describe(saved))
+			}
+		}
+		return run(ctx)
+	}
 }
 
 func (s *Source) podsOf(ctx context.Context, namespace string, of *metav1.LabelSelector) ([]corev1.Pod, error) {

@@ -172,12 +172,16 @@ func (s *Source) steps() []takeover.Step {
 			return step.Run(ctx)
 		}
 	}
-	return append(steps,
-		takeover.Step{Name: "You install Holdfast", Final: true, Run: s.awaitHoldfast},
-		takeover.Step{Name: "Revoke garage-operator's admin tokens", Run: s.revokeTokens},
-		takeover.Step{Name: "Wait for the operator to replace the Pods, one at a time", Run: s.awaitRollout},
-		takeover.Step{Name: "Remove garage-operator's labels from Nodes, and delete the saved objects", Run: s.cleanUp},
-	)
+	for _, step := range []takeover.Step{
+		{Name: "You install Holdfast", Final: true, Run: s.awaitHoldfast},
+		{Name: "Revoke garage-operator's admin tokens", Run: s.revokeTokens},
+		{Name: "Wait for the operator to replace the Pods, one at a time", Run: s.awaitRollout},
+		{Name: "Remove garage-operator's labels from Nodes, and delete the saved objects", Run: s.cleanUp},
+	} {
+		step.Run = s.whileStopped(step.Run)
+		steps = append(steps, step)
+	}
+	return steps
 }
 
 func (s *Source) back() []takeover.Step {

@@ -119,6 +119,9 @@ func (r *run) isHandedOver(ctx context.Context, manifests objects) (bool, error)
 
 func (r *run) planRemainder(ctx context.Context, plan *takeover.Plan) error {
 	plan.NoReturn = "the operator has taken over the Pods and PVCs. Correct the GarageCluster if its rollout is blocked"
+	if err := r.followEdits(ctx); err != nil {
+		return err
+	}
 	plan.Manifests = r.toCommit()
 	secret := r.tokenSecret()
 	err := r.Session.Get(ctx, client.ObjectKeyFromObject(secret), secret)
@@ -128,6 +131,22 @@ func (r *run) planRemainder(ctx context.Context, plan *takeover.Plan) error {
 	}
 	plan.Steps = append([]takeover.Step{r.tokenStep()}, r.finalSteps()...)
 	return err
+}
+
+// followEdits gives the manifests the specs that were edited since, so that committing them undoes no correction.
+func (r *run) followEdits(ctx context.Context) error {
+	for _, manifest := range r.manifests {
+		var live unstructured.Unstructured
+		live.SetGroupVersionKind(manifest.GroupVersionKind())
+		err := r.Session.Get(ctx, client.ObjectKeyFromObject(&manifest), &live)
+		if client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {
+			return err
+		}
+		if live.GetGeneration() > 1 {
+			manifest.Object["spec"] = live.Object["spec"]
+		}
+	}
+	return nil
 }
 
 // check converts the release and adds everything that blocks. Each stage relies on the one before.
@@ -182,7 +201,9 @@ func (r *run) toCommit() (manifests []export.Manifest) {
 		if delete(spec, "clusterIPs"); spec["clusterIP"] != "None" {
 			delete(spec, "clusterIP")
 		}
-		manifest := export.Manifest{Metadata: map[string]any{"name": object.GetName(), "namespace": r.namespace}, Spec: spec}
+		manifest := export.Manifest{
+			Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()}, Spec: spec,
+		}
 		for field, all := range map[string]map[string]string{
 			"labels": userKeys(object.GetLabels()), "annotations": userKeys(object.GetAnnotations()),
 		} {

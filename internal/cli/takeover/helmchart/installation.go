@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
@@ -29,6 +30,7 @@ const (
 	kindSecret         = "Secret"
 	kindService        = "Service"
 	kindServiceAccount = "ServiceAccount"
+	kindServiceMonitor = "ServiceMonitor"
 	kindStatefulSet    = "StatefulSet"
 
 	annotationRelease          = "meta.helm.sh/release-name"
@@ -43,7 +45,7 @@ var companions = []schema.GroupVersionKind{
 	{Group: "networking.k8s.io", Version: "v1", Kind: "NetworkPolicy"},
 	{Group: "policy", Version: "v1", Kind: "PodDisruptionBudget"},
 	{Group: "gateway.networking.k8s.io", Version: "v1", Kind: "HTTPRoute"},
-	{Group: "monitoring.coreos.com", Version: "v1", Kind: "ServiceMonitor"},
+	{Group: "monitoring.coreos.com", Version: "v1", Kind: kindServiceMonitor},
 }
 
 type objects []unstructured.Unstructured
@@ -158,8 +160,7 @@ func (s Source) findWorkload(ctx context.Context) (objects, error) {
 func (s Source) collect(ctx context.Context, workload objects) (installation, error) {
 	in := newInstallation(s.Release, workload)
 	for _, kind := range companions {
-		found, err := kube.List(ctx, s.Session, kind, client.InNamespace(in.namespace),
-			client.MatchingLabels(in.set.Spec.Selector.MatchLabels))
+		found, err := s.findCompanions(ctx, in, kind)
 		if err != nil && !meta.IsNoMatchError(err) {
 			return in, err
 		}
@@ -178,6 +179,20 @@ func (s Source) collect(ctx context.Context, workload objects) (installation, er
 	records, err := s.findRecords(ctx)
 	in.all = append(in.all, records...)
 	return in, err
+}
+
+// findCompanions also looks for ServiceMonitors in other namespaces, where a value of the chart can put them.
+func (s Source) findCompanions(ctx context.Context, in installation, kind schema.GroupVersionKind) (objects, error) {
+	selector := client.MatchingLabels(in.set.Spec.Selector.MatchLabels)
+	if kind.Kind == kindServiceMonitor {
+		if found, err := kube.List(ctx, s.Session, kind, selector); !apierrors.IsForbidden(err) {
+			return objects(found).where(func(object *unstructured.Unstructured) bool {
+				watched, _, _ := unstructured.NestedStringSlice(object.Object, "spec", "namespaceSelector", "matchNames")
+				return object.GetNamespace() == in.namespace || slices.Equal(watched, []string{in.namespace})
+			}), err
+		}
+	}
+	return kube.List(ctx, s.Session, kind, client.InNamespace(in.namespace), selector)
 }
 
 type reference struct{ kind, name string }

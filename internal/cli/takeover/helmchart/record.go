@@ -91,17 +91,29 @@ func without(manifest string, kept objects) string {
 	}), "---\n")
 }
 
-// UninstallDeletes reports whether helm uninstall would delete the object, which can belong to any release. The live
-// object's resource policy counts only if the release has no readable record.
-func UninstallDeletes(ctx context.Context, c client.Client, object *unstructured.Unstructured) (bool, error) {
+// A Document is one object in the manifest of a release.
+type Document struct {
+	metav1.PartialObjectMetadata
+	// Template is the file that rendered it. A post-renderer, such as Flux's, removes that information.
+	Template string
+}
+
+var templateComment = regexp.MustCompile(`(?m)^# Source: (.*)$`)
+
+// Uninstalled returns what helm uninstall would delete with the release of the object. If the release has no readable
+// record, that is the object itself, unless its own resource policy keeps it.
+func Uninstalled(ctx context.Context, c client.Client, object *unstructured.Unstructured) (all []Document, _ error) {
 	marks := object.GetAnnotations()
 	if marks[annotationRelease] == "" {
-		return false, nil
+		return nil, nil
 	}
 	session := &kube.Session{Client: c, Namespace: marks[annotationReleaseNamespace]}
 	records, err := Source{Session: session, Release: marks[annotationRelease]}.findRecords(ctx)
-	if err != nil || len(records) == 0 {
-		return marks[annotationPolicy] != "keep", err
+	if len(records) == 0 {
+		if marks[annotationPolicy] != "keep" {
+			all = append(all, Document{PartialObjectMetadata: *typed[metav1.PartialObjectMetadata](object)})
+		}
+		return all, err
 	}
 	revision := func(o unstructured.Unstructured) int {
 		number, _ := strconv.Atoi(o.GetLabels()["version"]) // Helm writes a number
@@ -109,10 +121,24 @@ func UninstallDeletes(ctx context.Context, c client.Client, object *unstructured
 	}
 	last := slices.MaxFunc(records, func(a, b unstructured.Unstructured) int { return revision(a) - revision(b) })
 	release, err := decodeRecord(&last)
-	return slices.ContainsFunc(documentStart.Split(release.text("manifest"), -1), func(document string) bool {
-		var head metav1.PartialObjectMetadata
-		return yaml.Unmarshal([]byte(document), &head) == nil && head.Kind == object.GetKind() &&
-			head.Name == object.GetName() && head.Annotations[annotationPolicy] != "keep"
+	for _, text := range documentStart.Split(release.text("manifest"), -1) {
+		var document Document
+		if match := templateComment.FindStringSubmatch(text); match != nil {
+			document.Template = match[1]
+		}
+		if yaml.Unmarshal([]byte(text), &document.PartialObjectMetadata) == nil && document.Kind != "" &&
+			document.Annotations[annotationPolicy] != "keep" {
+			all = append(all, document)
+		}
+	}
+	return all, err
+}
+
+// UninstallDeletes reports whether helm uninstall would delete the object, which can belong to any release.
+func UninstallDeletes(ctx context.Context, c client.Client, object *unstructured.Unstructured) (bool, error) {
+	all, err := Uninstalled(ctx, c, object)
+	return slices.ContainsFunc(all, func(document Document) bool {
+		return document.Kind == object.GetKind() && document.Name == object.GetName()
 	}), err
 }
 
