@@ -246,8 +246,9 @@ func (r Restore) adapt(config object, err error) bool {
 		config["num_replicas"] = 1
 	case hasCode(err, codeNoPeers) && config["placement"] != nil:
 		delete(config, "placement")
-	case strings.Contains(text, "subjects overlap") && r.isRenamed() && config["subjects"] != nil:
-		delete(config, "subjects") // the original still has them
+	case strings.Contains(text, "subjects overlap") && r.isRenamed():
+		// The original still has the subjects. A cluster can repeat this error in its reply to the next attempt.
+		delete(config, "subjects")
 		delete(config, "subject_transform")
 	default:
 		return false
