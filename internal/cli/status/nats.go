@@ -158,8 +158,8 @@ func (c *Cluster) addNATSOperation(cluster v1beta1.NatsClusterStatus) {
 // withNATSStep adds the step and the progress.
 func withNATSStep(operation Operation, cluster v1beta1.NatsClusterStatus) Operation {
 	spare := cluster.SpareServer + " is a temporary spare for a replacement"
-	if strings.HasSuffix(operation.Message, "; "+spare) {
-		operation.Step, operation.Message = spare, strings.TrimSuffix(operation.Message, "; "+spare)
+	if rest, found := strings.CutSuffix(operation.Message, "; "+spare); found {
+		operation.Step, operation.Message = spare, rest
 	} else if active := removal.Active(cluster.Removals); active != nil {
 		operation.Step = active.Name + " " + string(active.Phase)
 	} else if rollout := cluster.Rollout; rollout != nil {

@@ -175,11 +175,12 @@ func TestStatusOfEachState(t *testing.T) {
 			"that layout version 2 is still syncing; garage-1 reports that layout version 2 is still syncing); "+
 			"ClusterHealthy (garage-0 does not see garage-2; garage-1 does not see garage-2). The rollout then continues "+
 			"automatically.", up, up, up)},
-		{"a node is down before a restart", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "Waiting Waiting to "+
-			"replace 3 of 3 nodes, garage-1 first: PodsReady (the Pod of garage-2 is not ready); ClusterHealthy (garage-2 "+
-			"did not report its status: timeout; garage-0 does not see garage-2)", up, up, down)},
-		{"a limit is too low", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "Waiting Waiting to replace 1 of "+
-			"1 nodes: LimitsFit (database.lmdbMapSize is 1Mi, but garage-0 already uses 9Mi; raise or unset it)", up)},
+		{"a node is down before a restart", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "Waiting "+
+			"Waiting to replace 3 of 3 nodes, garage-1 first: PodsReady (the Pod of garage-2 is not ready); ClusterHealthy "+
+			"(garage-2 did not report its status: timeout; garage-0 does not see garage-2)", up, up, down)},
+		{"a limit is too low", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "Waiting "+
+			"Waiting to replace 1 of 1 nodes: "+
+			"LimitsFit (database.lmdbMapSize is 1Mi, but garage-0 already uses 9Mi; raise or unset it)", up)},
 		{"a node joins", "garage", garageIn(v1beta2.ConditionStorageTopologyReady, "AddingMembers Adding nodes: garage-1",
 			up, starting)},
 		{"a new node crashes", "garage", garageIn(v1beta2.ConditionStorageTopologyReady, "AddingMembers Adding nodes: "+

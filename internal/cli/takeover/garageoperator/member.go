@@ -237,7 +237,7 @@ func (s *Source) checkCredentials(ctx context.Context, c *cluster, m *member, ol
 		return "", err
 	}
 	if next, err := s.nextRPCSecret(ctx, c); err != nil || !strings.EqualFold(next, running) {
-		return "", cmp.Or(err, fmt.Errorf("Holdfast would use another RPC secret than the one in Secret %s. Set "+
+		return "", cmp.Or(err, fmt.Errorf("the RPC secret would differ from the one in Secret %s. Set "+
 			"spec.network.rpcSecretRef to a Secret with that value", rpc.Name))
 	}
 	return connect.Token(ctx, s.Client, c.Namespace, admin)
@@ -250,7 +250,7 @@ func (s *Source) nextRPCSecret(ctx context.Context, c *cluster) (string, error) 
 	err := s.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: credentials.RPCName(c.Name, ref != nil)}, &own)
 	switch {
 	case err == nil && controllerOf(&own) != c.UID:
-		return "", fmt.Errorf("Holdfast needs the name of Secret %s, which the GarageCluster does not control. Copy it to "+
+		return "", fmt.Errorf("the name of Secret %s is needed, but the GarageCluster does not control it. Copy it to "+
 			"another name, and set spec.network.rpcSecretRef to the copy", own.Name)
 	case client.IgnoreNotFound(err) != nil || ref == nil || err == nil:
 		return string(own.Data[render.KeyRPCSecret]), client.IgnoreNotFound(err)
