@@ -359,6 +359,7 @@ func TestOneRunRepairsAllDamage(t *testing.T) {
 		source.put(fmt.Sprint("lost-", i), "content")
 	}
 	downloads := func(t *testing.T, s schedule) int {
+		t.Helper()
 		return g.count(http.MethodGet, "/source/", func() { succeed(t, s.task(task.Backup, 2)) })
 	}
 	t.Run("beyond the sample", func(t *testing.T) {
