@@ -165,6 +165,7 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 // Deleting a cluster during a drain retains every PVC, despite whenScaled: Delete. A recreated, smaller cluster warns
 // about the unused PVCs.
 func TestDeletionDuringDrainRetainsPVCs(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
 	pvcs := l.pvcs()

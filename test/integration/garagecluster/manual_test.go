@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const rpcSecret = "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed"
@@ -89,6 +90,7 @@ func (l *fixture) userPVC(name string) v1beta1.NodeVolume {
 // the Manual policy restarts nothing, recreating the cluster keeps the node IDs, and the user's PVCs only get the
 // record of their settings.
 func TestUserManagedNodes(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
@@ -156,6 +158,7 @@ func TestUserManagedNodes(t *testing.T) {
 // A cluster on user-managed PVCs is deleted with its GarageNodes and recreated from the same manifests. Only the layout
 // on the disks still shows which cluster they belong to. With another engine or factor, no node starts.
 func TestClusterOnUserPVCsCanBeRecreated(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	names := []string{"a", "b", "c"}

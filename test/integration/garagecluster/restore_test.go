@@ -348,6 +348,7 @@ func TestRecreatedNodeKeepsItsID(t *testing.T) {
 }
 
 func TestManualClusterIsDeletedInAnyOrder(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(oneNode, l.withToken(), func(cluster *v1beta2.GarageCluster) {

@@ -91,6 +91,7 @@ func (l *lab) previewChange(how func(*v1beta1.NatsClusterSpec)) preview.Steps {
 
 // An open cluster with a stream gets a password, then a token, and is opened again. The stream stays throughout.
 func TestStaticAuthOnAnExistingCluster(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.create(loginSecret(), withJetStream("demo", 1))

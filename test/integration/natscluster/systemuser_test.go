@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // withoutSystemUser gives the cluster the configuration that it had before system users were generated.
@@ -53,6 +54,7 @@ func (l *lab) mustLogin(options ...nats.Option) *nats.Conn {
 
 // One edit adds the system user and removes the server of a single-replica stream, which must wait for that user.
 func TestExistingClusterGainsSystemUser(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.create(withoutSystemUser(withJetStream("demo", 3)))
