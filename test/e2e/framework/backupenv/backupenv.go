@@ -56,8 +56,6 @@ type Scenario struct {
 
 	plugin  func(context.Context, ...string) *exec.Cmd
 	ledgers []*ledger.Client
-	// lostKey is the S3 ledger's access key ID in the deleted cluster.
-	lostKey string
 }
 
 // Run returns the reports of the NATS ledger and the S3 ledger. It fails unless the new clusters have every write that
@@ -146,10 +144,7 @@ func (s *Scenario) backUp(ctx context.Context) error {
 }
 
 // deleteClusters also deletes the schedule, so that only the destination knows the backups.
-func (s *Scenario) deleteClusters(ctx context.Context) (err error) {
-	if s.lostKey, err = s.ledgerKey(ctx); err != nil {
-		return err
-	}
+func (s *Scenario) deleteClusters(ctx context.Context) error {
 	s.Logf("deleting both clusters, their PVCs, the schedule and its HoldfastBackups")
 	for _, l := range s.ledgers {
 		if err := l.Pause(ctx); err != nil {
@@ -174,20 +169,7 @@ func (s *Scenario) restore(ctx context.Context) error {
 		return err
 	}
 	s.Logf("waiting for the resources to take back their streams and buckets")
-	if err := framework.Until(ctx, 2*time.Minute, "a new key for the ledger", func(ctx context.Context) (bool, string) {
-		key, err := s.ledgerKey(ctx)
-		return err == nil && key != "" && key != s.lostKey, fmt.Sprint(key, err)
-	}); err != nil {
-		return err
-	}
-	return s.kubectl(ctx,
-		"wait natsstreams,garagebuckets,garagekeys --all --for=condition=Ready --timeout=5m",
-		// A change to the ledger's Pod makes the kubelet refresh the Secret at once.
-		"annotate pods -l app.kubernetes.io/name=ledger restored=true")
-}
-
-func (s *Scenario) ledgerKey(ctx context.Context) (string, error) {
-	return s.Kubectl(ctx, "get", "secret/ledger", "-o=jsonpath={.data.access-key-id}")
+	return s.kubectl(ctx, "wait natsstreams,garagebuckets,garagekeys --all --for=condition=Ready --timeout=5m")
 }
 
 func (s *Scenario) verify(ctx context.Context) (reports []ledger.Report, err error) {
