@@ -70,8 +70,8 @@ func (b *backup) step(ctx context.Context) error {
 	return b.begin(ctx, schedule)
 }
 
-// endIfStranded ends a backup that waits for the Secret or PVC of a destination that the schedule no longer has. Nobody
-// will create those again, and the backup would block all later ones. It returns any other error.
+// endIfStranded ends a backup whose destination has been replaced in the schedule and lacks its Secret or PVC. Such a
+// backup would otherwise wait indefinitely and block later backups. Any other error is returned unchanged.
 func (b *backup) endIfStranded(err error) error {
 	if resource.ReasonOf(err) != v1alpha1.ReasonDestinationNotReady || b.spec.Destination == b.object.Status.Destination {
 		return err

@@ -237,8 +237,8 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 	return buckets, nil
 }
 
-// checkReceiver returns a problem if another tenant could read the restored data. Only a rename to the same name
-// confirms that: whoever chooses a new name expects it to be free.
+// checkReceiver returns a problem if another tenant could read the restored data. The user can allow this only by
+// renaming the bucket to its own name. A rename to another name is not consent, because it may be a collision.
 func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBucket, renames []v1alpha1.Rename) error {
 	switch {
 	case c.mayReceive(bucket, manager):
