@@ -2,6 +2,7 @@ package observe
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -28,6 +29,12 @@ func Lost(cluster *v1beta2.GarageCluster, id adminapi.NodeID) (v1beta2.LostNode,
 func (s Snapshot) IsLost(node Node) bool {
 	_, lost := Lost(s.Cluster, Recorded(node.GarageNode))
 	return lost
+}
+
+// DeclareLostCommand returns the kubectl command that declares a GarageNode lost.
+func DeclareLostCommand(namespace, name string, id adminapi.NodeID) string {
+	return fmt.Sprintf("kubectl -n %s annotate garagenode %s --overwrite %s=true %s=%s %s=%s", namespace, name,
+		v1beta2.AnnotationDrain, v1beta2.AnnotationAcknowledgeLostSource, id, v1beta2.AnnotationRemoveLostRole, id)
 }
 
 // WithoutLost returns the snapshot as if the lost nodes had been deleted.

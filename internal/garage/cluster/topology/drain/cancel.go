@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
@@ -118,11 +119,18 @@ func (p *proof) copyBeforeRestore(plan *Plan) {
 	if p.j.Refused != "" {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
 	}
-	if len(plan.Gates) > 0 {
-		return
-	}
-	var seen stepResult
 	unverified := p.restoresAllOwners() && p.hasUnverifiedDestination()
+	if unverified {
+		plan.Gates = append(plan.Gates, p.awaitFormerOwners()...)
+	}
+	if len(plan.Gates) == 0 {
+		seen := p.moveBlocks(unverified)
+		plan.Gates, plan.Action = seen.gates, seen.action
+	}
+}
+
+// moveBlocks blocks until the blocks are on the nodes with a role. unverified requires a handover as well as a repair.
+func (p *proof) moveBlocks(unverified bool) (seen stepResult) {
 	if unverified || p.restoresAllOwners() && slices.ContainsFunc(p.destinations(), postponesRepairs) {
 		seen = p.awaitPostponedFetches()
 	}
@@ -132,7 +140,7 @@ func (p *proof) copyBeforeRestore(plan *Plan) {
 	if seen.passed() {
 		seen = copyBlocks(p)
 	}
-	plan.Gates, plan.Action = seen.gates, seen.action
+	return seen
 }
 
 // restoresAllOwners reports whether the nodes that regain their roles can become all owners of a block. This is always
@@ -154,16 +162,28 @@ func (p *proof) hasUnverifiedDestination() bool {
 	})
 }
 
-// awaitHandover blocks until the returning nodes have handed over all of their blocks.
+// awaitFormerOwners blocks while a former owner does not respond. A node that is down offloads nothing, so the delay
+// that stands in for exact counts starts again when it is back.
+func (p *proof) awaitFormerOwners() []gates.Gate {
+	for _, m := range p.formerOwners() {
+		if _, known := m.State.Get(); !known {
+			p.j.SettledAt = time.Time{}
+			return []gates.Gate{{Name: GateQueue, Why: m.Name + " must be up to hand over its blocks (" + m.State.Why() +
+				"). If it is permanently lost, give up the data that only it stores, which cannot be undone: " +
+				observe.DeclareLostCommand(p.Namespace, m.Name, m.ID)}}
+		}
+	}
+	return nil
+}
+
+// awaitHandover blocks until the former owners have handed over all of their blocks.
 func (p *proof) awaitHandover() stepResult {
 	var why []string
-	for _, m := range p.returning() {
-		state, known := m.State.Get()
-		switch {
-		case !known:
-			why = append(why, m.Name+": "+m.State.Why())
-		case len(state.BlockErrors) > 0:
-			why = append(why, m.Name+resyncFailed)
+	for _, m := range p.formerOwners() {
+		state, _ := m.State.Get() // known, or awaitFormerOwners would have blocked
+		switch failures := blockErrors(m.Name, state); {
+		case len(failures) > 0:
+			why = append(why, failures...)
 		case !p.hasHandedOver(state):
 			why = append(why, m.Name+" still has blocks to send")
 		}
@@ -173,8 +193,8 @@ func (p *proof) awaitHandover() stepResult {
 	}
 	return stepResult{gates: []gates.Gate{{
 		Name: GateQueue,
-		Why: "the returning nodes must first hand their blocks over to the other storage nodes, which must be up and " +
-			"have free space (if one is permanently lost, follow condition StorageRecoveryReady): " + joinReasons(why),
+		Why: "the nodes without a role must first hand their blocks over to the other storage nodes, which must be up " +
+			"and have free space (if one is permanently lost, follow condition StorageRecoveryReady): " + joinReasons(why),
 	}}}
 }
 
@@ -192,27 +212,34 @@ func (p *proof) hasHandedOver(state MemberState) bool {
 
 func isCounted(state MemberState) bool { return !predatesCounts(state) && hasExactCounts(state) }
 
-// returning returns the members that regain their roles.
-func (p *proof) returning() []*Member {
+// formerOwners returns the members that regain their roles, and the others that lost theirs. The latter matter because
+// their blocks can be assigned to a returning node, which declines a block until it has the reference.
+func (p *proof) formerOwners() []*Member {
+	var found []*Member
 	roles := p.restoration().Roles
-	return p.filterMembers(func(m *Member) bool {
-		return slices.ContainsFunc(roles, func(c adminapi.RoleChange) bool { return c.Node() == m.ID })
-	})
+	for i := range p.Members {
+		m := &p.Members[i]
+		if slices.ContainsFunc(roles, func(c adminapi.RoleChange) bool { return c.Node() == m.ID }) ||
+			slices.Contains(p.Roleless, m.ID) && !adminapi.HasRole(p.latest.Roles, m.ID) {
+			found = append(found, m)
+		}
+	}
+	return found
 }
 
-// countedReturning returns those of them that report exact counts.
-func (p *proof) countedReturning() []*Member {
-	return slices.DeleteFunc(p.returning(), func(m *Member) bool {
+// countedOwners returns the former owners that report exact counts.
+func (p *proof) countedOwners() []*Member {
+	return slices.DeleteFunc(p.formerOwners(), func(m *Member) bool {
 		state, known := m.State.Get()
 		return !known || !isCounted(state)
 	})
 }
 
-// rowsMovedAt returns when the rows of the returning nodes had moved. A node that cannot report exact row counts must
+// rowsMovedAt returns when the rows of the former owners had moved. A node that cannot report exact row counts must
 // still get its role back, so it is given one offloadInterval instead.
 func (p *proof) rowsMovedAt() time.Time {
 	assumed := p.j.SettledAt.Add(offloadInterval)
-	if len(p.countedReturning()) < len(p.restoration().Roles) && assumed.After(p.j.EmptyAt) {
+	if len(p.countedOwners()) < len(p.formerOwners()) && assumed.After(p.j.EmptyAt) {
 		return assumed
 	}
 	return p.j.EmptyAt
@@ -227,7 +254,7 @@ func (p *proof) awaitPostponedFetches() stepResult {
 	if seen := verifyLayoutSettled(p); !seen.passed() {
 		return seen
 	}
-	if seen := p.awaitEmptyTables(p.countedReturning()); !seen.passed() {
+	if seen := p.awaitEmptyTables(p.countedOwners()); !seen.passed() {
 		return seen
 	}
 	due := p.rowsMovedAt().Add(p.writeCheckDelay() + resync.Margin)

@@ -122,13 +122,67 @@ func TestHandoverWithoutExactCounts(t *testing.T) {
 		t.Errorf("no way out in %q", why)
 	}
 
-	editState(&d.w, source, func(s *MemberState) { s.BlockErrors = nil })
-	d.w.Members, d.w.Returning = append(d.w.Members, member(4)), []Request{{ID: id(4), Role: role}}
-	unreachable(4)(&d.w)
+	// "block retry-now" clears the list, but leaves the workers asleep.
+	editState(&d.w, source, func(s *MemberState) {
+		postponing(s)
+		s.BlockErrors, s.Workers[0].PersistentErrors = nil, fact.Known[uint64](1)
+	})
 	d.expect(time.Minute, PhaseCancelling, "", GateQueue)
 
-	d.w.Returning = nil
+	editState(&d.w, source, func(s *MemberState) { s.Workers[0].PersistentErrors = fact.Known[uint64](0) })
 	d.expect(time.Minute, PhaseCancelling, Launch, GateCopied)
+}
+
+// withFormerOwner cancels a drain that needs a handover. Member 4 has lost its role too, and neither node has exact
+// counts. The delays have passed.
+func withFormerOwner(t *testing.T) *driver {
+	t.Helper()
+	d := advanceTo(t, PhaseWaitingForBlockGC)
+	d.w.Request, d.w.Factor, d.w.Members[2].Relayed = nil, 1, true
+	d.w.Members, d.w.Roleless = append(d.w.Members, member(4)), []adminapi.NodeID{id(4)}
+	editState(&d.w, 4, applied)
+	for _, i := range []int{source, 4} {
+		editState(&d.w, i, func(s *MemberState) { s.Info.DBEngine = "Fjall" })
+	}
+	d.now = d.now.Add(time.Hour)
+	return d
+}
+
+func TestHandoverIncludesEveryFormerOwner(t *testing.T) {
+	withFormerOwner(t).expect(0, PhaseCancelling, Launch, GateCopied)
+
+	failing := func(w *Input) { editState(w, 4, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} }) }
+	for name, change := range map[string]func(*Input){
+		"down":            unreachable(4),
+		"does not return": failing,
+		"external":        func(w *Input) { failing(w); w.Members[4].External = true },
+		"external and returns": func(w *Input) {
+			failing(w)
+			w.Members[4].External, w.Roleless, w.Returning = true, nil, []Request{{ID: id(4), Role: role}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := withFormerOwner(t)
+			change(&d.w)
+			d.expect(0, PhaseCancelling, "", GateQueue)
+		})
+	}
+}
+
+func TestDowntimeDoesNotCountTowardsTheHandover(t *testing.T) {
+	for i, closed := range map[int][]string{4: {GateQueue}, source: {GateAnswers, GateQueue}} {
+		d := withFormerOwner(t)
+		state := d.w.Members[i].State
+		unreachable(i)(&d.w)
+		d.expect(0, PhaseCancelling, "", closed...)
+		if why := d.plan.Gates[len(closed)-1].Why; !strings.Contains(why, "annotate garagenode "+d.w.Members[i].Name) {
+			t.Errorf("no way out in %q", why)
+		}
+		d.w.Members[i].State = state
+		d.expect(time.Hour, PhaseCancelling, "", GateDelays)
+		d.expect(offloadInterval+fetchDelay, PhaseCancelling, "", GateQueue)
+		d.expect(time.Minute, PhaseCancelling, Launch, GateCopied)
+	}
 }
 
 func TestCancellationWaitsOnlyIfASkippedBlockCanBeLost(t *testing.T) {

@@ -21,6 +21,10 @@ type Input struct {
 	Retiring []adminapi.NodeID
 	// Returning are the nodes of a federated site that get their roles back together with the source.
 	Returning []Request
+	// Roleless are the storage nodes that once had a role and have none now, whether or not they respond.
+	Roleless []adminapi.NodeID
+	// Namespace is the GarageCluster's namespace, for the commands in messages.
+	Namespace string
 	// Members are the GarageCluster's nodes, including the source, sorted by name.
 	Members []Member
 	// Mode is the consistency mode in the rendered Garage configuration.

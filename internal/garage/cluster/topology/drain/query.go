@@ -137,7 +137,7 @@ func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResul
 }
 
 // QueryMembers returns every node with its workers, statistics and block errors. An external node is queried only
-// if it is, or may become, the source of the drain, or if a management handle relays to it.
+// if it is or may become the source of the drain, if it lost its role, or if a management handle relays to it.
 func QueryMembers(
 	ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input, dangling *resync.Dangling,
 ) []Member {
@@ -162,7 +162,7 @@ func QueryMembers(
 			member.Incarnation = process.Incarnation()
 		}
 		query := q.direct
-		if node.External() && in.MayBeSource(member.ID) {
+		if node.External() && in.MayBeSource(member.ID) || node.Unobserved() && slices.Contains(in.Roleless, member.ID) {
 			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
 			member.External, member.Incarnation, query = true, "elsewhere", q.relayed
 		}

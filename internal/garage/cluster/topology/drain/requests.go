@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -17,6 +18,7 @@ import (
 func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float64) Input {
 	policy := ptr.Deref(snap.Cluster.Spec.LayoutManagement.Drain, v1beta2.DrainSpec{}).UnverifiedPeersPolicy
 	in := Input{
+		Namespace:        snap.Cluster.Namespace,
 		Mode:             string(render.Consistency(snap.Cluster)),
 		Factor:           int(render.Factor(snap.Cluster)),
 		MinHealthy:       int(ptr.Deref(snap.Cluster.Spec.LayoutManagement.MinNodesHealthy, 0)),
@@ -26,7 +28,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 		ReadOnly:         snap.Cluster.Spec.LayoutManagement.IsReadOnly(),
 		Journal:          JournalFromStatus(snap.Cluster.Status.StorageDrain),
 	}
-	in.Gone = isSourceGone(snap.Nodes, in.Journal)
+	in.Gone, in.Roleless = isSourceGone(snap.Nodes, in.Journal), rolelessNodes(snap)
 	for i, node := range nodesToDrain(snap, in.Journal) {
 		role, _ := layout.DesiredRole(snap, node, shares) // a drain does not start without a valid role
 		request := Request{Name: node.Name(), ID: observe.Recorded(node.GarageNode), Role: role}
@@ -73,6 +75,20 @@ func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
 		id := observe.Recorded(node.GarageNode)
 		return id == "" || observe.NeverInLayout(node.GarageNode.Status) || journal != nil && journal.ID != id
 	})
+}
+
+// rolelessNodes returns the storage nodes that once had a role. That includes the drained nodes of a site, because
+// cancelling its retirement discards their proofs.
+func rolelessNodes(snap observe.Snapshot) []adminapi.NodeID {
+	var ids []adminapi.NodeID
+	roles := snap.Newest().Layout.Roles
+	for _, node := range snap.Nodes {
+		id, status := observe.Recorded(node.GarageNode), node.GarageNode.Status
+		if id != "" && !node.Gateway() && !observe.NeverInLayout(status) && !adminapi.HasRole(roles, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // surplusNodes returns the nodes that a scale-down removes, highest ordinal first.

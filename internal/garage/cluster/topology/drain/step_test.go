@@ -66,6 +66,16 @@ func TestSuspensionBlocksOnlyNewDrains(t *testing.T) {
 	}
 }
 
+// A node that does not respond is missing from the lost roles, but may still have the only copy of a block.
+func TestRolelessNodesNeedNotRespond(t *testing.T) {
+	snap := scaledSnapshot(5)
+	snap.Nodes[0].GarageNode.Status.EverInLayout = nil
+	snap.Nodes[1].GarageNode.Status.NodeID = ""
+	if got := rolelessNodes(snap); len(got) != 3 || got[0] != "2" {
+		t.Errorf("the nodes without a role are %q", got)
+	}
+}
+
 // scaledSnapshot returns five layout members with replication factor 3.
 func scaledSnapshot(replicas int32) observe.Snapshot {
 	snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "u"}}}
