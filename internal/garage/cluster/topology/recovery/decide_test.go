@@ -184,6 +184,10 @@ func TestDecide(t *testing.T) {
 		"Pod on a dead host": {all(accepted, func(in *Input) {
 			in.Nodes[2].Workload, in.Nodes[2].Pod.DeletionTimestamp = nil, &metav1.Time{Time: now.Add(-time.Second)}
 		}), `\[\] \[Fencing\] .*powered off.*delete pod n2-0 --force`},
+		"Pod whose volumes do not unmount": {all(accepted, func(in *Input) {
+			in.Nodes[2].Workload, in.Nodes[2].Pod.DeletionTimestamp = nil, &metav1.Time{Time: now.Add(-time.Second)}
+			in.Nodes[2].Pod.Status.Phase = corev1.PodFailed
+		}), `\[\] \[Fencing\] .*has stopped, .*delete pod n2-0 --force`},
 		"Pod that has just terminated": {all(accepted, func(in *Input) {
 			in.Nodes[2].Workload, in.Nodes[2].Pod.DeletionTimestamp = nil, &metav1.Time{Time: now.Add(-time.Second)}
 			in.Nodes[2].Pod.DeletionGracePeriodSeconds = new(int64)

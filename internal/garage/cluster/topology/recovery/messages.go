@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -84,10 +85,8 @@ func (d *decision) replaceAdvice(node observe.Node) string {
 		return "Garage still reports it as up. It can be replaced as a lost node once its old process has stopped, " +
 			"which Garage can take 90 seconds to notice."
 	}
-	id := observe.Recorded(node.GarageNode)
 	return "If its metadata cannot be restored, replace the node, which cannot be undone: " +
-		d.kubectl("annotate garagenode %s --overwrite %s=true %s=%s %s=%s", node.Name(), v1beta2.AnnotationDrain,
-			v1beta2.AnnotationAcknowledgeLostSource, id, v1beta2.AnnotationRemoveLostRole, id)
+		observe.DeclareLostCommand(d.Cluster.Namespace, node.Name(), observe.Recorded(node.GarageNode))
 }
 
 func (d *decision) outdatedPVCsMessage(node observe.Node) string {
@@ -133,8 +132,13 @@ func (d *decision) fencingMessage(name string, node observe.Node) string {
 	// The kubelet reports that a Pod has terminated by deleting it without a grace period, which moves its deadline.
 	case pod != nil && pod.DeletionTimestamp != nil && d.Now.After(pod.DeletionTimestamp.Time) &&
 		ptr.Deref(pod.DeletionGracePeriodSeconds, 1) > 0:
+		remove := d.kubectl("delete pod %s --force", pod.Name)
+		if pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded {
+			return fmt.Sprintf("The Pod of %s has stopped, but the kubelet has not removed it. If this persists: %s",
+				name, remove)
+		}
 		return fmt.Sprintf("The Pod of %s has not terminated. Make sure that Kubernetes node %s is powered off, and then "+
-			"remove the Pod: %s", name, pod.Spec.NodeName, d.kubectl("delete pod %s --force", pod.Name))
+			"remove the Pod: %s", name, pod.Spec.NodeName, remove)
 	case pod != nil:
 		return "Waiting for Pod " + pod.Name + " of " + name + " to be deleted."
 	case node.Workload != nil || len(d.witnesses) == 0:
