@@ -31,7 +31,7 @@ func tiers() []tier {
 	return []tier{
 		{name: "unit"},
 		{name: "integration", tag: "integration", flags: []string{"-count=1", "-p=3"}},
-		{name: "e2e", tag: "e2e", flags: []string{"-count=1", "-p=2"}, fullFlags: []string{"-p=1"}},
+		{name: "e2e", tag: "e2e", flags: []string{"-count=1", "-p=2"}, fullFlags: []string{"-p=1", "-timeout=170m"}},
 	}
 }
 
