@@ -162,7 +162,7 @@ func QueryMembers(
 			member.Incarnation = process.Incarnation()
 		}
 		query := q.direct
-		if node.External() && in.MayBeSource(member.ID) || node.Unobserved() && slices.Contains(in.Roleless, member.ID) {
+		if needsRelay(node, in) {
 			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
 			member.External, member.Incarnation, query = true, "elsewhere", q.relayed
 		}
@@ -173,6 +173,12 @@ func QueryMembers(
 		}
 		return member
 	})
+}
+
+// needsRelay reports whether the node is external and may have blocks to hand over.
+func needsRelay(node observe.Node, in Input) bool {
+	id := observe.Recorded(node.GarageNode)
+	return node.External() && in.MayBeSource(id) || node.Unobserved() && slices.Contains(in.Roleless, id)
 }
 
 type memberQuery struct {
