@@ -129,7 +129,8 @@ func (p *proof) copyBeforeRestore(plan *Plan) {
 	}
 }
 
-// moveBlocks blocks until the blocks are on the nodes with a role. unverified requires a handover as well as a repair.
+// moveBlocks passes once the nodes with a role have the data. If unverified is set, the former owners must also hand
+// it over, because a repair proves nothing about some destination.
 func (p *proof) moveBlocks(unverified bool) (seen stepResult) {
 	if unverified || p.restoresAllOwners() && slices.ContainsFunc(p.destinations(), postponesRepairs) {
 		seen = p.awaitPostponedFetches()

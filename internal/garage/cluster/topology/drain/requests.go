@@ -77,8 +77,8 @@ func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
 	})
 }
 
-// rolelessNodes returns the storage nodes that once had a role. That includes the drained nodes of a site, because
-// cancelling its retirement discards their proofs.
+// rolelessNodes returns the storage nodes that once had a role and have none now. That includes the drained nodes of a
+// site, because cancelling its retirement discards their proofs.
 func rolelessNodes(snap observe.Snapshot) []adminapi.NodeID {
 	var ids []adminapi.NodeID
 	roles := snap.Newest().Layout.Roles
