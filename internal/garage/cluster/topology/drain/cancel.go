@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // cancelChecks must pass before a cancellation changes the layout.
@@ -169,7 +170,8 @@ func (p *proof) awaitFormerOwners() []gates.Gate {
 	for _, m := range p.formerOwners() {
 		if _, known := m.State.Get(); !known {
 			p.j.SettledAt = time.Time{}
-			return []gates.Gate{{Name: GateQueue, Why: m.Name + " must be up to hand over its blocks (" + m.State.Why() +
+			cause := msgfmt.Truncate(m.State.Why(), 100) // leaves room for the command in the condition
+			return []gates.Gate{{Name: GateQueue, Why: m.Name + " must be up to hand over its blocks (" + cause +
 				"). If it is permanently lost, give up the data that only it stores, which cannot be undone: " +
 				observe.DeclareLostCommand(p.Namespace, m.Name, m.ID)}}
 		}
