@@ -15,6 +15,10 @@ import (
 // maxMessage limits a condition message, in runes, so that the status does not grow with the cluster.
 const maxMessage = 1024
 
+// maxAdviceMessage applies instead to a message with a kubectl command. The way out of a blocked state usually comes
+// last, after causes that can fill maxMessage by themselves.
+const maxAdviceMessage = 4096
+
 // maxAdoptionMessage applies instead to a message with an adoption command, which must name every object. The API
 // allows 32768 characters.
 const maxAdoptionMessage = 32000
@@ -24,7 +28,7 @@ const maxAdoptionMessage = 32000
 //
 // LastTransitionTime is copied from previous while the status is unchanged, so that steady state needs no write. New
 // times are truncated to seconds, as the API server stores them. Messages are redacted, and truncated to
-// 1024 runes unless they have an adoption command.
+// 1024 runes, or to a higher limit if they have a command.
 func Set(previous []metav1.Condition, generation int64, now time.Time, wanted ...metav1.Condition) []metav1.Condition {
 	var next []metav1.Condition
 	for _, want := range wanted {
@@ -55,6 +59,8 @@ func truncate(message string) string {
 	limit := maxMessage
 	if strings.Contains(message, " "+owner.AnnotationAdopt+"=") {
 		limit = maxAdoptionMessage
+	} else if strings.Contains(message, "kubectl ") {
+		limit = maxAdviceMessage
 	}
 	if runes := []rune(message); len(runes) > limit {
 		return string(runes[:limit-1]) + "…"

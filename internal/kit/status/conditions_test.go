@@ -146,9 +146,12 @@ func TestFailure(t *testing.T) {
 }
 
 func TestSetBoundsMessages(t *testing.T) {
+	advice := strings.Repeat("a long cause; ", 200) + "run: kubectl -n ns annotate garagenode a drain=true"
 	for name, c := range map[string]struct{ message, want string }{
 		"longest that fits": {strings.Repeat("ü", 1024), strings.Repeat("ü", 1024)},
 		"one too long":      {strings.Repeat("ü", 1025), strings.Repeat("ü", 1023) + "…"},
+		"command at end":    {advice, advice},
+		"command too long":  {advice + advice, (advice + advice)[:4095] + "…"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := kitstatus.Set(nil, 1, now, metav1.Condition{Type: "Ready", Message: c.message})

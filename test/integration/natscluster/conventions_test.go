@@ -6,6 +6,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -147,10 +148,13 @@ func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 	})
 	maps.Copy(present, statuses)
 	for kind, reasons := range present {
-		c := condition(cluster, kind)
+		c, limit := condition(cluster, kind), 1024
+		if strings.Contains(c.Message, "kubectl ") {
+			limit = 4096
+		}
 		if c.ObservedGeneration != status.ObservedGeneration || c.LastTransitionTime.IsZero() ||
 			reasons[c.Reason] == "" || reasons[c.Reason] != c.Status || c.Message == "" ||
-			utf8.RuneCountInString(c.Message) > 1024 {
+			utf8.RuneCountInString(c.Message) > limit {
 			l.Errorf("%s at generation %d: %+v", cluster.Name, status.ObservedGeneration, c)
 		}
 	}
