@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -29,6 +30,11 @@ const (
 
 // startPeriod is how long a member may take to start before that counts as a problem.
 const startPeriod = 10 * time.Minute
+
+// hasLasted reports whether the time is known, and at least startPeriod ago.
+func hasLasted(since *metav1.Time) bool {
+	return !since.IsZero() && time.Since(since.Time) >= startPeriod
+}
 
 // isStuck reports whether the Pod cannot start. It allows a minute for the volumes of a new Pod to be provisioned.
 func isStuck(pod *corev1.Pod) bool {
@@ -109,6 +115,10 @@ func (c *Cluster) suggestDefault() {
 	switch {
 	case c.Blocked():
 		c.suggest("This waits for you: see the message above. For all conditions and events, run:",
+			"kubectl describe %s -n %s", c.Ref(), c.Namespace)
+	case slices.ContainsFunc(c.Operations, func(o Operation) bool { return o.overdue }):
+		c.suggest("This has taken more than ten minutes, which is normal with many members or a lot of data. If it makes "+
+			"no progress, fix what it waits for. For all conditions and events, run:",
 			"kubectl describe %s -n %s", c.Ref(), c.Namespace)
 	case c.progresses() && len(c.Warnings) > 0:
 		c.suggestWatch("The operation continues by itself.")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
@@ -248,7 +250,34 @@ var garageOperations = []struct {
 
 // garageNeedsUser matches the causes that do not pass by themselves, but share their reason with those that do.
 var garageNeedsUser = regexp.MustCompile(
-	`(?:LimitsFit|PVCsRetained) \(|The Pod cannot start|Garage rejected|that the operator did not make`)
+	`(?:LimitsFit|PVCsRetained|NotSuspended|MinNodesHealthy|RemovalAccepted) \(|The Pod cannot start|Garage rejected|` +
+		`that the operator did not make|but Garage supports at most|` + regexp.QuoteMeta(layout.ReadOnlyReason))
+
+var (
+	// drainNeedsUser matches further gates of a drain. They can also be closed because a member does not answer.
+	drainNeedsUser = regexp.MustCompile(`(?:ConsistentMode|PeersVerified|RoomForData) \(`)
+	minNodes       = regexp.MustCompile(`minNodesHealthy is (\d+)`)
+)
+
+// waitsForUser reports whether the message has a cause that does not pass by itself. minNodesHealthy passes if there
+// are enough nodes, and some are still starting.
+func (c *Cluster) waitsForUser(message string) bool {
+	if match := minNodes.FindStringSubmatch(message); match != nil {
+		if minimum, _ := strconv.Atoi(match[1]); len(c.Members) < minimum {
+			return true
+		}
+	}
+	return garageNeedsUser.MatchString(message) ||
+		drainNeedsUser.MatchString(message) && !strings.Contains(message, drain.GateAnswers+" (")
+}
+
+// garageWaitReasons are the reasons of an operation whose next step waits for something else.
+var garageWaitReasons = []string{
+	v1beta2.ReasonWaiting, v1beta2.ReasonWaitingForClusterHealth, v1beta2.ReasonWaitingForStorageRollout,
+	v1beta2.ReasonWaitingForLayoutSync, v1beta2.ReasonWaitingForMembers, v1beta2.ReasonWaitingForDrainSafety,
+	v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod, v1beta2.ReasonSchedulingGateProbePending,
+	v1beta2.ReasonAddingMembers,
+}
 
 // garageSpecReasons are the reasons that an edit of the GarageCluster resolves.
 var garageSpecReasons = []string{
@@ -267,8 +296,11 @@ func (c *Cluster) addGarageOperations(cluster v1beta2.GarageClusterStatus) {
 		c.Operations = append(c.Operations,
 			Operation{Name: ready.Reason, Message: ready.Message, Blocked: cluster.Phase == v1beta2.PhaseFailed})
 	case ready.Reason == v1beta2.ReasonFactorMigration || cluster.FactorMigration.Running():
-		c.Operations = append(c.Operations,
-			Operation{Name: v1beta2.ReasonFactorMigration, Message: factor.Summary(cluster.FactorMigration)})
+		migration := cluster.FactorMigration
+		c.Operations = append(c.Operations, Operation{
+			Name: v1beta2.ReasonFactorMigration, Message: factor.Summary(migration), Blocked: factor.NeedsUser(migration),
+			overdue: hasLasted(migration.PhaseStartedAt),
+		})
 	default:
 		c.addTopologyOperations(cluster)
 	}
@@ -284,7 +316,7 @@ func (c *Cluster) addTopologyOperations(cluster v1beta2.GarageClusterStatus) {
 		}
 		operation := garageProgress(cluster, found)
 		operation.Name = kind.name
-		operation.Blocked = !slices.Contains(kind.running, found.Reason) || garageNeedsUser.MatchString(found.Message)
+		operation.Blocked = !slices.Contains(kind.running, found.Reason) || c.waitsForUser(found.Message)
 		if kind.condition == v1beta2.ConditionStorageRecoveryReady {
 			operation = c.reviseRecovery(cluster, operation)
 		}
@@ -310,6 +342,8 @@ var describeStuckPod = regexp.MustCompile(`The Pod cannot start: check kubectl\s
 // garageProgress returns the step and progress of the operation that the condition reports.
 func garageProgress(cluster v1beta2.GarageClusterStatus, found metav1.Condition) Operation {
 	o := Operation{Step: found.Reason, Message: found.Message}
+	o.overdue = hasLasted(&found.LastTransitionTime) &&
+		(slices.Contains(garageWaitReasons, found.Reason) || strings.Contains(found.Message, drain.GateErrors+" ("))
 	switch {
 	case found.Type == v1beta2.ConditionStorageDrainReady && found.Reason == v1beta2.ReasonDraining:
 		o.Step = strings.TrimSpace(cluster.StorageDrain.GarageNodeName + " " + cluster.StorageDrain.Step)

@@ -206,7 +206,27 @@ func (c *Cluster) concernsOnlyPlanned(message string) bool {
 var describeAnyPod = regexp.MustCompile(`Run kubectl\sdescribe pod -n \S+ and fix`)
 
 // natsNeedsUser matches the advice of an operation that is not GateBlocked yet, but cannot continue by itself.
-var natsNeedsUser = regexp.MustCompile(`The rollout then resumes|elects its first leader only after`)
+var natsNeedsUser = regexp.MustCompile(
+	`The rollout then resumes|elects its first leader only after|Restore the offline servers`)
+
+// natsCopiesStreams matches a removal that waits for new replicas to catch up. That can take hours, but is GateBlocked
+// after ten minutes. A stream that is still "moving" by then may have no destination.
+var natsCopiesStreams = regexp.MustCompile(
+	`^\w+ \S+ \((?:Evacuating|Rejoining)\): waiting for Settled: [^;]* that is not current(?:\. |$)`)
+
+// natsWait reports whether the operation needs the user, and whether it has waited long enough that it may.
+func natsWait(progress metav1.Condition) (blocked, overdue bool) {
+	switch {
+	case progress.Status == metav1.ConditionFalse, natsNeedsUser.MatchString(progress.Message):
+		return true, false
+	case progress.Reason == v1beta1.ReasonGateBlocked:
+		return !natsCopiesStreams.MatchString(progress.Message), true
+	}
+	// A removal that has not begun never becomes GateBlocked.
+	return false, natsAwaitsRemoval.MatchString(progress.Message) && hasLasted(&progress.LastTransitionTime)
+}
+
+var natsAwaitsRemoval = regexp.MustCompile(`^before (?:removing|replacing) \S+: `)
 
 func (c *Cluster) addNATSOperation(cluster v1beta1.NatsClusterStatus) {
 	progress := condition(cluster.Conditions, v1beta1.ConditionProgressing)
@@ -226,8 +246,7 @@ func (c *Cluster) addNATSOperation(cluster v1beta1.NatsClusterStatus) {
 		operation.Blocked = true
 		c.suggestEdit()
 	default:
-		operation.Blocked = progress.Status == metav1.ConditionFalse || progress.Reason == v1beta1.ReasonGateBlocked ||
-			natsNeedsUser.MatchString(message)
+		operation.Blocked, operation.overdue = natsWait(progress)
 	}
 	if strings.HasSuffix(progress.Reason, "CertificateNotReady") {
 		c.suggest("If this lasts, check the certificate's Secret and issuer. For the events, run:",

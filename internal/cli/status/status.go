@@ -131,6 +131,9 @@ type Operation struct {
 	Causes []string `json:"causes,omitempty"`
 	// Blocked is true if the operation needs the user.
 	Blocked bool `json:"blocked"`
+
+	// overdue is true if the operation has waited so long that it may never continue by itself.
+	overdue bool
 }
 
 type system struct {

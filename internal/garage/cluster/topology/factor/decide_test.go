@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -187,13 +188,22 @@ func TestGatesBlockTheStart(t *testing.T) {
 		},
 		"NoForeignNodes": {"role": all(force, foreignRole), "peer": peer(true), "tombstone": tombstone},
 		"EnoughSpace":    {"too small": space(599, 900), "full shared disk": space(0, 9000)},
-		"BlocksInPlace":  {"moving": func(in *Input) { in.Unsynced = fact.Known("moving") }},
+		"PVCsRetained":   {"deleted": func(in *Input) { in.PVCProblems = map[string]string{"a": "its PVC is gone"} }},
+		"TaskPodsAdmitted": {
+			"policy": func(in *Input) { in.Rejected = "the API server would reject the task Pod of a: denied" },
+		},
+		"BlocksInPlace": {"moving": func(in *Input) { in.Unsynced = fact.Known("moving") }},
 	} {
 		for name, edit := range cases {
 			plan := Decide(inputIn(v1beta2.FactorValidating, edit))
 			if got := fmt.Sprint(gates.Names(plan.Gates)); got != "["+gate+"]" || plan.Record.Running() != (gate == "") ||
 				plan.Factor != 1 || plan.TakeSnapshots || len(plan.Actions) > 0 {
 				t.Errorf("%s: want gate %q, got %+v", name, gate, plan)
+			}
+			canPass := slices.Contains([]string{"", "ClusterHealthy", "NoOtherOperation", "BlocksInPlace"}, gate) ||
+				strings.HasSuffix(plan.Record.Message, "is being removed")
+			if NeedsUser(plan.Record) == canPass {
+				t.Errorf("%s: NeedsUser is %t for %q", name, canPass, plan.Record.Message)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -36,6 +37,16 @@ var liveChecks = []gates.Check[Input]{
 	gate("PVCsRetained", Input.volumesAtRisk),
 	gate("TaskPodsAdmitted", func(in Input) string { return in.Rejected }),
 	gate("BlocksInPlace", func(in Input) string { return problem(in.Unsynced) }),
+}
+
+// instruction matches the gate messages that tell the user what to change.
+var instruction = regexp.MustCompile(`restore spec\.|, so (?:add|change|expand|lower|remove) |remove the |` +
+	`set --operator-image| is suspended| cannot stop: | while it has the annotation |` +
+	`would reject the task Pod|` + noStatistics)
+
+// NeedsUser reports whether the migration cannot start until the user changes something.
+func NeedsUser(m v1beta2.FactorMigration) bool {
+	return m.Phase == v1beta2.FactorValidating && instruction.MatchString(m.Message)
 }
 
 func gate(name string, check func(Input) string) gates.Check[Input] {
