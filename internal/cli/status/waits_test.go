@@ -48,7 +48,7 @@ func TestGarageWaitsSayWhetherTheUserMustAct(t *testing.T) {
 		{topology, change + neverEnough, 0, needsUser},
 		{topology, change + layout.ReadOnlyReason, 0, needsUser},
 		{topology, change + "any", time.Hour, mayNeedUser},
-		{rollout, "Waiting Waiting to replace 1 of 3 nodes: NotSuspended (any)", 0, needsUser},
+		{rollout, v1beta2.ReasonWaiting + " Waiting to replace 1 of 3 nodes: NotSuspended (any)", 0, needsUser},
 	} {
 		objects := withLast(garageIn(tc.kind, tc.state, up, up, up), func(c *v1beta2.GarageCluster) {
 			c.Status.Conditions[0].LastTransitionTime = ago(tc.age)
