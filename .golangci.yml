@@ -83,6 +83,7 @@ linters:
             - k8s.io/apimachinery/
             # The strict decoder that apimachinery itself uses.
             - sigs.k8s.io/json
+            - github.com/holdfast-dev/holdfast/api/common
             # Kinds and value types shared by the NATS controllers.
             - github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1
             # The storage version, whose value types the group's other versions reuse.
@@ -90,6 +91,7 @@ linters:
         kit:
           list-mode: lax
           files: ["**/internal/kit/**/*.go"]
+          allow: [github.com/holdfast-dev/holdfast/api/common]
           deny:
             - { pkg: github.com/holdfast-dev/holdfast/internal/nats, desc: "kit must not depend on any one system" }
             - { pkg: github.com/holdfast-dev/holdfast/internal/garage, desc: "kit must not depend on any one system" }
@@ -255,6 +257,10 @@ linters:
         linters: [kubeapilinter]
         text: should have the omitempty tag
         source: '^\s*\w+\s+[\w.]+\s+`json:"\w+,omitzero"'
+      # A wait always states needsUser and discards, so that a script cannot mistake a missing field for "false".
+      - path: ^api/common/
+        linters: [kubeapilinter]
+        text: "(optional|required)fields: "
       # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]

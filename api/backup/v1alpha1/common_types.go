@@ -3,6 +3,8 @@ package v1alpha1
 import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // The maximum lengths of the lists in a status.
@@ -196,6 +198,9 @@ type OperationStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=8
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the generation that the status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=0

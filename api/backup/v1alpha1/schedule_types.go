@@ -1,6 +1,10 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+)
 
 // HoldfastBackupSchedule defines which streams and buckets are backed up, where to, when, and for how long the backups
 // are kept. Deleting it deletes nothing at the destination.
@@ -149,6 +153,9 @@ type HoldfastBackupScheduleStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=8
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the generation that the status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=0

@@ -1,6 +1,10 @@
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+)
 
 // AnnotationDeletionPending is the UID of a GarageBucket or GarageAdminToken whose deletion can be cancelled by
 // applying its manifest.
@@ -55,6 +59,9 @@ type ResourceStatus struct {
 	// +kubebuilder:validation:MaxItems=8
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the generation that the status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=0

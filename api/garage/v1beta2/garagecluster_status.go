@@ -3,6 +3,8 @@ package v1beta2
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // GarageClusterStatus is the observed state of a GarageCluster.
@@ -15,6 +17,9 @@ type GarageClusterStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=32
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the metadata.generation that this status describes, or 0 before the first reconcile.
 	// +optional
 	// +kubebuilder:validation:Minimum=0

@@ -9,10 +9,13 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A ForeignError reports that an object with a rendered name exists but the intended owner does not control it. The
@@ -48,36 +51,50 @@ func Foreign(err error) []*ForeignError {
 	return nil
 }
 
-// describeError returns the status message for a reconcile error and reports whether foreign objects caused it. The
-// message is empty for transient errors, such as a conflict or an overloaded API server.
-func describeError(err error, owner metav1.OwnerReference) (message string, foreign bool) {
-	objects, kind := Foreign(err), owner.Kind
-	if len(objects) == 0 {
-		if isTransient(err) {
-			return "", false
-		}
-		return err.Error(), false
+const reasonFailed = "ReconcileFailed"
+
+var (
+	// GateRequest waits for a failed request to succeed when it is retried.
+	GateRequest = wait.Gate{Name: "RequestSucceeds", Patience: wait.Brief, Reason: reasonFailed}
+	// GateAccepted waits for a change after the API server has rejected an object as invalid.
+	GateAccepted = wait.Gate{Name: "ObjectAccepted", Reason: reasonFailed}
+	// GateNames waits for objects that have the resource's names, but do not belong to it, to be adopted or removed.
+	GateNames = wait.Gate{Name: "NamesAvailable", Reason: reasonFailed}
+)
+
+// Classify returns the outcome for an error that ended a reconcile of owner. It has one wait, unless the error is
+// transient. Foreign objects are not watched, so they are polled at the given interval. All other errors are retried
+// with backoff.
+func Classify(err error, owner metav1.OwnerReference, interval time.Duration) outcome.Outcome {
+	switch objects := Foreign(err); {
+	case len(objects) > 0:
+		return outcome.Blocked(interval, nameConflict(objects, owner))
+	case isTransient(err):
+		return outcome.Failed(err)
+	case apierrors.IsInvalid(err):
+		return outcome.Failed(err).With(GateAccepted.Closed(err.Error()).With(wait.EditSpec("Correct or revert the spec")))
 	}
-	names, arguments := make([]string, 0, len(objects)), make([]string, 0, len(objects))
-	for _, object := range objects {
-		names = append(names, object.Kind+" "+object.Name)
-		arguments = append(arguments, strings.ToLower(object.Kind)+"/"+object.Name)
-	}
-	return fmt.Sprintf("Name conflict with existing objects that do not belong to this %s: %s. If they belong to "+
-		"something else, use another name. If they were restored for this %s and have no other controller, adopt them: "+
-		"kubectl annotate -n %s --overwrite %s %s=%s/%s", kind, msgfmt.Names(names), kind,
-		objects[0].Namespace, strings.Join(arguments, " "), kitowner.AnnotationAdopt, kind, owner.Name), true
+	return outcome.Failed(err).With(GateRequest.Closed(err.Error()))
 }
 
-// ClassifyError returns the status message and the outcome for an error that ended a reconcile of owner. The message is
-// empty for transient errors. Foreign objects are not watched, so they are polled at the given interval. All other
-// errors are retried with backoff.
-func ClassifyError(err error, owner metav1.OwnerReference, interval time.Duration) (why string, out outcome.Outcome) {
-	why, foreign := describeError(err, owner)
-	if foreign {
-		return why, outcome.Retry(interval, "foreign objects")
+func nameConflict(foreign []*ForeignError, owner metav1.OwnerReference) wait.Wait {
+	var names []string
+	var objects []client.Object
+	for _, object := range foreign {
+		names = append(names, object.Kind+" "+object.Name)
+		objects = append(objects, consent.Object(object.Kind, object.Namespace, object.Name, nil))
 	}
-	return why, outcome.Failed(err)
+	adopt := consent.Consent{Key: kitowner.AnnotationAdopt, Token: owner.Kind + "/" + owner.Name}
+	return GateNames.Closedf("Name conflict with existing objects that do not belong to this %s: %s",
+		owner.Kind, msgfmt.Names(names)).With(
+		wait.Do("If they belong to something else, use another name"),
+		adopt.RemedyFor("If they were restored for this "+owner.Kind+" and have no other controller, adopt them", objects...))
+}
+
+// ClassifyError is Classify with the wait as text.
+func ClassifyError(err error, owner metav1.OwnerReference, interval time.Duration) (why string, out outcome.Outcome) {
+	out = Classify(err, owner, interval)
+	return wait.Describe(out.Waits...), out
 }
 
 // isInternalError reports whether the API server itself failed. An unreachable webhook has the same status code, but is

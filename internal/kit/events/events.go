@@ -16,11 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // maxNote is the API server's limit for an event note, in bytes.
@@ -122,6 +124,30 @@ func (r Recorder) Discard(obj, related runtime.Object, cause string, lost loss.L
 	action := "Discard-" + digest.Of(note)[:8]
 	r.emit(obj, related, action, Event{Type: corev1.EventTypeWarning, Reason: ReasonDiscarding, Note: note},
 		"lost", strings.Join(lost.Phrases(), "; "))
+}
+
+// ReasonActionNeeded is the reason of the event about a wait that needs the user.
+const ReasonActionNeeded = "ActionNeeded"
+
+// Waits emits and logs one event for each operation that has reached another gate, or has come to need the user. Call it
+// after writing status.waits.
+func (r Recorder) Waits(obj runtime.Object, previous, next common.Waits) {
+	reported := map[string]bool{}
+	for _, w := range next {
+		before := wait.Find(previous, w)
+		unchanged := before != nil && before.NeedsUser == w.NeedsUser
+		routine := w.Gate == wait.GateProgress.Name && !w.NeedsUser // the step has its own event
+		if unchanged || routine || reported[w.Operation] {
+			continue
+		}
+		reported[w.Operation] = true
+		waits, event := wait.Of(next, w.Operation), Event{Type: corev1.EventTypeNormal, Reason: ReasonWaiting}
+		if wait.NeedsUser(waits) {
+			event = Event{Type: corev1.EventTypeWarning, Reason: ReasonActionNeeded}
+		}
+		event.Note = strings.TrimSpace(w.Operation+" "+w.Step) + " is waiting for " + w.Gate + ": " + wait.Message(waits)
+		r.emit(obj, nil, w.Operation, event, "gate", w.Gate)
+	}
 }
 
 // Gates emits and logs the gates that block an operation, such as "Rollout". An empty list is only logged, because

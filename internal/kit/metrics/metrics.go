@@ -4,18 +4,21 @@ package metrics
 
 import (
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // A Recorder exports the latest state of each object. There is one series per condition type, so a previous reason
 // never leaves a stale series.
 type Recorder struct {
-	condition, pending *prometheus.Desc
-	gate               map[Step]*prometheus.Desc
+	condition, pending, wait *prometheus.Desc
+	gate                     map[Step]*prometheus.Desc
 
 	mu      sync.Mutex
 	objects map[object]*state
@@ -38,7 +41,10 @@ type object struct {
 
 type conditionLabels struct{ conditionType, status, reason string }
 
+type waitLabels struct{ operation, gate, needsUser string }
+
 type state struct {
+	waits map[waitLabels]bool
 	// conditions has one entry per type, because a duplicate series would fail the scrape.
 	conditions []conditionLabels
 	rollout    bool
@@ -56,6 +62,8 @@ func New(registry prometheus.Registerer, prefix string) *Recorder {
 		condition: describe("condition",
 			"Current status and reason of each condition type. The value is always 1.", "type", "status", "reason"),
 		pending: describe("rollout_pending_servers", "Number of servers that still need a restart or replacement."),
+		wait: describe("wait",
+			"Entries of status.waits. The value is always 1.", "operation", "gate", "needs_user"),
 		gate:    map[Step]*prometheus.Desc{},
 		objects: map[object]*state{},
 	}
@@ -74,6 +82,15 @@ func (r *Recorder) Conditions(kind string, key types.NamespacedName, conditions 
 		labels = append(labels, conditionLabels{c.Type, string(c.Status), c.Reason})
 	}
 	r.change(kind, key, func(s *state) { s.conditions = labels })
+}
+
+// Waits replaces the waits of an object.
+func (r *Recorder) Waits(kind string, key types.NamespacedName, waits common.Waits) {
+	labels := make(map[waitLabels]bool, len(waits))
+	for _, w := range waits {
+		labels[waitLabels{w.Operation, w.Gate, strconv.FormatBool(w.NeedsUser)}] = true
+	}
+	r.change(kind, key, func(s *state) { s.waits = labels })
 }
 
 // Rollout sets the number of servers pending in a rollout and its blocking gates. Like Gates, it reports whether the
@@ -116,6 +133,7 @@ func (r *Recorder) change(kind string, key types.NamespacedName, apply func(*sta
 func (r *Recorder) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- r.condition
 	descriptions <- r.pending
+	descriptions <- r.wait
 	for _, gate := range r.gate {
 		descriptions <- gate
 	}
@@ -132,6 +150,9 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		}
 		for _, condition := range s.conditions {
 			gauge(r.condition, 1, condition.conditionType, condition.status, condition.reason)
+		}
+		for w := range s.waits {
+			gauge(r.wait, 1, w.operation, w.gate, w.needsUser)
 		}
 		if s.rollout {
 			gauge(r.pending, float64(s.pending))

@@ -4,10 +4,13 @@ package outcome
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Kind classifies an Outcome.
@@ -21,14 +24,23 @@ const (
 	KindWait
 	// KindRetry requeues after a delay.
 	KindRetry
-	// KindStalled ends the reconcile because the user must act.
-	KindStalled
 	// KindFailed retries an error with backoff.
 	KindFailed
 )
 
 // An Outcome is the result of one reconcile step. The zero Outcome is Continue.
 type Outcome struct {
+	// Waits explain why the step has not finished. They are empty after a transient error, such as a conflict.
+	Waits []wait.Wait
+	// Warnings describe problems that block nothing.
+	Warnings []string
+	// Skipped means that the re-read no longer supported the action, so a previously reported failure still applies.
+	Skipped bool
+	// Acted means that the step changed something whose effect should be observed promptly.
+	Acted bool
+	// Incomplete means that the step has work left to retry soon.
+	Incomplete bool
+
 	kind  Kind
 	text  string
 	after time.Duration
@@ -48,9 +60,15 @@ func Retry(after time.Duration, why string) Outcome {
 	return Outcome{kind: KindRetry, text: fmt.Sprintf("requeue in %s: %s", after, why), after: after}
 }
 
-// Stalled skips the remaining steps until the user changes something. reason is a condition reason.
-func Stalled(reason, message string) Outcome {
-	return Outcome{kind: KindStalled, text: fmt.Sprintf("stalled, %s: %s", reason, message)}
+// Blocked skips the remaining steps because gates are closed, and requeues after the given delay.
+func Blocked(after time.Duration, waits ...wait.Wait) Outcome {
+	return Retry(after, fmt.Sprint(wait.Names(waits))).With(waits...)
+}
+
+// With returns o with more waits. It ignores those that do not block.
+func (o Outcome) With(waits ...wait.Wait) Outcome {
+	o.Waits = slices.Concat(o.Waits, wait.Closed(waits...))
+	return o
 }
 
 // Stale requeues after 500 ms. Use it when an action was skipped because the state changed after the decision.
@@ -99,6 +117,21 @@ const (
 // incomplete, so Finish leaves the status unchanged.
 func Finish(o Outcome, failure string, write func() error, wake func() time.Duration) (reconcile.Result, error) {
 	if o.Kind() == KindFailed && failure == "" {
+		return Result(o)
+	}
+	if err := write(); err != nil {
+		return Result(Failed(err))
+	}
+	if !o.Stops() {
+		o = Retry(wake(), "resync")
+	}
+	return Result(o)
+}
+
+// End ends a reconcile: it calls write to update the status and converts o to a result. If o is Continue, it requeues
+// after wake(). After a failure without waits the observations are incomplete, so End leaves the status unchanged.
+func End(o Outcome, write func() error, wake func() time.Duration) (reconcile.Result, error) {
+	if o.Kind() == KindFailed && len(o.Waits) == 0 {
 		return Result(o)
 	}
 	if err := write(); err != nil {

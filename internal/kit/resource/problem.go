@@ -1,18 +1,19 @@
 package resource
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Problem is the reason why a resource is not Ready. Sync and Finalize return it as an error, possibly wrapped.
 type Problem struct { //nolint:errname // resource.Problem reads better than resource.ProblemError
-	// Reason and Message become the Ready condition. Message must not contain secrets or change with time.
+	// Wait is published in status.waits.
+	Wait wait.Wait
+	// Reason and Message become the Ready condition. They derive from Wait.
 	Reason, Message string
-	// Stalled reports that the user must act. The loop then also sets the Stalled condition, so that kstatus, and with
-	// it Flux, reports the resource as Failed instead of InProgress.
-	Stalled bool
 	// RetryAfter is the delay until the next reconcile. It defaults to Env.RetryPeriod, and for a stalled resource to
 	// Env.ResyncPeriod.
 	RetryAfter time.Duration
@@ -26,15 +27,32 @@ func (p *Problem) Error() string { return p.Message }
 // Unwrap returns the cause.
 func (p *Problem) Unwrap() error { return p.Cause }
 
-// Waiting returns a problem that can end without an edit of the resource, such as a missing reference.
-func Waiting(reason, format string, args ...any) *Problem {
-	return &Problem{Reason: reason, Message: fmt.Sprintf(format, args...)}
+// Patience is how long a problem from Waiting lasts before it needs the user.
+const Patience = 15 * time.Minute
+
+// Blocked returns the problem of a closed gate.
+func Blocked(w wait.Wait) *Problem {
+	return &Problem{Wait: w, Reason: cmp.Or(w.Gate.Reason, w.Gate.Name), Message: wait.Describe(w)}
 }
 
-// Stalled returns a problem that lasts until the user acts, such as an invalid spec.
-func Stalled(reason, format string, args ...any) *Problem {
-	return &Problem{Reason: reason, Message: fmt.Sprintf(format, args...), Stalled: true}
+// Waiting returns a problem that normally ends within Patience, such as a missing reference. The reason, which must be
+// a documented constant, is its gate. The message must not contain secrets or change with time.
+func Waiting(reason, format string, args ...any) *Problem {
+	return Blocked(wait.Gate{Name: reason, Patience: Patience}.Closedf(format, args...))
 }
+
+// Stalled is like Waiting, for a problem that lasts until the user acts, such as an invalid spec.
+func Stalled(reason, format string, args ...any) *Problem {
+	return Blocked(wait.Gate{Name: reason}.Closedf(format, args...))
+}
+
+// With returns a copy of the problem with more remedies.
+func (p *Problem) With(remedies ...wait.Remedy) *Problem {
+	return Blocked(p.Wait.With(remedies...)).After(p.RetryAfter).Because(p.Cause)
+}
+
+// IsStalled reports whether only the user can end the problem.
+func (p *Problem) IsStalled() bool { return p.Wait.Gate.Patience == 0 }
 
 // After returns a copy of the problem that is retried after the given delay.
 func (p *Problem) After(delay time.Duration) *Problem {

@@ -5,7 +5,7 @@
 // return an error, which the loop turns into conditions, one status write, events, metrics and the next reconcile:
 //
 //	nil                     Ready=True     after Env.ResyncPeriod
-//	Waiting(...)            Ready=False    after Env.RetryPeriod
+//	Waiting(...)            Ready=False    after Env.RetryPeriod, and Stalled=True once it is overdue
 //	Stalled(...)            Ready=False    after Env.ResyncPeriod, and Stalled=True
 //	Skip(...), a conflict   no write       after the given delay
 //	a brief API outage      no write       with backoff
@@ -24,13 +24,14 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
+	utilwait "k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -41,7 +42,7 @@ import (
 // The conditions that the loop sets, as kstatus defines them.
 const (
 	ConditionReady   = "Ready"
-	ConditionStalled = "Stalled"
+	ConditionStalled = common.ConditionStalled
 )
 
 const (
@@ -77,7 +78,7 @@ func Always(rules events.Rules) EventRules {
 	return func(_, _ []metav1.Condition) events.Rules { return rules }
 }
 
-// A Kind describes one kind to the loop. T is a pointer to a struct whose Status field has Conditions and
+// A Kind describes one kind to the loop. T is a pointer to a struct whose Status field has Conditions, Waits and
 // ObservedGeneration, or an interface that holds such a pointer.
 type Kind[T client.Object] struct {
 	// Name is the kind, such as "GarageBucket". Object is an empty object of the kind.
@@ -105,7 +106,7 @@ type Handler struct {
 	// Explain converts an error of Sync or Finalize, such as that of a server, to a Problem or a Skip. It returns other
 	// errors unchanged.
 	Explain func(error) error
-	// Report completes the status after the loop has set Ready, Stalled and observedGeneration, and before it is
+	// Report completes the status after the loop has set Ready and observedGeneration, and before it is
 	// written. The problem is nil if Sync succeeded.
 	Report func(*Problem)
 	// Done runs last in every reconcile, after the status is written. It releases what Start acquired.
@@ -150,9 +151,13 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 	}
 	s := &Session{
 		Env: r.env, finalizer: r.kind.Finalizer, eventRules: r.kind.EventRules,
-		object: object, saved: object.DeepCopyObject().(T), requeueAfter: wait.Jitter(r.env.ResyncPeriod, resyncJitter),
+		object: object, saved: object.DeepCopyObject().(T),
+		requeueAfter: utilwait.Jitter(r.env.ResyncPeriod, resyncJitter),
 	}
-	defer func() { r.env.Metrics.Conditions(r.kind.Name, request.NamespacedName, *conditionsOf(s.saved)) }()
+	defer func() {
+		r.env.Metrics.Conditions(r.kind.Name, request.NamespacedName, *conditionsOf(s.saved))
+		r.env.Metrics.Waits(r.kind.Name, request.NamespacedName, *waitsOf(s.saved))
+	}()
 	h := r.kind.Start(s, object)
 	if h.Done != nil {
 		defer h.Done()
@@ -194,6 +199,7 @@ func (r *reconciler[T]) finish(ctx context.Context, s *Session, h Handler, err e
 	if h.Report != nil {
 		h.Report(problem)
 	}
+	s.publishWaits(problem)
 	if err := s.SaveStatus(ctx); client.IgnoreNotFound(err) != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
@@ -219,11 +225,13 @@ func (r *reconciler[T]) classify(object client.Object, err error) *Problem {
 		return problem
 	}
 	kind, _ := r.env.Client.GroupVersionKindFor(object) // the object was read, so the scheme has its kind
-	message, out := apply.ClassifyError(err, *metav1.NewControllerRef(object, kind), r.env.ResyncPeriod)
-	if message == "" && !r.hasLasted(key, err) {
+	out := apply.Classify(err, *metav1.NewControllerRef(object, kind), r.env.ResyncPeriod)
+	if len(out.Waits) == 0 && !r.hasLasted(key, err) {
 		return nil
 	}
-	problem := &Problem{Reason: r.env.FailureReason, Message: cmp.Or(message, err.Error())}
+	failure := out.With(apply.GateRequest.Closed(err.Error())).Waits[0]
+	failure.Gate.Reason = r.env.FailureReason
+	problem := Blocked(failure)
 	if out.Kind() == outcome.KindFailed {
 		problem.Cause = err
 	}
@@ -245,15 +253,10 @@ func (r *reconciler[T]) setConditions(s *Session, problem *Problem) {
 	} else if r.kind.ReadyReason != "" {
 		s.SetCondition(ConditionReady, true, r.kind.ReadyReason, r.kind.ReadyMessage)
 	}
-	if problem != nil && problem.Stalled {
-		s.SetCondition(ConditionStalled, true, problem.Reason, problem.Message)
-	} else {
-		s.RemoveConditions(ConditionStalled)
-	}
 }
 
 func (r *reconciler[T]) retryDelay(problem *Problem) time.Duration {
-	if problem.Stalled {
+	if problem.IsStalled() {
 		return cmp.Or(problem.RetryAfter, r.env.ResyncPeriod)
 	}
 	return cmp.Or(problem.RetryAfter, r.env.RetryPeriod, r.env.ResyncPeriod)

@@ -15,10 +15,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Session gives a Handler the loop's services for one reconcile of one object.
@@ -30,6 +32,7 @@ type Session struct {
 	// saved is a copy of object with the status that the API server has.
 	object, saved client.Object
 	requeueAfter  time.Duration
+	waits         []wait.Wait
 }
 
 // AddFinalizer adds the kind's finalizer, unless the object has it. Call it before creating anything on a server.
@@ -115,8 +118,29 @@ func (s *Session) SaveStatus(ctx context.Context) error {
 	s.object.SetResourceVersion(next.GetResourceVersion())
 	before, after := *conditionsOf(s.saved), *conditionsOf(s.object)
 	s.Events.Report(s.object, events.Transitions(before, after, s.eventRules(before, after)))
+	// A new wait has the event of its condition.
+	overdue := slices.DeleteFunc(wait.ForUser(*waitsOf(s.object)), func(w common.Wait) bool {
+		return wait.Find(*waitsOf(s.saved), w) == nil
+	})
+	s.Events.Waits(s.object, *waitsOf(s.saved), overdue)
 	s.saved = s.object.DeepCopyObject().(client.Object)
 	return nil
+}
+
+// AddWaits publishes waits that do not affect Ready. Call it in every reconcile while they last.
+func (s *Session) AddWaits(waits ...wait.Wait) { s.waits = append(s.waits, waits...) }
+
+func (s *Session) publishWaits(problem *Problem) {
+	if problem != nil {
+		s.waits = slices.Insert(s.waits, 0, problem.Wait)
+	}
+	waits := wait.Publish(s.object, *waitsOf(s.saved), s.Clock.Now(), s.waits, nil)
+	*waitsOf(s.object) = waits
+	s.SetConditions(wait.Stalled(waits)...)
+	if !wait.NeedsUser(waits) {
+		s.RemoveConditions(ConditionStalled)
+	}
+	s.requeueAfter = wait.Poll(waits, s.Clock.Now(), s.requeueAfter)
 }
 
 // SetCondition sets one condition for the current generation. Conditions that a reconcile does not set keep their
@@ -159,13 +183,17 @@ func (s *Session) Emit(reason, format string, args ...any) {
 }
 
 // The kinds share no status type, and their API packages must not import this one. Reflection saves each of them the
-// same three accessors.
+// same accessors.
 func statusOf(object client.Object) reflect.Value {
 	return reflect.ValueOf(object).Elem().FieldByName("Status")
 }
 
 func conditionsOf(object client.Object) *[]metav1.Condition {
 	return statusOf(object).FieldByName("Conditions").Addr().Interface().(*[]metav1.Condition)
+}
+
+func waitsOf(object client.Object) *common.Waits {
+	return statusOf(object).FieldByName("Waits").Addr().Interface().(*common.Waits)
 }
 
 func setObservedGeneration(object client.Object) {

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
 
@@ -16,6 +17,8 @@ import (
 type Kind[S any] struct {
 	// Conditions returns the conditions of a status.
 	Conditions func(S) []metav1.Condition
+	// Waits, if set, returns status.waits.
+	Waits func(S) common.Waits
 	// EventRules selects the transitions that are reported as events.
 	EventRules events.Rules
 }
@@ -37,5 +40,8 @@ func (k Kind[S]) Write(
 		return fmt.Errorf("writing the status of %s: %w", client.ObjectKeyFromObject(object), err)
 	}
 	recorder.Report(object, events.Transitions(k.Conditions(previous), k.Conditions(next), k.EventRules))
+	if k.Waits != nil {
+		recorder.Waits(object, k.Waits(previous), k.Waits(next))
+	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
+	"github.com/holdfast-dev/holdfast/test/support/monitorfake"
 )
 
 // storedReplies is a MonitorAPI that decodes replies from memory.

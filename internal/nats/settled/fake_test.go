@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
+	"github.com/holdfast-dev/holdfast/test/support/monitorfake"
 )
 
 // The fake's account replies have the same fields as recorded ones, so the benchmark decodes realistic data.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
+	"github.com/holdfast-dev/holdfast/test/support/monitorfake"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-// recorded is a MonitorAPI that replays one testdata directory. testdata/record captured the files from three
+// recorded is a MonitorAPI that replays one testdata directory. natsrecord captured the files from three
 // nats-servers 2.15.3 with an R3 and an R1 stream in each of two accounts. Each stream has a consumer "all" with the
 // stream's replica count and an R1 consumer "one".
 type recorded string

@@ -12,14 +12,14 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
 // A node is a host with one blank disk and one DB volume, on which ceph-volume succeeds without doing anything.
 // test/e2e/rooklvm covers the real tools.
 type node struct {
-	ceph fake.Cluster
+	ceph cephfake.Cluster
 	// output maps a program to what it prints. Other programs fail.
 	output  map[string]string
 	corrupt bool
@@ -45,7 +45,7 @@ func (n *node) exec(ctx context.Context, stdin []byte, argv ...string) ([]byte, 
 
 func prepareOn(t *testing.T, change func(*node)) ([]string, error) {
 	t.Helper()
-	n := &node{ceph: fake.Cluster{FSID: "f"}, output: map[string]string{
+	n := &node{ceph: cephfake.Cluster{FSID: "f"}, output: map[string]string{
 		"lsblk": `{"blockdevices":[{"kname":"sdz","type":"disk","size":"6442450944","serial":"S1","ro":false}]}`,
 		"lvs": `{"report":[{"lv":[{"lv_full_name":"meta/db","lv_uuid":"d-b",
 			"lv_tags":"ceph.cluster_fsid=f,ceph.osd_id=1,ceph.type=db"}]}]}`,

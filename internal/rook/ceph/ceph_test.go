@@ -9,11 +9,11 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
 func recorded(name string) ceph.Client {
-	return func(context.Context, ...string) ([]byte, error) { return fake.Recording(name) }
+	return func(context.Context, ...string) ([]byte, error) { return cephfake.Recording(name) }
 }
 
 func printing(output string) ceph.Client {
@@ -56,8 +56,8 @@ func TestIncompleteOSDMapIsAnError(t *testing.T) {
 
 func TestPlacementCountsOnlyCompleteReplicas(t *testing.T) {
 	g := gomega.NewWithT(t)
-	for scenario, want := range map[fake.Scenario][]int{
-		fake.Healthy: {0, 1, 2}, fake.Dead: {0, 2}, fake.SurvivorBehind: {0}, fake.Erasure: {0, 2},
+	for scenario, want := range map[cephfake.Scenario][]int{
+		cephfake.Healthy: {0, 1, 2}, cephfake.Dead: {0, 2}, cephfake.SurvivorBehind: {0}, cephfake.Erasure: {0, 2},
 	} {
 		placement, err := scenario.Placement(t.Context())
 		g.Expect(err).NotTo(gomega.HaveOccurred())
@@ -70,7 +70,7 @@ func TestErasureProfileNeedsNoK(t *testing.T) {
 	g := gomega.NewWithT(t)
 	for entry, want := range map[string]int{`"k":"5"`: 5, `"mapping":"__DD__DD"`: 4, `"other":""`: 7} {
 		placement, err := ceph.Client(func(ctx context.Context, args ...string) ([]byte, error) {
-			out, err := fake.Erasure.Run(ctx, args...)
+			out, err := cephfake.Erasure.Run(ctx, args...)
 			out = regexp.MustCompile(`"k":"\d+"`).ReplaceAll(out, []byte(entry))
 			return regexp.MustCompile(`"min_size":\d+`).ReplaceAll(out, []byte(`"min_size":7`)), err
 		}).Placement(t.Context())
@@ -85,7 +85,7 @@ func TestIncompletePlacementIsAnError(t *testing.T) {
 			if strings.HasPrefix(strings.Join(args, " "), command) {
 				return []byte("{}"), nil
 			}
-			return fake.Dead.Run(ctx, args...)
+			return cephfake.Dead.Run(ctx, args...)
 		})
 		if _, err := client.Placement(t.Context()); err == nil {
 			t.Errorf("an empty answer to %q was accepted", command)

@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
-func placement(t *testing.T, scenario fake.Scenario) ceph.Placement {
+func placement(t *testing.T, scenario cephfake.Scenario) ceph.Placement {
 	t.Helper()
 	p, err := scenario.Placement(t.Context())
 	if err != nil {
@@ -53,68 +53,68 @@ func TestRule(t *testing.T) {
 	reportedIn := func(epoch int) change { return lastPG(func(pg *ceph.PG) { pg.Epoch = epoch }) }
 	oneLeft := lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} })
 	for name, tc := range map[string]struct {
-		scenario fake.Scenario
+		scenario cephfake.Scenario
 		change   change
 		want     string
 	}{
-		"dead":                {fake.Dead, nil, "allowed"},
-		"live, before a stop": {fake.LiveOut, running, "allowed"},
-		"live and in":         {fake.Healthy, running, "allowed"},
-		"full sibling":        {fake.SiblingFull, nil, "allowed"},
-		"scrubbing":           {fake.Dead, state(short + "scrubbing+deep"), "allowed"},
-		"waits for room":      {fake.Dead, state(short + "backfill_wait+backfill_toofull"), "allowed"},
+		"dead":                {cephfake.Dead, nil, "allowed"},
+		"live, before a stop": {cephfake.LiveOut, running, "allowed"},
+		"live and in":         {cephfake.Healthy, running, "allowed"},
+		"full sibling":        {cephfake.SiblingFull, nil, "allowed"},
+		"scrubbing":           {cephfake.Dead, state(short + "scrubbing+deep"), "allowed"},
+		"waits for room":      {cephfake.Dead, state(short + "backfill_wait+backfill_toofull"), "allowed"},
 
-		"second OSD down": {fake.SecondDown, nil, "refused: osd.2 must be up and in"},
-		"second OSD out":  {fake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "refused: osd.2 must be up"},
-		"PGs do not know": {fake.Dead, osd(2, func(o *ceph.OSD) { o.Up = false }), "refused: osd.2 must be up"},
+		"second OSD down": {cephfake.SecondDown, nil, "refused: osd.2 must be up and in"},
+		"second OSD out":  {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "refused: osd.2 must be up"},
+		"PGs do not know": {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.Up = false }), "refused: osd.2 must be up"},
 		"other replacement": {
-			fake.Dead, func(r *degraded.Request) { r.Others = []int{2} }, "refused: the replacement of osd.2",
+			cephfake.Dead, func(r *degraded.Request) { r.Others = []int{2} }, "refused: the replacement of osd.2",
 		},
 
-		"survivor lacks objects": {fake.SurvivorBehind, nil, "pending: PG 1.0 of pool test is recovering"},
+		"survivor lacks objects": {cephfake.SurvivorBehind, nil, "pending: PG 1.0 of pool test is recovering"},
 		"and is not recovering": {
-			fake.Dead, oneLeft, "refused: PG 1.7 of pool test would keep 1 of 3 replicas, and needs 2",
+			cephfake.Dead, oneLeft, "refused: PG 1.7 of pool test would keep 1 of 3 replicas, and needs 2",
 		},
 		"only with the OSD": {
-			fake.LiveOut, both(running, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0, 1} })), "keep 1",
+			cephfake.LiveOut, both(running, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0, 1} })), "keep 1",
 		},
 		"unfound state": {
-			fake.Dead, state(short + "recovery_unfound"), "refused: PG 1.7 of pool test is recovery_unfound",
+			cephfake.Dead, state(short + "recovery_unfound"), "refused: PG 1.7 of pool test is recovery_unfound",
 		},
 		"unfound count": {
-			fake.Dead, lastPG(func(pg *ceph.PG) { pg.Unfound = 1 }), "refused: PG 1.7 of pool test has unfound",
+			cephfake.Dead, lastPG(func(pg *ceph.PG) { pg.Unfound = 1 }), "refused: PG 1.7 of pool test has unfound",
 		},
-		"scrub error":          {fake.Dead, state(short + "inconsistent"), "refused: PG 1.7 of pool test is inconsistent"},
-		"future state":         {fake.Dead, state(short + "novel"), "refused"},
-		"below min_size":       {fake.Dead, state("undersized+degraded+peered"), "refused"},
-		"not active":           {fake.Dead, state("undersized"), "refused: PG 1.7 of pool test is not active"},
-		"refusal after a wait": {fake.SurvivorBehind, state("incomplete"), "refused"},
-		"backfilling":          {fake.Dead, state(short + "backfilling"), "pending"},
-		"backfill is queued":   {fake.Dead, state(short + "backfill_wait"), "pending"},
-		"recovering, too full": {fake.Dead, state(short + "recovering+backfill_toofull"), "pending"},
-		"peering":              {fake.Dead, state("peering"), "pending"},
+		"scrub error":          {cephfake.Dead, state(short + "inconsistent"), "refused: PG 1.7 of pool test is inconsistent"},
+		"future state":         {cephfake.Dead, state(short + "novel"), "refused"},
+		"below min_size":       {cephfake.Dead, state("undersized+degraded+peered"), "refused"},
+		"not active":           {cephfake.Dead, state("undersized"), "refused: PG 1.7 of pool test is not active"},
+		"refusal after a wait": {cephfake.SurvivorBehind, state("incomplete"), "refused"},
+		"backfilling":          {cephfake.Dead, state(short + "backfilling"), "pending"},
+		"backfill is queued":   {cephfake.Dead, state(short + "backfill_wait"), "pending"},
+		"recovering, too full": {cephfake.Dead, state(short + "recovering+backfill_toofull"), "pending"},
+		"peering":              {cephfake.Dead, state("peering"), "pending"},
 
-		"one copy left":   {fake.Dead, both(pool(2, 1, 1), oneLeft), "keep 1 of 2 replicas, and needs 2"},
-		"two copies left": {fake.Dead, pool(3, 1, 1), "allowed"},
-		"min_size of 3":   {fake.Dead, pool(3, 3, 1), "keep 2 of 3 replicas, and needs 3"},
-		"no spare shard":  {fake.Dead, pool(3, 2, 2), "and needs 3"},
+		"one copy left":   {cephfake.Dead, both(pool(2, 1, 1), oneLeft), "keep 1 of 2 replicas, and needs 2"},
+		"two copies left": {cephfake.Dead, pool(3, 1, 1), "allowed"},
+		"min_size of 3":   {cephfake.Dead, pool(3, 3, 1), "keep 2 of 3 replicas, and needs 3"},
+		"no spare shard":  {cephfake.Dead, pool(3, 2, 2), "and needs 3"},
 		"recorded erasure": {
-			fake.Erasure, both(pool(3, 2, 1), osd(3, func(o *ceph.OSD) { o.Up = true })), "keep 2 of 3 shards",
+			cephfake.Erasure, both(pool(3, 2, 1), osd(3, func(o *ceph.OSD) { o.Up = true })), "keep 2 of 3 shards",
 		},
 
-		"unknown":            {fake.Dead, state("unknown"), "pending"},
-		"stale":              {fake.Dead, state("stale+active+clean"), "pending"},
-		"a report is absent": {fake.Dead, func(r *degraded.Request) { r.Pools[0].PGCount++ }, "pending: some PGs"},
-		"OSD was purged":     {fake.Dead, func(r *degraded.Request) { delete(r.OSDs, 1) }, "pending"},
-		"still up":           {fake.LiveOut, nil, "pending: Ceph has not marked the OSD down"},
-		"just stopped":       {fake.JustStopped, nil, "pending: PG 1.0 of pool test has not reported"},
-		"lists the OSD":      {fake.Dead, lastPG(func(pg *ceph.PG) { pg.Acting = []int{0, 1, 2} }), "pending"},
-		"before the stop":    {fake.Dead, reportedIn(18), "pending"},
-		"with the stop":      {fake.Dead, reportedIn(19), "allowed"},
-		"old, but not final": {fake.Dead, both(running, reportedIn(13)), "allowed"},
-		"survivor restarted": {fake.Dead, both(running, reportedIn(12)), "pending"},
-		"clean elsewhere":    {fake.Dead, both(state("active+clean"), reportedIn(18)), "allowed"},
-		"just marked out":    {fake.Healthy, both(running, osd(1, func(o *ceph.OSD) { o.In = false })), "pending"},
+		"unknown":            {cephfake.Dead, state("unknown"), "pending"},
+		"stale":              {cephfake.Dead, state("stale+active+clean"), "pending"},
+		"a report is absent": {cephfake.Dead, func(r *degraded.Request) { r.Pools[0].PGCount++ }, "pending: some PGs"},
+		"OSD was purged":     {cephfake.Dead, func(r *degraded.Request) { delete(r.OSDs, 1) }, "pending"},
+		"still up":           {cephfake.LiveOut, nil, "pending: Ceph has not marked the OSD down"},
+		"just stopped":       {cephfake.JustStopped, nil, "pending: PG 1.0 of pool test has not reported"},
+		"lists the OSD":      {cephfake.Dead, lastPG(func(pg *ceph.PG) { pg.Acting = []int{0, 1, 2} }), "pending"},
+		"before the stop":    {cephfake.Dead, reportedIn(18), "pending"},
+		"with the stop":      {cephfake.Dead, reportedIn(19), "allowed"},
+		"old, but not final": {cephfake.Dead, both(running, reportedIn(13)), "allowed"},
+		"survivor restarted": {cephfake.Dead, both(running, reportedIn(12)), "pending"},
+		"clean elsewhere":    {cephfake.Dead, both(state("active+clean"), reportedIn(18)), "allowed"},
+		"just marked out":    {cephfake.Healthy, both(running, osd(1, func(o *ceph.OSD) { o.In = false })), "pending"},
 	} {
 		request := degraded.Request{Placement: placement(t, tc.scenario), OSD: 1, Stopped: true}
 		if tc.change != nil {
@@ -150,7 +150,7 @@ func TestForecastCountsTheReplicasThatWillMove(t *testing.T) {
 			"refused: PG 1.7 of pool test would keep 1 of 3 replicas, and needs 2",
 		},
 	} {
-		request := degraded.Request{Placement: placement(t, fake.Healthy), OSD: 1}
+		request := degraded.Request{Placement: placement(t, cephfake.Healthy), OSD: 1}
 		tc.change(&request)
 		if got := describe(request.Forecast(room.Check(request.Placement, 1))); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
@@ -169,7 +169,7 @@ func TestNoDownFlagRefusesWhereverItIsSet(t *testing.T) {
 		`"device_class_flags":{}`: `"device_class_flags":{"hdd":["noout","nodown"]}`,
 	} {
 		p, err := ceph.Client(func(ctx context.Context, args ...string) ([]byte, error) {
-			out, err := fake.Dead.Run(ctx, args...)
+			out, err := cephfake.Dead.Run(ctx, args...)
 			return []byte(strings.Replace(string(out), recorded, flagged, 1)), err
 		}).Placement(t.Context())
 		got := degraded.Request{Placement: p, OSD: 1}.Check()
@@ -182,15 +182,15 @@ func TestNoDownFlagRefusesWhereverItIsSet(t *testing.T) {
 func TestPurgeIsAdvisedOnlyForAnOSDThatNoPGNeeds(t *testing.T) {
 	down := func(o *ceph.OSD) { o.Up = false }
 	for name, tc := range map[string]struct {
-		scenario fake.Scenario
+		scenario cephfake.Scenario
 		change   change
 		want     string
 	}{
-		"one replica left": {fake.SecondDown, running, "osd.2 must be up and in"},
-		"PGs do not know":  {fake.Dead, osd(2, down), "osd.2 must be up and in"},
-		"out, but serving": {fake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "osd.2 must be up and in"},
-		"during recovery":  {fake.SurvivorBehind, osd(7, down), "osd.7 must be up and in"},
-		"not needed":       {fake.Dead, osd(7, down), "osd.7 must be up and in, or purged"},
+		"one replica left": {cephfake.SecondDown, running, "osd.2 must be up and in"},
+		"PGs do not know":  {cephfake.Dead, osd(2, down), "osd.2 must be up and in"},
+		"out, but serving": {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "osd.2 must be up and in"},
+		"during recovery":  {cephfake.SurvivorBehind, osd(7, down), "osd.7 must be up and in"},
+		"not needed":       {cephfake.Dead, osd(7, down), "osd.7 must be up and in, or purged"},
 	} {
 		request := degraded.Request{Placement: placement(t, tc.scenario), OSD: 1}
 		tc.change(&request)
@@ -216,41 +216,41 @@ func describe(v degraded.Verdict) (text string) {
 func TestCost(t *testing.T) {
 	const two = "Pool test has 2 of 3 replicas until the backfill ends."
 	for name, tc := range map[string]struct {
-		scenario                 fake.Scenario
+		scenario                 cephfake.Scenario
 		change                   change
 		lost, shortfall, summary string
 		short                    int
 	}{
-		"healthy":     {fake.Healthy, nil, "1 replica of pool test", "", "", 0},
-		"dead":        {fake.Dead, nil, "1 replica of pool test", "", two, 8},
-		"backfilling": {fake.Backfilling, nil, "1 replica of pool test", "", two, 8},
-		"can move":    {fake.Healthy, pool(2, 1, 1), "", "", "", 0},
-		"stays in":    {fake.Sibling, nil, "1 replica of pool test", "", "", 0},
+		"healthy":     {cephfake.Healthy, nil, "1 replica of pool test", "", "", 0},
+		"dead":        {cephfake.Dead, nil, "1 replica of pool test", "", two, 8},
+		"backfilling": {cephfake.Backfilling, nil, "1 replica of pool test", "", two, 8},
+		"can move":    {cephfake.Healthy, pool(2, 1, 1), "", "", "", 0},
+		"stays in":    {cephfake.Sibling, nil, "1 replica of pool test", "", "", 0},
 		"stays in, with two replicas": {
-			fake.Healthy, both(pool(2, 1, 1), state("backfill_toofull")), "1 replica of pool test",
+			cephfake.Healthy, both(pool(2, 1, 1), state("backfill_toofull")), "1 replica of pool test",
 			"pool test would keep 1 of 2 replicas, and needs 2", "", 0,
 		},
-		"more replicas than hosts": {fake.Healthy, pool(4, 2, 1), "1 replica of pool test", "", "", 0},
+		"more replicas than hosts": {cephfake.Healthy, pool(4, 2, 1), "1 replica of pool test", "", "", 0},
 		"worst PG": {
-			fake.Dead, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} }), "1 replica of pool test", "",
+			cephfake.Dead, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} }), "1 replica of pool test", "",
 			"Pool test has 1 of 3 replicas until the backfill ends.", 8,
 		},
 		"erasure": {
-			fake.Erasure, nil, "1 replica of pool test, 1 shard of pool ec",
+			cephfake.Erasure, nil, "1 replica of pool test, 1 shard of pool ec",
 			"pool ec would keep 2 of 3 shards, and needs 3", "Pool ec has 2 of 3 shards until the backfill ends.", 18,
 		},
-		"stale":   {fake.Healthy, state("stale+active"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
-		"unknown": {fake.Healthy, state("unknown"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
+		"stale":   {cephfake.Healthy, state("stale+active"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
+		"unknown": {cephfake.Healthy, state("unknown"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
 		"stale before degraded": {
-			fake.Dead, func(r *degraded.Request) { r.Pools[0].PGs[0].States[0] = "stale" }, "1 replica of pool test", "",
+			cephfake.Dead, func(r *degraded.Request) { r.Pools[0].PGs[0].States[0] = "stale" }, "1 replica of pool test", "",
 			two, 8,
 		},
 		"equal pools name the first": {
-			fake.Dead, func(r *degraded.Request) { r.Pools = append(r.Pools, r.Pools[0]); r.Pools[1].Name = "twin" },
+			cephfake.Dead, func(r *degraded.Request) { r.Pools = append(r.Pools, r.Pools[0]); r.Pools[1].Name = "twin" },
 			"1 replica of pool test, 1 replica of pool twin", "", two, 16,
 		},
 		"absent": {
-			fake.Healthy, func(r *degraded.Request) { r.Pools[0].PGCount += 2 }, "1 replica of pool test", "",
+			cephfake.Healthy, func(r *degraded.Request) { r.Pools[0].PGCount += 2 }, "1 replica of pool test", "",
 			degraded.Unknown.Summary, 2,
 		},
 	} {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
 // assisted returns inputs in which the controller would act if Rook had no flow of its own.
@@ -73,7 +73,7 @@ func TestAssistTriggersThreeReconcilesPerDisk(t *testing.T) {
 func TestAssistNeverOffersOrStartsADegradedReplacement(t *testing.T) {
 	g, in := gomega.NewWithT(t), assisted(drained)()
 	var err error
-	in.Placement, err = fake.Dead.Placement(t.Context())
+	in.Placement, err = cephfake.Dead.Placement(t.Context())
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	in.Record.OSD, in.Drain, in.OSD.AllowDegraded = 1, Drain{}, true
 	plan := Decide(in)
@@ -85,22 +85,22 @@ func TestPreview(t *testing.T) {
 	type actions = []preview.Action
 	blocked := actions{preview.Blocked}
 	for name, tc := range map[string]struct {
-		scenario fake.Scenario
+		scenario cephfake.Scenario
 		change   func(*Input)
 		want     actions
 	}{
-		"room":     {fake.Healthy, func(in *Input) { in.Placement.Pools = nil }, actions{preview.Drain, preview.Replace}},
-		"degraded": {fake.Dead, func(*Input) {}, actions{preview.Discard, preview.Replace}},
+		"room":     {cephfake.Healthy, func(in *Input) { in.Placement.Pools = nil }, actions{preview.Drain, preview.Replace}},
+		"degraded": {cephfake.Dead, func(*Input) {}, actions{preview.Discard, preview.Replace}},
 		"not selected": {
-			fake.Dead, func(in *Input) { in.Selector.All = false }, actions{preview.Discard, preview.Replace, preview.Wait},
+			cephfake.Dead, func(in *Input) { in.Selector.All = false }, actions{preview.Discard, preview.Replace, preview.Wait},
 		},
-		"no consent":      {fake.Healthy, func(in *Input) { in.OSD.AllowDegraded = false }, blocked},
-		"Rook's own flow": {fake.Healthy, func(in *Input) { in.Record.Assisted = true }, blocked},
-		"unsafe setting":  {fake.Healthy, func(in *Input) { in.Hazard = "x" }, blocked},
-		"another request": {fake.Healthy, func(in *Input) { in.Others = []int{0} }, blocked},
-		"second OSD down": {fake.SecondDown, func(*Input) {}, blocked},
-		"scrub error":     {fake.Dead, func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, blocked},
-		"recovering":      {fake.SurvivorBehind, func(*Input) {}, actions{preview.Wait, preview.Discard, preview.Replace}},
+		"no consent":      {cephfake.Healthy, func(in *Input) { in.OSD.AllowDegraded = false }, blocked},
+		"Rook's own flow": {cephfake.Healthy, func(in *Input) { in.Record.Assisted = true }, blocked},
+		"unsafe setting":  {cephfake.Healthy, func(in *Input) { in.Hazard = "x" }, blocked},
+		"another request": {cephfake.Healthy, func(in *Input) { in.Others = []int{0} }, blocked},
+		"second OSD down": {cephfake.SecondDown, func(*Input) {}, blocked},
+		"scrub error":     {cephfake.Dead, func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, blocked},
+		"recovering":      {cephfake.SurvivorBehind, func(*Input) {}, actions{preview.Wait, preview.Discard, preview.Replace}},
 	} {
 		g := gomega.NewWithT(t)
 		placement, err := tc.scenario.Placement(t.Context())

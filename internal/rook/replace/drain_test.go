@@ -8,10 +8,10 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
-func see(scenario fake.Scenario) func(*Input) {
+func see(scenario cephfake.Scenario) func(*Input) {
 	return func(in *Input) {
 		var err error
 		if in.Placement, err = scenario.Placement(context.Background()); err != nil {
@@ -40,7 +40,7 @@ func requested() Input {
 	in := drained()
 	in.Record, in.Drain, in.Tainted = Record{OSD: 1, UUID: "old", Replicas: 1}, Drain{}, false
 	in.OSD.InProgress, in.OSD.Paused = false, false
-	all(started, see(fake.Healthy))(&in)
+	all(started, see(cephfake.Healthy))(&in)
 	return in
 }
 
@@ -48,7 +48,7 @@ func requested() Input {
 func stoppedWithData() Input {
 	in := drained()
 	in.Record.OSD, in.Record.Replicas, in.Record.Degraded, in.Drain = 1, 1, true, Drain{}
-	all(consent, see(fake.Dead))(&in)
+	all(consent, see(cephfake.Dead))(&in)
 	return in
 }
 
@@ -58,20 +58,20 @@ func TestNothingChangesWithoutRoom(t *testing.T) {
 	moving := func(in *Input) { in.Drain.Moving = true }
 	cases{
 		"three hosts":        {nil, None, ReasonNoRoom},
-		"three hosts, dead":  {see(fake.Dead), None, ReasonNoRoom},
-		"dead, other PGs":    {all(see(fake.Dead), moving), None, ReasonNoRoom},
-		"full sibling":       {see(fake.Sibling), None, ReasonNoRoom},
+		"three hosts, dead":  {see(cephfake.Dead), None, ReasonNoRoom},
+		"dead, other PGs":    {all(see(cephfake.Dead), moving), None, ReasonNoRoom},
+		"full sibling":       {see(cephfake.Sibling), None, ReasonNoRoom},
 		"room lost":          {marked, None, ReasonNoRoom},
-		"drain stalls":       {all(marked, see(fake.LiveOut)), None, ReasonNoRoom},
-		"drain progresses":   {all(marked, see(fake.LiveOut), moving), None, ReasonDraining},
+		"drain stalls":       {all(marked, see(cephfake.LiveOut)), None, ReasonNoRoom},
+		"drain progresses":   {all(marked, see(cephfake.LiveOut), moving), None, ReasonDraining},
 		"room":               {twoReplicas, Mark, ReasonStarted},
 		"Rook does not wait": {all(marked, twoReplicas, func(in *Input) { in.RookJob = "job" }), MarkOut, ReasonDraining},
 
 		"consent":             {consent, Mark, ReasonStarted},
 		"consent, marked":     {all(consent, marked), MarkOut, ReasonDraining},
-		"consent, out":        {all(consent, marked, see(fake.LiveOut)), None, ReasonWaitingForRook},
-		"consent, no space":   {all(consent, marked, see(fake.Sibling)), SetNoOut, ""},
-		"consent, second OSD": {all(consent, see(fake.SecondDown)), None, ReasonBlocked},
+		"consent, out":        {all(consent, marked, see(cephfake.LiveOut)), None, ReasonWaitingForRook},
+		"consent, no space":   {all(consent, marked, see(cephfake.Sibling)), SetNoOut, ""},
+		"consent, second OSD": {all(consent, see(cephfake.SecondDown)), None, ReasonBlocked},
 		"consent, two":        {all(consent, func(in *Input) { in.Others = []int{0} }), None, ReasonBlocked},
 		"consent, too few":    {all(consent, func(in *Input) { in.Placement.Pools[0].K = 2 }), None, ReasonNoRoom},
 	}.check(t, requested)
@@ -99,17 +99,17 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 	cases{
 		"all met":            {nil, ForceDestroy, ReasonDestroyed},
 		"room appears":       {twoReplicas, ForceDestroy, ReasonDestroyed},
-		"still running":      {all(started, see(fake.LiveOut)), Stop, ReasonStopping},
+		"still running":      {all(started, see(cephfake.LiveOut)), Stop, ReasonStopping},
 		"Pod remains":        {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
-		"still up":           {see(fake.LiveOut), None, ReasonCheckingReplicas},
-		"old statistics":     {see(fake.JustStopped), None, ReasonCheckingReplicas},
-		"survivor is behind": {see(fake.SurvivorBehind), None, ReasonCheckingReplicas},
-		"and it runs":        {all(started, see(fake.SurvivorBehind)), None, ReasonCheckingReplicas},
+		"still up":           {see(cephfake.LiveOut), None, ReasonCheckingReplicas},
+		"old statistics":     {see(cephfake.JustStopped), None, ReasonCheckingReplicas},
+		"survivor is behind": {see(cephfake.SurvivorBehind), None, ReasonCheckingReplicas},
+		"and it runs":        {all(started, see(cephfake.SurvivorBehind)), None, ReasonCheckingReplicas},
 		"fence unsettled":    {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
 		"cancelled":          {func(in *Input) { in.OSD.Requested = false }, MarkIn, ""},
 
-		"second OSD down": {see(fake.SecondDown), Start, ReasonBlocked},
-		"and it is empty": {all(see(fake.SecondDown), func(in *Input) { in.Record.Drained = true }), None, ReasonBlocked},
+		"second OSD down": {see(cephfake.SecondDown), Start, ReasonBlocked},
+		"and it is empty": {all(see(cephfake.SecondDown), func(in *Input) { in.Record.Drained = true }), None, ReasonBlocked},
 		"scrub error": {
 			func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, Start, ReasonBlocked,
 		},
@@ -135,7 +135,7 @@ func TestStuckPGBecomesAWarningOnlyWhileTheOSDIsStopped(t *testing.T) {
 		"four minutes": {after(2 * time.Minute), None, ReasonCheckingReplicas},
 		"five minutes": {after(3 * time.Minute), None, ReasonBlocked},
 		"running":      {all(after(time.Hour), started), None, ReasonCheckingReplicas},
-		"PG recovers":  {all(after(time.Hour), see(fake.Dead)), ForceDestroy, ReasonDestroyed},
+		"PG recovers":  {all(after(time.Hour), see(cephfake.Dead)), ForceDestroy, ReasonDestroyed},
 		"cancelled":    {all(after(time.Hour), func(in *Input) { in.OSD.Requested = false }), MarkIn, ""},
 	}.check(t, waiting)
 	in := waiting()
@@ -153,11 +153,11 @@ func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {
 	g.Expect(Decide(in).Action).To(gomega.Equal(ForceDestroy))
 
 	cases{
-		"backfilling": {all(keptIn, see(fake.Backfilling)), UnsetNoOut, ""},
-		"completed":   {all(keptIn, see(fake.Healthy)), UnsetNoOut, ""},
-		"starting":    {all(keptIn, see(fake.Dead)), None, ReasonStarting},
+		"backfilling": {all(keptIn, see(cephfake.Backfilling)), UnsetNoOut, ""},
+		"completed":   {all(keptIn, see(cephfake.Healthy)), UnsetNoOut, ""},
+		"starting":    {all(keptIn, see(cephfake.Dead)), None, ReasonStarting},
 		"user's flag": {
-			all(keptIn, see(fake.Healthy), func(in *Input) { in.Record.SetNoOut = false }), Forget, ReasonCompleted,
+			all(keptIn, see(cephfake.Healthy), func(in *Input) { in.Record.SetNoOut = false }), Forget, ReasonCompleted,
 		},
 	}.check(t, running)
 	cases{
@@ -171,7 +171,7 @@ func TestNoOutOutlastsAConflictButNotTheConsent(t *testing.T) {
 		"consent withdrawn": {func(in *Input) { in.OSD.AllowDegraded = false }, UnsetNoOut, ""},
 	}.check(t, func() Input {
 		in := requested()
-		all(consent, marked, see(fake.SiblingDead))(&in)
+		all(consent, marked, see(cephfake.SiblingDead))(&in)
 		in.Record.Degraded, in.Record.KeepIn, in.Record.SetNoOut, in.Slot.NoOut = true, true, true, true
 		in.Placement.OSDs[2] = ceph.OSD{In: true, Weight: 1}
 		return in
@@ -179,7 +179,7 @@ func TestNoOutOutlastsAConflictButNotTheConsent(t *testing.T) {
 }
 
 func TestSlowScanDoesNotAdvisePullingADiskWithData(t *testing.T) {
-	for _, scenario := range []fake.Scenario{fake.Healthy, fake.SurvivorBehind} {
+	for _, scenario := range []cephfake.Scenario{cephfake.Healthy, cephfake.SurvivorBehind} {
 		in := requested()
 		all(consent, marked, see(scenario))(&in)
 		in.Record.Uninspected = true
@@ -189,10 +189,10 @@ func TestSlowScanDoesNotAdvisePullingADiskWithData(t *testing.T) {
 
 func TestDegradedReplacementEndsWithTheBackfill(t *testing.T) {
 	cases{
-		"backfilling":     {see(fake.Backfilling), None, ReasonBackfilling},
+		"backfilling":     {see(cephfake.Backfilling), None, ReasonBackfilling},
 		"no statistics":   {nil, None, ReasonBackfilling},
-		"filled":          {see(fake.Healthy), Forget, ReasonCompleted},
-		"requested again": {all(see(fake.Dead), func(in *Input) { in.OSD.Requested = true }), Forget, ""},
+		"filled":          {see(cephfake.Healthy), Forget, ReasonCompleted},
+		"requested again": {all(see(cephfake.Dead), func(in *Input) { in.OSD.Requested = true }), Forget, ""},
 	}.check(t, func() Input {
 		in := running()
 		in.Record.OSD, in.Record.Degraded = 1, true
@@ -218,7 +218,7 @@ func TestOSDStaysInWhileAnotherIsDownButIn(t *testing.T) {
 }
 
 func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
-	for scenario, want := range map[fake.Scenario]string{fake.LiveOut: "reboot the node", fake.SecondDown: "not safe"} {
+	for scenario, want := range map[cephfake.Scenario]string{cephfake.LiveOut: "reboot the node", cephfake.SecondDown: "not safe"} {
 		in := stoppedWithData()
 		all(started, see(scenario))(&in)
 		in.Record.Uninspected, in.Hung = true, true

@@ -7,24 +7,24 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
 func TestRecordedClusters(t *testing.T) {
 	const threeHosts = "pool test spreads 3 replicas by host, and the other OSDs can hold 2."
-	for scenario, want := range map[fake.Scenario]struct {
+	for scenario, want := range map[cephfake.Scenario]struct {
 		problem  string
 		overfull bool
 	}{
-		fake.Healthy:     {threeHosts, false},
-		fake.LiveOut:     {threeHosts, false},
-		fake.Dead:        {threeHosts, false},
-		fake.SecondDown:  {"can hold 1. Other OSDs are down or out: osd.2.", false},
-		fake.Sibling:     {"osd.3 would be about 4% full, and backfill stops at 3%.", true},
-		fake.SiblingDead: {"osd.3 would be about 4% full", true},
-		fake.SiblingFull: {"pool test cannot backfill because an OSD is too full.", true},
-		fake.Erasure:     {"pool ec spreads 3 shards by host, and the other OSDs can hold 2.", false},
+		cephfake.Healthy:     {threeHosts, false},
+		cephfake.LiveOut:     {threeHosts, false},
+		cephfake.Dead:        {threeHosts, false},
+		cephfake.SecondDown:  {"can hold 1. Other OSDs are down or out: osd.2.", false},
+		cephfake.Sibling:     {"osd.3 would be about 4% full, and backfill stops at 3%.", true},
+		cephfake.SiblingDead: {"osd.3 would be about 4% full", true},
+		cephfake.SiblingFull: {"pool test cannot backfill because an OSD is too full.", true},
+		cephfake.Erasure:     {"pool ec spreads 3 shards by host, and the other OSDs can hold 2.", false},
 	} {
 		g := gomega.NewWithT(t)
 		placement, err := scenario.Placement(t.Context())

@@ -15,8 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
+	"github.com/holdfast-dev/holdfast/test/support/monitorfake"
 )
 
 // BenchmarkAtRest measures the controller's memory and requests with 1, 50 and 500 three-server NatsClusters, in steady

@@ -12,9 +12,9 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -61,14 +61,14 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 			f.Expect(f.untilEvent(1, "ReadyForSwap")).To(gomega.HavePrefix(two))
 			f.Expect(f.events).To(gomega.ContainElement(gomega.HavePrefix(
 				"Deployment Discarding " + "Discarding 1 replica of")))
-			f.ceph.Scenario = fake.Backfilling
+			f.ceph.Scenario = cephfake.Backfilling
 			f.swap(1, "sdnew")
 			f.untilEvent(1, "Backfilling")
 			f.expectNoChange()
 			f.Expect(f.status(1)).To(gomega.HavePrefix("Backfilling: " + two))
 			f.Expect(f.isFenced()).To(gomega.BeFalse())
 
-			f.ceph.Scenario = fake.Healthy
+			f.ceph.Scenario = cephfake.Healthy
 			f.Expect(f.untilEvent(1, "Completed")).To(gomega.ContainSubstring("all their replicas again"))
 			f.expectRunning(1, "uuid-sdnew")
 			f.expectIdle()
@@ -91,7 +91,7 @@ func TestSecondFailureJustBeforeTheForcedDestroyStartsTheOSDAgain(t *testing.T) 
 	f := newThreeHosts(t)
 	f.request(1)
 	f.allowDegraded(1)
-	f.ceph.Scenario = fake.JustStopped
+	f.ceph.Scenario = cephfake.JustStopped
 	f.untilEvent(1, "CheckingReplicas")
 	f.expectNoChange()
 
@@ -110,16 +110,16 @@ func TestSecondFailureJustBeforeTheForcedDestroyStartsTheOSDAgain(t *testing.T) 
 
 func TestOSDWithAFullSiblingIsNeverMarkedOut(t *testing.T) {
 	f := newThreeHosts(t)
-	f.ceph.Scenario = fake.Sibling
+	f.ceph.Scenario = cephfake.Sibling
 	f.request(1)
 	f.Expect(f.untilEvent(1, "NoRoom")).To(gomega.ContainSubstring("osd.3 would be about"))
 	f.allowDegraded(1)
 	f.untilEvent(1, "CheckingReplicas")
-	f.ceph.Scenario = fake.SiblingDead
+	f.ceph.Scenario = cephfake.SiblingDead
 	f.untilEvent(1, "ReadyForSwap")
 	f.Expect([]bool{f.ceph.OSDs[1].In, f.ceph.OSDs[1].NoOut}).To(gomega.HaveEach(true))
 	f.Expect(f.commands).NotTo(gomega.ContainElement("osd out osd.1"))
-	f.ceph.Scenario = fake.Sibling
+	f.ceph.Scenario = cephfake.Sibling
 	f.swapAndComplete(1)
 }
 

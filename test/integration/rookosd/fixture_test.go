@@ -30,12 +30,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
 	"github.com/holdfast-dev/holdfast/internal/rook/controller"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 	"github.com/holdfast-dev/holdfast/test/support/rookfixture"
 )
 
@@ -71,7 +71,7 @@ type fixture struct {
 	afterReconcile func()
 
 	mu        sync.Mutex // guards the fakes while a manager runs
-	ceph      fake.Cluster
+	ceph      cephfake.Cluster
 	inventory disks.Inventory
 	commands  []string
 	prepared  []agent.PrepareRequest
@@ -100,7 +100,7 @@ func newFixture(t *testing.T) *fixture {
 	setupOnce.Do(func() { install(t, e) })
 	f := &fixture{
 		WithT: env.NewGomega(t, 2*time.Minute), t: t, name: e.Namespace(t), admin: e.Client,
-		clock: clocktesting.NewFakeClock(time.Now()), ceph: fake.Cluster{FSID: "fsid"},
+		clock: clocktesting.NewFakeClock(time.Now()), ceph: cephfake.Cluster{FSID: "fsid"},
 	}
 	f.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.name}}, `{"metadata":{"labels":null}}`)
 	f.must(f.admin.Create(t.Context(), &corev1.Node{
@@ -121,7 +121,7 @@ func (f *fixture) addOSD(id int) {
 	uuid, disk := fmt.Sprint("old-uuid-", id), blankDisk(fmt.Sprint("sd", id), id)
 	disk.Blank, disk.OSDs = false, []string{uuid}
 	f.inventory.Disks = append(f.inventory.Disks, disk)
-	f.ceph.OSDs[id] = fake.OSD{Slot: ceph.Slot{Exists: true, Up: true, In: true, UUID: uuid}, PGs: 7}
+	f.ceph.OSDs[id] = cephfake.OSD{Slot: ceph.Slot{Exists: true, Up: true, In: true, UUID: uuid}, PGs: 7}
 	mode := "raw"
 	if id == encryptedOSD {
 		mode, f.ceph.OSDs[id].Metadata = "lvm", map[string]any{"bluefs_dedicated_db": "1"}

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
+	"github.com/holdfast-dev/holdfast/test/support/monitorfake"
 )
 
 // NATSReached reports whether a NatsCluster is ready, settled and up to date.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/apimodel"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
+	"github.com/holdfast-dev/holdfast/test/support/garagefake"
 )
 
 // A Checker verifies the controllers' actions against the true state of the simulation.

@@ -3,6 +3,7 @@ package v1beta1
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
@@ -66,6 +67,9 @@ type NatsOperatorStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the metadata.generation that this status describes, or -1 before the first reconcile.
 	// +optional
 	// +kubebuilder:validation:Minimum=-1

@@ -3,6 +3,8 @@ package v1beta1
 import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // ResourceStatus is the observed state of a stream, consumer or bucket.
@@ -14,6 +16,9 @@ type ResourceStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the metadata.generation that this status describes, or -1 before the first reconcile.
 	// +optional
 	// +kubebuilder:validation:Minimum=-1

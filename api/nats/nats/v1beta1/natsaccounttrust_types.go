@@ -2,6 +2,8 @@ package v1beta1
 
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // NatsAccountTrust publishes an account's public key and JWT to readers that have no access to the NatsAccount. It
@@ -66,6 +68,9 @@ type NatsAccountTrustStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// waits lists what the resource is waiting for, and whether the user must act.
+	// +optional
+	Waits common.Waits `json:"waits,omitempty"`
 	// observedGeneration is the metadata.generation that this status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=1

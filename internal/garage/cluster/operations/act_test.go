@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
+	"github.com/holdfast-dev/holdfast/test/support/garagefake"
 )
 
 // fakeCluster is an in-memory Garage cluster.

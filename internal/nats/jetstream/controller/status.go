@@ -160,7 +160,7 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 		} else if s.TerminalPolicy == v1beta1.TerminalRetry {
 			s.Status.NextCheckTime = new(metav1.NewTime(now.Add(s.ResyncPeriod)))
 		}
-	case p.Stalled: // a restore or a consumer's progress can end it
+	case p.IsStalled(): // a restore or a consumer's progress can end it
 		s.RequeueAfter(recheckInterval)
 	case p.Reason == v1beta1.ReasonReferenceNotPermitted:
 		s.SetCondition(v1beta1.ConditionReferencesResolved, false, v1beta1.ReasonNoGrant, p.Message)

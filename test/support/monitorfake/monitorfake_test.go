@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/test/support/monitorfake"
 )
 
 // cluster returns size servers and one stream in each of the accounts.

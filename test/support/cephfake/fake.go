@@ -1,6 +1,6 @@
-// Package fake imitates the ceph CLI for a cluster with three OSDs. Its replies are output recorded from Ceph 18.2.7,
+// Package cephfake imitates the ceph CLI for a cluster with three OSDs. Its replies are output recorded from Ceph 18.2.7,
 // with the state of the OSDs substituted.
-package fake
+package cephfake
 
 import (
 	"context"

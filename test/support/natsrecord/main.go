@@ -1,7 +1,7 @@
 // Record captures replies from real nats-servers as test fixtures for package settled, one file per state, server and
 // endpoint. Run it manually for a new nats-server version:
 //
-//	HOLDFAST_NATS_SERVER=... go run ./internal/nats/settled/testdata/record internal/nats/settled/testdata
+//	HOLDFAST_NATS_SERVER=... go run ./test/support/natsrecord internal/nats/settled/testdata
 package main
 
 import (

@@ -1,0 +1,115 @@
+// Package consent reads the annotations that permit a loss or override a check, and builds the commands that set them.
+// docs/reference/destructive-actions.md lists those annotations.
+package consent
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// True is the token of an annotation that names no target.
+const True = "true"
+
+// A Consent is the user's permission for one action.
+type Consent struct {
+	// On is the object that has the annotation.
+	On client.Object
+	// Key is the annotation. Token is the value that gives consent. It names the target, and where possible this
+	// occurrence, so that an annotation that stays in Git does not permit a later loss.
+	Key, Token string
+	// List means that the token and the annotation are comma-separated lists. The annotation may name further targets.
+	List bool
+	// Loss is what the action can discard.
+	Loss loss.Loss
+}
+
+// Object returns a value for Consent.On in a decision that has only these parts of the object.
+func Object(kind, namespace, name string, annotations map[string]string) client.Object {
+	return &metav1.PartialObjectMetadata{
+		TypeMeta:   metav1.TypeMeta{Kind: kind},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: annotations},
+	}
+}
+
+// Value returns an annotation whose value selects the target, or "" if it is absent or "false".
+func Value(object metav1.Object, key string) string {
+	if value := strings.TrimSpace(object.GetAnnotations()[key]); !isFalse(value) {
+		return value
+	}
+	return ""
+}
+
+func isFalse(value string) bool { return strings.EqualFold(value, "false") }
+
+// token leaves a way to name a target that is called "false".
+func (c Consent) token() string {
+	if isFalse(c.Token) {
+		return "name/" + c.Token
+	}
+	return c.Token
+}
+
+// Given reports whether the annotation has the token. An empty token is never given.
+func (c Consent) Given() bool {
+	value := Value(c.On, c.Key)
+	if value == "" || c.Token == "" {
+		return false
+	}
+	if !c.List || value == c.token() {
+		return value == c.token()
+	}
+	named := strings.Split(strings.ReplaceAll(value, " ", ""), ",")
+	isMissing := func(target string) bool { return !slices.Contains(named, target) }
+	return !slices.ContainsFunc(strings.Split(c.Token, ","), isMissing)
+}
+
+// Remedy returns the remedy of giving the consent, together with any others on the same object.
+func (c Consent) Remedy(text string, others ...Consent) wait.Remedy {
+	remedy := wait.Do(text, wait.Kubectl("annotate", c.On, "--overwrite")...)
+	for _, one := range append([]Consent{c}, others...) {
+		remedy.Command = append(remedy.Command, one.Key+"="+one.token())
+		remedy = remedy.Discarding(one.Loss...)
+	}
+	return remedy
+}
+
+// RemedyFor returns the remedy of giving the consent on each of the objects, which must share a namespace.
+func (c Consent) RemedyFor(text string, objects ...client.Object) wait.Remedy {
+	command := []string{"kubectl", "annotate", "-n", objects[0].GetNamespace(), "--overwrite"}
+	for _, object := range objects {
+		command = append(command, wait.KindOf(object)+"/"+object.GetName())
+	}
+	return wait.Do(text, append(command, c.Key+"="+c.token())...).Discarding(c.Loss...)
+}
+
+// Withdraw returns the remedy of removing the annotation.
+func (c Consent) Withdraw(text string) wait.Remedy {
+	return wait.Do(text, wait.Kubectl("annotate", c.On, c.Key+"-")...)
+}
+
+// Spend removes a one-time annotation, and emits a Discarding event for the loss. It returns a conflict if the object
+// has changed since it was read. It updates only the annotations and the resourceVersion of c.On.
+func (c Consent) Spend(ctx context.Context, api client.Writer, recorder events.Recorder) error {
+	next := c.On.DeepCopyObject().(client.Object)
+	annotations := next.GetAnnotations()
+	if _, found := annotations[c.Key]; !found {
+		return nil
+	}
+	delete(annotations, c.Key)
+	next.SetAnnotations(annotations)
+	if err := api.Patch(ctx, next, client.MergeFromWithOptions(c.On, client.MergeFromWithOptimisticLock{})); err != nil {
+		return err
+	}
+	c.On.SetAnnotations(next.GetAnnotations())
+	c.On.SetResourceVersion(next.GetResourceVersion())
+	recorder.Discard(c.On, nil, "the annotation "+c.Key+" permits it", c.Loss)
+	return nil
+}

@@ -1,0 +1,255 @@
+package wait
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
+)
+
+// MaxMessage is the length of the longest condition message, in bytes.
+const MaxMessage = 4096
+
+// The limits of the schema. One oversized value would make the API server reject the whole status.
+const (
+	maxWaits     = 32
+	maxMembers   = 64
+	maxRemedies  = 8
+	maxName      = 512
+	maxText      = 2048
+	maxArguments = 1024
+	maxCommand   = 32768
+)
+
+// Publish returns the next status.waits of an object. Waits with the same operation, step and gate become one entry,
+// which keeps its start from previous. The result therefore changes with time only when a wait becomes overdue.
+//
+// skipped, which may be nil, reports whether the reconcile did not evaluate an operation. Its previous waits then stay.
+func Publish(
+	object client.Object, previous common.Waits, now time.Time, waits []Wait, skipped func(operation string) bool,
+) common.Waits {
+	var next common.Waits
+	for _, w := range merge(waits) {
+		entry := w.entry(object)
+		entry.Since = metav1.NewTime(now.Truncate(time.Second))
+		if before := Find(previous, entry); before != nil && !before.Since.IsZero() {
+			entry.Since = before.Since
+		}
+		if w.Gate.Patience != Unlimited {
+			entry.Deadline = new(metav1.NewTime(entry.Since.Add(w.Gate.Patience).Truncate(time.Second)))
+		}
+		next = append(next, entry)
+	}
+	evaluated := next
+	for _, before := range previous {
+		if skipped != nil && skipped(before.Operation) && len(Of(evaluated, before.Operation)) == 0 {
+			next = append(next, before)
+		}
+	}
+	for i, entry := range next {
+		next[i].NeedsUser = patienceOf(entry) == 0 || now.Sub(entry.Since.Time) >= patienceOf(entry)
+	}
+	if len(next) > maxWaits { // keep those that need the user first
+		slices.SortStableFunc(next, func(a, b common.Wait) int {
+			return a.Since.Add(patienceOf(a)).Compare(b.Since.Add(patienceOf(b)))
+		})
+		next = next[:maxWaits]
+	}
+	// The order must not depend on which operations were skipped.
+	slices.SortStableFunc(next, func(a, b common.Wait) int { return cmp.Compare(a.Operation, b.Operation) })
+	return next
+}
+
+func patienceOf(w common.Wait) time.Duration {
+	if w.Deadline == nil {
+		return Unlimited
+	}
+	return w.Deadline.Sub(w.Since.Time)
+}
+
+// merge combines the waits of one gate in one step, such as those of several members.
+func merge(waits []Wait) (merged []Wait) {
+	var causes [][]string
+	for _, w := range Closed(waits...) {
+		i := slices.IndexFunc(merged, func(m Wait) bool { return m.Operation == w.Operation && m.Gate == w.Gate })
+		if i < 0 {
+			merged, causes = append(merged, w), append(causes, []string{w.Cause})
+			continue
+		}
+		if !slices.Contains(causes[i], w.Cause) {
+			causes[i] = append(causes[i], w.Cause)
+		}
+		merged[i] = merged[i].On(w.Members...).With(w.Remedies...)
+		merged[i].Cause = msgfmt.Clauses(causes[i])
+	}
+	return merged
+}
+
+// entry converts the wait, without its times. The object may be nil.
+func (w Wait) entry(object client.Object) common.Wait {
+	entry := common.Wait{
+		Operation: cmp.Or(w.Operation.Name, Reconcile), Step: msgfmt.Truncate(w.Operation.Step, maxName),
+		Done: int32(max(w.Operation.Done, 0)), Total: int32(max(w.Operation.Total, 0)),
+		Gate: w.Gate.Name, Reason: w.Gate.Reason, Cause: clean(w.Cause),
+	}
+	for _, member := range w.Members {
+		if member != "" && len(entry.Members) < maxMembers && !slices.Contains(entry.Members, member) {
+			entry.Members = append(entry.Members, msgfmt.Truncate(member, maxName))
+		}
+	}
+	for _, remedy := range w.Remedies {
+		if remedy.Text != "" && len(entry.Remedies) < maxRemedies {
+			entry.Remedies = addRemedy(entry.Remedies, remedy.entry(object))
+		}
+	}
+	return entry
+}
+
+func (r Remedy) entry(object client.Object) common.Remedy {
+	if r.editsSpec && object != nil {
+		r.Command = Kubectl("edit", object)
+	}
+	entry := common.Remedy{Description: clean(r.Text), Discards: len(r.Loss) > 0, Loss: clean(r.Loss.Objects())}
+	// A shortened command would do something else.
+	if len(r.Command) <= maxArguments && len(Quote(r.Command)) <= maxCommand {
+		for _, argument := range r.Command {
+			entry.Command = append(entry.Command, redact.Text(argument))
+		}
+	}
+	return entry
+}
+
+func addRemedy(remedies []common.Remedy, next common.Remedy) []common.Remedy {
+	if slices.ContainsFunc(remedies, func(r common.Remedy) bool { return sentence(r) == sentence(next) }) {
+		return remedies
+	}
+	return append(remedies, next)
+}
+
+func clean(text string) string { return msgfmt.Truncate(redact.Text(text), maxText) }
+
+// Find returns the entry with the same operation, step and gate as w, or nil.
+func Find(waits common.Waits, w common.Wait) *common.Wait {
+	for i, other := range waits {
+		if other.Operation == w.Operation && other.Step == w.Step && other.Gate == w.Gate {
+			return &waits[i]
+		}
+	}
+	return nil
+}
+
+// Of returns the waits of the operations.
+func Of(waits common.Waits, operations ...string) common.Waits {
+	return slices.DeleteFunc(slices.Clone(waits), func(w common.Wait) bool {
+		return !slices.Contains(operations, w.Operation)
+	})
+}
+
+// ForUser returns the waits that need the user.
+func ForUser(waits common.Waits) common.Waits {
+	return slices.DeleteFunc(slices.Clone(waits), func(w common.Wait) bool { return !w.NeedsUser })
+}
+
+// NeedsUser reports whether any wait needs the user.
+func NeedsUser(waits common.Waits) bool { return len(ForUser(waits)) > 0 }
+
+// Reason returns the condition reason of the first wait that needs the user, or else of the first wait, or else "".
+func Reason(waits common.Waits) string {
+	if len(waits) == 0 {
+		return ""
+	}
+	first := append(ForUser(waits), waits...)[0]
+	return cmp.Or(first.Reason, first.Gate)
+}
+
+// Stalled returns the Stalled condition if a wait needs the user, and nothing otherwise.
+func Stalled(waits common.Waits) []metav1.Condition {
+	if !NeedsUser(waits) {
+		return nil
+	}
+	return []metav1.Condition{{
+		Type: common.ConditionStalled, Status: metav1.ConditionTrue, Reason: Reason(waits), Message: Message(ForUser(waits)),
+	}}
+}
+
+// Poll shortens the delay until the next reconcile, so that it happens when a wait becomes overdue.
+func Poll(waits common.Waits, now time.Time, delay time.Duration) time.Duration {
+	for _, w := range waits {
+		if !w.NeedsUser && w.Deadline != nil {
+			delay = min(delay, max(w.Deadline.Sub(now), time.Second))
+		}
+	}
+	return delay
+}
+
+// Remedies returns the distinct remedies of the waits that need the user. Those that discard something come last.
+func Remedies(waits common.Waits) []common.Remedy {
+	var safe, destructive []common.Remedy
+	for _, w := range ForUser(waits) {
+		for _, remedy := range w.Remedies {
+			if remedy.Discards {
+				destructive = addRemedy(destructive, remedy)
+			} else {
+				safe = addRemedy(safe, remedy)
+			}
+		}
+	}
+	return append(safe, destructive...)
+}
+
+// Message returns the text of a condition: the causes, and then the remedies of the waits that need the user. It never
+// cuts a command, and leaves 512 bytes of MaxMessage for an introduction.
+func Message(waits common.Waits) string {
+	var causes []string
+	for _, w := range append(ForUser(waits), waits...) {
+		if cause := cmp.Or(w.Cause, w.Gate); !slices.Contains(causes, cause) {
+			causes = append(causes, cause)
+		}
+	}
+	message := msgfmt.Truncate(msgfmt.Clauses(causes), maxText)
+	for _, remedy := range Remedies(waits) {
+		message = strings.TrimSuffix(message, ".") + ". "
+		if len(message)+len(sentence(remedy)) > MaxMessage-600 {
+			return message + "See status.waits for more remedies."
+		}
+		message += sentence(remedy)
+	}
+	return message
+}
+
+// Describe is Message for waits that are not published, as in a preview or an error. It includes all remedies.
+func Describe(waits ...Wait) string {
+	var entries common.Waits
+	for _, w := range merge(waits) {
+		entry := w.entry(nil)
+		entry.NeedsUser = true
+		entries = append(entries, entry)
+	}
+	return Message(entries)
+}
+
+// Instruction returns the text of a remedy with its loss. It ends with a colon if a command follows.
+func Instruction(r common.Remedy) string {
+	text := strings.TrimSuffix(r.Description, ".")
+	if r.Discards {
+		text += " (can discard " + cmp.Or(r.Loss, "data") + ")"
+	}
+	if len(r.Command) == 0 {
+		return text + "."
+	}
+	return text + ":"
+}
+
+func sentence(r common.Remedy) string {
+	return strings.TrimSpace(Instruction(r) + " " + Quote(r.Command))
+}
+
+// String returns the remedy as a sentence that ends with its command.
+func (r Remedy) String() string { return sentence(r.entry(nil)) }

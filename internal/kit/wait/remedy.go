@@ -1,0 +1,75 @@
+package wait
+
+import (
+	"cmp"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+)
+
+// A Remedy is something that the user can do to end a wait.
+type Remedy struct {
+	// Text is an instruction with its conditions, such as "If the disk is lost for good, give up the node". It must
+	// make sense without the command.
+	Text string
+	// Command, if set, is a program and its arguments, without shell syntax or placeholders.
+	Command []string
+	// Loss is what the remedy can discard.
+	Loss loss.Loss
+
+	// editsSpec makes Publish add the command that edits the waiting resource.
+	editsSpec bool
+}
+
+// Do returns a remedy that discards nothing. The command is optional.
+func Do(text string, command ...string) Remedy { return Remedy{Text: text, Command: command} }
+
+// EditSpec returns the remedy of editing the resource that waits.
+func EditSpec(text string) Remedy { return Remedy{Text: text, editsSpec: true} }
+
+// InspectPod returns the remedy of finding out what is wrong with a Pod.
+func InspectPod(namespace, name string) Remedy {
+	return Do("Check the state and events of Pod "+name, "kubectl", "describe", "pod", name, "-n", namespace)
+}
+
+// Discarding returns a copy of the remedy that can discard the items.
+func (r Remedy) Discarding(items ...loss.Item) Remedy {
+	r.Loss = slices.Concat(r.Loss, items)
+	return r
+}
+
+// Kubectl returns the command "kubectl VERB KIND NAME -n NAMESPACE ARGS".
+func Kubectl(verb string, object client.Object, args ...string) []string {
+	command := []string{"kubectl", verb, KindOf(object), object.GetName()}
+	if object.GetNamespace() != "" {
+		command = append(command, "-n", object.GetNamespace())
+	}
+	return append(command, args...)
+}
+
+// KindOf returns the kind of an object as an argument of kubectl. Typed objects usually have an empty TypeMeta.
+func KindOf(object client.Object) string {
+	kind := cmp.Or(object.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(object).Elem().Name())
+	if kind == "PersistentVolumeClaim" {
+		return "pvc"
+	}
+	return strings.ToLower(kind)
+}
+
+var plainArgument = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// Quote formats a command for a POSIX shell, which passes on each argument unchanged.
+func Quote(command []string) string {
+	quoted := slices.Clone(command)
+	for i, argument := range command {
+		if !plainArgument.MatchString(argument) {
+			quoted[i] = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
