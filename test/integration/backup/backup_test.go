@@ -44,7 +44,7 @@ func TestBackupAndRestore(t *testing.T) {
 	f.await(f.home, "NatsStream", "orders", "True")
 	f.await(f.home, "GarageBucket", "photos", "True")
 	value(f.jetStream().Publish(t.Context(), "orders", []byte("first")))(f)
-	f.must(f.bucket("photos").Put(t.Context(), f.garage, "a", []byte("old")))
+	f.Must(f.bucket("photos").Put(t.Context(), f.garage, "a", []byte("old")))
 	unmanaged := value(f.admin.CreateBucket(t.Context(), "unmanaged"))(f)
 	value(f.admin.UpdateBucket(t.Context(), unmanaged.ID, adminapi.BucketUpdate{
 		Quotas: &adminapi.Quotas{MaxObjects: new(int64(7))},
@@ -82,7 +82,7 @@ func TestBackupAndRestore(t *testing.T) {
 // heldTask holds every Job of the operation, and returns the task of the first that follows start.
 func (f *fixture) heldTask(operation task.Operation, start func()) (held task.Task) {
 	tasks := make(chan task.Task, 1)
-	f.kubelet.decide(f.T, func(work task.Task) fate {
+	f.kubelet.decide(f.TB, func(work task.Task) fate {
 		if work.Operation != operation {
 			return run
 		}
@@ -98,19 +98,19 @@ func (f *fixture) heldTask(operation task.Operation, start func()) (held task.Ta
 
 func (f *fixture) backup(namespace, name string) v1alpha1.HoldfastBackupStatus {
 	var object v1alpha1.HoldfastBackup
-	f.get(namespace, name, &object)
+	f.In(namespace).Get(name, &object)
 	return object.Status
 }
 
 func (f *fixture) restore(namespace, name string) v1alpha1.HoldfastRestoreStatus {
 	var object v1alpha1.HoldfastRestore
-	f.get(namespace, name, &object)
+	f.In(namespace).Get(name, &object)
 	return object.Status
 }
 
 func (f *fixture) schedule() v1alpha1.HoldfastBackupScheduleStatus {
 	var object v1alpha1.HoldfastBackupSchedule
-	f.get(f.home, "nightly", &object)
+	f.Get("nightly", &object)
 	return object.Status
 }
 
@@ -153,14 +153,14 @@ func (f *fixture) checkCredentials() {
 	conn := value(nats.Connect(f.nats.Client, nats.UserCredentialBytes(work.NATS[0].Connection.Credentials),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})))(f)
 	defer conn.Close()
-	f.must(conn.Publish("$JS.API.STREAM.DELETE.orders", nil))
+	f.Must(conn.Publish("$JS.API.STREAM.DELETE.orders", nil))
 	f.Eventually(conn.LastError).Should(gomega.MatchError(gomega.ContainSubstring("Permissions Violation")))
 
 	verification := f.heldTask(task.Verify, func() {})
 	f.Expect(verification.NATS).To(gomega.BeEmpty())
 	f.Expect(verification.Garage).To(gomega.BeEmpty())
 	f.expectRevoked(work)
-	f.kubelet.decide(f.T, nil)
+	f.kubelet.decide(f.TB, nil)
 	f.await(f.home, backup, "first", v1alpha1.ReasonCompleted)
 	done := f.backup(f.home, "first")
 	f.Expect(names(done.Items)).To(gomega.ConsistOf("orders", "photos", "unmanaged"))
@@ -173,7 +173,7 @@ func (f *fixture) checkCredentials() {
 	f.Expect(f.gauge("holdfast_backup_last_verified_timestamp_seconds")).To(gomega.BeEquivalentTo(done.StartedAt.Unix()))
 	f.Eventually(func(g gomega.Gomega) {
 		for _, list := range []client.ObjectList{&corev1.SecretList{}, &batchv1.JobList{}, &authv1beta1.NatsUserList{}} {
-			f.must(f.env.Client.List(ctx, list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelOperation}))
+			f.Must(f.Client.List(ctx, list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelOperation}))
 			g.Expect(meta.LenList(list)).To(gomega.BeZero(), "%T", list)
 		}
 	}).Should(gomega.Succeed())
@@ -195,15 +195,15 @@ func (f *fixture) checkRecovery(destination string) {
 		"hadMessages:true": {"NatsStream", "orders"}, "objectCount:1": {"GarageBucket", "photos"},
 	} {
 		f.Eventually(func() string {
-			live := f.object(f.home, object[0], object[1])
-			f.get(f.home, object[1], live)
+			live := f.Object(object[0], object[1])
+			f.Get(object[1], live)
 			return fmt.Sprint(live.Object["status"])
 		}).Should(gomega.ContainSubstring(field))
 	}
-	f.must(js.DeleteStream(ctx, "orders"))
-	f.must(f.bucket("photos").Delete(ctx, f.garage, "a"))
+	f.Must(js.DeleteStream(ctx, "orders"))
+	f.Must(f.bucket("photos").Delete(ctx, f.garage, "a"))
 	for _, name := range []string{"photos", "unmanaged"} {
-		f.must(f.admin.DeleteBucket(ctx, value(f.admin.GetBucketByAlias(ctx, name))(f).ID))
+		f.Must(f.admin.DeleteBucket(ctx, value(f.admin.GetBucketByAlias(ctx, name))(f).ID))
 	}
 	f.await(f.home, "NatsStream", "orders", "DataLossSuspected")
 
@@ -213,7 +213,7 @@ func (f *fixture) checkRecovery(destination string) {
 	// The operator can work from a list of buckets that is a minute old.
 	f.Eventually(func() string {
 		var photos garagev1beta1.GarageBucket
-		f.get(f.home, "photos", &photos)
+		f.Get("photos", &photos)
 		return photos.Status.BucketID
 	}).Should(gomega.Equal(value(f.admin.GetBucketByAlias(ctx, "photos"))(f).ID))
 	f.await(f.home, "GarageBucket", "photos", "True")
@@ -228,7 +228,7 @@ func (f *fixture) checkOverwrite() {
 	const spec = "scheduleName: nightly, garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}}]"
 	const annotate = `{"metadata":{"annotations":{%q:%q}}}`
 	ctx, photos := f.Context(), f.bucket("photos")
-	f.must(photos.Put(ctx, f.garage, "a", []byte("new")))
+	f.Must(photos.Put(ctx, f.garage, "a", []byte("new")))
 	f.create(f.home, restore, "again", spec)
 	f.await(f.home, restore, "again", v1alpha1.ReasonWouldOverwrite)
 	blocked := f.restore(f.home, "again")
@@ -248,7 +248,7 @@ func (f *fixture) checkOverwrite() {
 
 func (f *fixture) checkKilledJob() {
 	fates := map[task.Operation][]fate{task.Backup: {killEarly, killLate, killEarly}, task.Restore: {killLate}}
-	f.kubelet.decide(f.T, func(work task.Task) (next fate) {
+	f.kubelet.decide(f.TB, func(work task.Task) (next fate) {
 		if left := fates[work.Operation]; len(left) > 0 {
 			next, fates[work.Operation] = left[0], left[1:]
 		}
@@ -271,7 +271,7 @@ func (f *fixture) checkKilledJob() {
 }
 
 func (f *fixture) checkTenant() {
-	ctx, tenant := f.Context(), f.env.Namespace(f.T)
+	ctx, tenant := f.Context(), f.Env.Namespace(f.TB)
 	cluster := fmt.Sprintf("clusterRef: {name: demo, namespace: %s}", f.home)
 	connection := func(name string) string { return fmt.Sprintf("connectionRef: {name: %s, namespace: %s}", name, f.home) }
 	destination := f.destination(tenant)
@@ -317,7 +317,7 @@ func (f *fixture) checkTenant() {
 
 // tenant returns a namespace with a grant of the same name, and the clusterRef for its objects.
 func (f *fixture) tenant() (namespace, cluster string) {
-	namespace = f.env.Namespace(f.T)
+	namespace = f.Env.Namespace(f.TB)
 	f.create(f.home, "GarageReferenceGrant", namespace,
 		"from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}]", namespace)
 	return namespace, fmt.Sprintf("clusterRef: {name: demo, namespace: %s}", f.home)
@@ -331,7 +331,7 @@ func (f *fixture) checkObstruction() {
 	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "own", "scheduleName: own") })
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: f.backup(tenant, "own").Job.Name}}
 	disown := []byte(`{"metadata":{"ownerReferences":null,"annotations":{"ran":"1"}}}`)
-	f.must(f.env.Client.Patch(f.Context(), job, client.RawPatch(types.MergePatchType, disown)))
+	f.Must(f.Client.Patch(f.Context(), job, client.RawPatch(types.MergePatchType, disown)))
 	f.Eventually(func() bool {
 		return meta.IsStatusConditionTrue(f.backup(tenant, "own").Conditions, v1alpha1.ConditionStalled)
 	}).Should(gomega.BeTrue())
@@ -347,12 +347,12 @@ func (f *fixture) checkRemovedFinalizer() {
 	// The controller adds its finalizer again, unless the object is deleted before it notices.
 	f.Eventually(func() error {
 		var object v1alpha1.HoldfastBackup
-		f.get(f.home, "forced", &object)
-		f.must(f.env.Client.Patch(f.Context(), &object,
+		f.Get("forced", &object)
+		f.Must(f.Client.Patch(f.Context(), &object,
 			client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
-		return f.env.Client.Delete(f.Context(), &object, client.Preconditions{ResourceVersion: &object.ResourceVersion})
+		return f.Client.Delete(f.Context(), &object, client.Preconditions{ResourceVersion: &object.ResourceVersion})
 	}).Should(gomega.Succeed())
-	f.must(f.env.Client.Delete(f.Context(), job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
+	f.Must(f.Client.Delete(f.Context(), job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 	f.expectRevoked(work)
 }
 
@@ -362,7 +362,7 @@ func (f *fixture) checkTakenName() {
 	lost := value(f.admin.CreateBucket(ctx, "contested"))(f)
 	f.create(f.home, backup, "contested", "scheduleName: nightly")
 	f.await(f.home, backup, "contested", v1alpha1.ReasonCompleted)
-	f.must(f.admin.DeleteBucket(ctx, lost.ID))
+	f.Must(f.admin.DeleteBucket(ctx, lost.ID))
 	tenant, cluster := f.tenant()
 	f.create(tenant, "GarageBucket", "contested", "%s", cluster)
 	f.await(tenant, "GarageBucket", "contested", "True")
@@ -375,7 +375,7 @@ func (f *fixture) checkTakenName() {
 
 func (f *fixture) checkEmptyAndCopied() {
 	ctx := f.Context()
-	f.must(value(f.jetStream().Stream(ctx, "orders"))(f).Purge(ctx))
+	f.Must(value(f.jetStream().Stream(ctx, "orders"))(f).Purge(ctx))
 	f.create(f.home, backup, "purged", "scheduleName: nightly")
 	f.await(f.home, backup, "purged", v1alpha1.ReasonCompleted)
 	f.create(f.home, restore, "purged", "scheduleName: nightly, nats: [{connectionRef: {name: app}}]")
@@ -384,17 +384,17 @@ func (f *fixture) checkEmptyAndCopied() {
 	// A restored namespace has its objects with their annotations, but without their status.
 	var oldBackup v1alpha1.HoldfastBackup
 	var oldRestore v1alpha1.HoldfastRestore
-	f.get(f.home, "purged", &oldBackup)
-	f.get(f.home, "contested", &oldRestore)
+	f.Get("purged", &oldBackup)
+	f.Get("contested", &oldRestore)
 	for kind, object := range map[string]client.Object{backup: &oldBackup, restore: &oldRestore} {
 		object.SetName("restored")
 		object.SetResourceVersion("")
-		f.must(f.env.Client.Create(ctx, object))
+		f.Must(f.Client.Create(ctx, object))
 		f.await(f.home, kind, "restored", v1alpha1.ReasonSkipped)
 	}
 
 	var nightly v1alpha1.HoldfastBackupSchedule
-	f.get(f.home, "nightly", &nightly)
+	f.Get("nightly", &nightly)
 	f.create(f.home, schedule, "typo", "destination: %s, sources: {nats: [{connectionRef: {name: app}, "+
 		"streams: {include: [TYPO]}}]}", value(json.Marshal(nightly.Spec.Destination))(f))
 	f.create(f.home, backup, "typo", "scheduleName: typo")
@@ -404,7 +404,7 @@ func (f *fixture) checkEmptyAndCopied() {
 
 func (f *fixture) scheduled() []v1alpha1.HoldfastBackup {
 	var list v1alpha1.HoldfastBackupList
-	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelSchedule}))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelSchedule}))
 	return list.Items
 }
 
@@ -445,14 +445,14 @@ func (f *fixture) checkSchedule() {
 
 	f.delete(f.home, backup, running[0].Name)
 	f.expectRevoked(work)
-	f.kubelet.decide(f.T, nil)
+	f.kubelet.decide(f.TB, nil)
 	f.Eventually(f.scheduled).Should(gomega.ConsistOf(gomega.HaveField("Status.Phase", v1alpha1.PhaseCompleted)))
 
 	// A copy from an earlier schedule, as a restored namespace has, does not run.
 	copied := &v1alpha1.HoldfastBackup{Spec: running[0].Spec}
 	copied.Namespace, copied.Name = f.home, "copied"
 	copied.Annotations = map[string]string{v1alpha1.AnnotationScheduleUID: "earlier"}
-	f.must(f.env.Client.Create(f.Context(), copied))
+	f.Must(f.Client.Create(f.Context(), copied))
 	f.await(f.home, backup, "copied", v1alpha1.ReasonSkipped)
 	f.Expect(f.backup(f.home, "copied").Items).To(gomega.BeEmpty())
 }

@@ -57,15 +57,15 @@ func startKubelet(t *testing.T, c client.Client) *kubelet {
 }
 
 // decide sets the fate of Jobs until the test ends.
-func (k *kubelet) decide(t *testing.T, intercept func(task.Task) fate) {
-	t.Helper()
+func (k *kubelet) decide(tb testing.TB, intercept func(task.Task) fate) {
+	tb.Helper()
 	set := func(intercept func(task.Task) fate) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.intercept = intercept
 	}
 	set(intercept)
-	t.Cleanup(func() { set(nil) })
+	tb.Cleanup(func() { set(nil) })
 }
 
 func (k *kubelet) sync(ctx context.Context) {

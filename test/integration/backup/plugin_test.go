@@ -24,8 +24,8 @@ import (
 
 // plugin returns a function that runs a command with the plugin's ClusterRole. Text after " <<< " is its input.
 func (f *fixture) plugin() func(line string, code int, parts ...string) {
-	role := env.Decode(f.T, value(os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml"))(f))[0]
-	kubeconfig := "--kubeconfig=" + env.Kubeconfig(f.T, f.env.UserWithRole(f.T, role), f.home)
+	role := env.Decode(f.TB, value(os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml"))(f))[0]
+	kubeconfig := "--kubeconfig=" + env.Kubeconfig(f.TB, f.Env.UserWithRole(f.TB, role), f.home)
 	execute := func(line string) (int, string) {
 		ctx, cancel := context.WithTimeout(f.Context(), 2*wait)
 		defer cancel()
@@ -64,7 +64,7 @@ func TestPlugin(t *testing.T) {
 	f.await(f.home, schedule, "nightly", "True")
 	value(f.jetStream().Publish(ctx, "orders", []byte("first")))(f)
 	photos := f.bucket("photos")
-	f.must(photos.Put(ctx, f.garage, "a", []byte("old")))
+	f.Must(photos.Put(ctx, f.garage, "a", []byte("old")))
 
 	expect("backup absent", cli.ExitError, "not found in namespace "+f.home)
 	expect("backups -f - <<< "+manifest(restore, destination+", path: a/b/typo"), cli.ExitUnknown, "Check spec.path")
@@ -75,10 +75,10 @@ func TestPlugin(t *testing.T) {
 	expect("backups", 0, first, last)
 	expect("status garagecluster/demo", 0, "Last verified", "ago: run "+last, "Warning The destination is in")
 	file := filepath.Join(t.TempDir(), "schedule.yaml")
-	f.must(os.WriteFile(file, []byte(manifest(schedule, spec+", retention: {keepLast: 1}")), 0o600))
+	f.Must(os.WriteFile(file, []byte(manifest(schedule, spec+", retention: {keepLast: 1}")), 0o600))
 	expect("plan -f "+file, cli.ExitLoss, "backup "+first)
 
-	f.must(photos.Put(ctx, f.garage, "a", []byte("new")))
+	f.Must(photos.Put(ctx, f.garage, "a", []byte("new")))
 	expect("restore nightly --bucket demo/photos=copy --run "+first, 0, "Run "+first+" is restored",
 		"photos is restored as copy")
 	f.Expect(f.bucket("copy").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
@@ -101,7 +101,7 @@ func TestPlugin(t *testing.T) {
 	// The dry run and the restore that was not confirmed are deleted.
 	f.Eventually(func() []v1alpha1.HoldfastRestore {
 		var list v1alpha1.HoldfastRestoreList
-		f.must(f.env.Client.List(ctx, &list, client.InNamespace(f.home)))
+		f.Must(f.Client.List(ctx, &list, client.InNamespace(f.home)))
 		return list.Items
 	}).Should(gomega.HaveLen(4))
 
@@ -116,7 +116,7 @@ func TestPlugin(t *testing.T) {
 	expect("restore -f -"+alone, cli.ExitNo, "RunAmbiguous", "another schedule object than "+last, "SCHEDULE UID")
 	annotations := fmt.Sprintf(`"annotations": {%q: %q}`, v1alpha1.AnnotationAdoptRuns, adoption)
 	adopting := strings.Replace(manifest(schedule, spec), "name: nightly", "name: nightly, "+annotations, 1)
-	f.must(os.WriteFile(file, []byte(adopting), 0o600))
+	f.Must(os.WriteFile(file, []byte(adopting), 0o600))
 	expect("plan -f "+file, cli.ExitLoss, first, last)
 	f.patch(f.home, schedule, "nightly", `{"metadata": {%s}}`, annotations)
 	// The restore that was not confirmed still pins its run.

@@ -23,7 +23,7 @@ func (f *fixture) expectHiddenFromVelero() {
 	const excluded = "velero.io/exclude-from-backup"
 	var jobs batchv1.JobList
 	for _, list := range []client.ObjectList{&corev1.SecretList{}, &jobs, &authv1beta1.NatsUserList{}} {
-		f.must(f.env.Client.List(f.Context(), list, client.InNamespace(f.home),
+		f.Must(f.Client.List(f.Context(), list, client.InNamespace(f.home),
 			client.MatchingLabels{excluded: "true"}, client.HasLabels{v1alpha1.LabelOperation}))
 		f.Expect(meta.LenList(list)).To(gomega.Equal(1), "%T", list)
 	}
@@ -32,13 +32,13 @@ func (f *fixture) expectHiddenFromVelero() {
 
 func (f *fixture) temporaryUsers() []authv1beta1.NatsUser {
 	var list authv1beta1.NatsUserList
-	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelOperation}))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.home), client.HasLabels{v1alpha1.LabelOperation}))
 	return list.Items
 }
 
 // The auth controller would renew an abandoned user forever.
 func (f *fixture) checkAbandonedUser(destination string) {
-	f.kubelet.decide(f.T, func(task.Task) fate { return hold })
+	f.kubelet.decide(f.TB, func(task.Task) fate { return hold })
 	start := func(name string) {
 		f.create(f.home, backup, name, "scheduleName: %s", name)
 		f.Eventually(func() string { return f.backup(f.home, name).Job.UID }).ShouldNot(gomega.BeEmpty())
@@ -58,7 +58,7 @@ func (f *fixture) checkAbandonedUser(destination string) {
 		user.ObjectMeta = metav1.ObjectMeta{
 			Namespace: f.home, Name: name, Labels: user.Labels, Annotations: user.Annotations,
 		}
-		f.must(f.env.Client.Create(f.Context(), &user))
+		f.Must(f.Client.Create(f.Context(), &user))
 	}
 	start("next")
 	f.Eventually(f.temporaryUsers).Should(gomega.ConsistOf(
@@ -80,7 +80,7 @@ func (f *fixture) checkAdoptedBucket() {
 		"from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageBucket, name: %q}]", tenant, id)
 	f.create(tenant, kind, name, "%s", spec)
 	f.await(tenant, kind, name, "True")
-	f.must(f.bucket(name).Put(ctx, f.garage, "a", []byte("old")))
+	f.Must(f.bucket(name).Put(ctx, f.garage, "a", []byte("old")))
 	f.create(tenant, schedule, name, f.destination(tenant)+", sources: {garage: [{%s}]}", cluster)
 	f.create(tenant, backup, name, "scheduleName: %s", name)
 	f.await(tenant, backup, name, v1alpha1.ReasonCompleted)
@@ -92,15 +92,15 @@ func (f *fixture) checkAdoptedBucket() {
 	expectTakenBack := func() {
 		f.Eventually(func() string {
 			var bucket garagev1beta1.GarageBucket
-			f.get(tenant, name, &bucket)
+			f.In(tenant).Get(name, &bucket)
 			return bucket.Status.BucketID
 		}).Should(gomega.Equal(currentID()))
 		f.await(tenant, kind, name, "True")
 		f.Expect(f.bucket(name).Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
 	}
 	for _, loss := range []string{"everything", "volumes"} {
-		f.must(f.bucket(name).Delete(ctx, f.garage, "a"))
-		f.must(f.admin.DeleteBucket(ctx, currentID()))
+		f.Must(f.bucket(name).Delete(ctx, f.garage, "a"))
+		f.Must(f.admin.DeleteBucket(ctx, currentID()))
 		if loss == "everything" {
 			recreate()
 		}

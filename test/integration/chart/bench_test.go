@@ -54,7 +54,7 @@ func (r *benchmark) createNatsClusters(b *testing.B, servers *monitorfake.Transp
 				Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("20Gi")},
 			}},
 		}}
-		r.must(r.env.Client.Create(b.Context(), cluster))
+		r.Must(r.env.Client.Create(b.Context(), cluster))
 		made = append(made, cluster)
 	}
 	for _, cluster := range made {

@@ -44,10 +44,10 @@ func BenchmarkBuckets(b *testing.B) {
 	r := startBenchmarkWith(b, garageChart(), map[string]any{"driftPeriod": driftPeriod.String()},
 		func() int { return int(calls.Load()) })
 	programs, err := realgarage.Programs()
-	r.must(err)
+	r.Must(err)
 	program := programs[len(programs)-1]
 	target, err := url.Parse(realgarage.StartSingle(b, program, nil).Admin)
-	r.must(err)
+	r.Must(err)
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(request *httputil.ProxyRequest) {
 		request.SetURL(target)
 		if request.In.URL.Path != "/v2/GetClusterHealth" { // made once a minute for the GarageCluster
@@ -56,17 +56,17 @@ func BenchmarkBuckets(b *testing.B) {
 	}})
 	b.Cleanup(proxy.Close)
 	api, err := adminapi.New(proxy.URL, realgarage.Token, nil)
-	r.must(err)
+	r.Must(err)
 	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: r.namespace, Name: name} }
 	ctx, cluster := b.Context(), v1beta1.ObjectReference{Name: "garage"}
-	r.must(r.env.Client.Create(ctx, &corev1.Secret{
+	r.Must(r.env.Client.Create(ctx, &corev1.Secret{
 		ObjectMeta: named("token"), StringData: map[string]string{"admin-token": realgarage.Token},
 	}))
 	handle := &v1beta2.GarageCluster{ObjectMeta: named(cluster.Name)}
 	handle.Spec.ConnectTo = &v1beta2.ConnectToSpec{
 		AdminAPIEndpoint: proxy.URL, AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"},
 	}
-	r.must(r.env.Client.Create(ctx, handle))
+	r.Must(r.env.Client.Create(ctx, handle))
 	r.Eventually(func() (v1beta2.Phase, error) {
 		err := r.env.Client.Get(ctx, client.ObjectKeyFromObject(handle), handle)
 		return handle.Status.Phase, err
@@ -74,7 +74,7 @@ func BenchmarkBuckets(b *testing.B) {
 	forEach := func(prefix string, create func(name string) error) {
 		errs := make([]error, *bucketCount)
 		workqueue.ParallelizeUntil(ctx, 8, len(errs), func(i int) { errs[i] = create(fmt.Sprint(prefix, i)) })
-		r.must(errors.Join(errs...))
+		r.Must(errors.Join(errs...))
 	}
 
 	calls.Store(0)

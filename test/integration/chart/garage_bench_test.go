@@ -40,7 +40,7 @@ func BenchmarkGarageAtRest(b *testing.B) {
 	})
 	b.Run("105", func(b *testing.B) {
 		namespace := g.env.Namespace(b)
-		g.must(g.env.Client.Create(b.Context(), &corev1.Secret{
+		g.Must(g.env.Client.Create(b.Context(), &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "token"},
 			StringData: map[string]string{"admin-token": garagefake.Token},
 		}))
@@ -65,12 +65,12 @@ func (g *garageBenchmark) make(b *testing.B, namespace string, more int) {
 		cluster := g.newResource(namespace, fmt.Sprintf("n%d", g.real)).(*v1beta2.GarageCluster)
 		if namespace == g.namespace {
 			g.real++
-			g.must(g.env.Client.Create(b.Context(), cluster))
+			g.Must(g.env.Client.Create(b.Context(), cluster))
 			continue
 		}
 		cluster.Name = fmt.Sprintf("n%d", g.fakeServers)
 		cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}}
-		g.must(g.env.Client.Create(b.Context(), cluster))
+		g.Must(g.env.Client.Create(b.Context(), cluster))
 		addresses := g.startFakeNodes()
 		g.Eventually(func() error {
 			return steadystate.FakeGaragePods(b.Context(), g.env.Client, cluster, addresses...)
@@ -104,7 +104,7 @@ func (g *garageBenchmark) quiet() {
 func (g *garageBenchmark) startFakeNodes() (addresses []string) {
 	g.Helper()
 	servers, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: 3, Clock: clock.RealClock{}})
-	g.must(err)
+	g.Must(err)
 	for i := range 3 {
 		handler := servers.Handler(i)
 		addresses = append(addresses, g.listen(3903, http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
@@ -130,17 +130,17 @@ func (g *garageBenchmark) requests() int {
 func (g *garageBenchmark) adminRequests(pod string) (all int) {
 	g.Helper()
 	response, err := http.Get("http://" + g.kubelet.Addr(pod) + ":3903/metrics")
-	g.must(err)
+	g.Must(err)
 	defer func() { _ = response.Body.Close() }()
 	lines := bufio.NewScanner(response.Body)
 	for lines.Scan() {
 		if _, counted, is := strings.Cut(lines.Text(), `api_admin_request_counter{api_endpoint="/v2/`); is {
 			_, count, _ := strings.Cut(counted, "} ")
 			n, err := strconv.Atoi(count)
-			g.must(err)
+			g.Must(err)
 			all += n
 		}
 	}
-	g.must(lines.Err())
+	g.Must(lines.Err())
 	return all
 }

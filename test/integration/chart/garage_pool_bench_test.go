@@ -68,9 +68,9 @@ func (p *poolBenchmark) createCluster(members int) {
 	p.nodes = make([]*corev1.Node, members)
 	for i := range p.nodes {
 		p.nodes[i] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(namespace, "-", i), Labels: labels}}
-		p.must(p.env.Client.Create(p.Context(), p.nodes[i].DeepCopy()))
+		p.Must(p.env.Client.Create(p.Context(), p.nodes[i].DeepCopy()))
 	}
-	p.must(p.env.Client.Create(p.Context(), &corev1.Secret{
+	p.Must(p.env.Client.Create(p.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "token"},
 		StringData: map[string]string{"admin-token": garagefake.Token},
 	}))
@@ -80,7 +80,7 @@ func (p *poolBenchmark) createCluster(members int) {
 		Name: "a", Capacity: new(resource.MustParse("1Ti")), Selector: &metav1.LabelSelector{MatchLabels: labels},
 		Metadata: v1beta2.HostPathVolume{HostPath: "/metadata"}, Data: v1beta2.HostPathVolume{HostPath: "/data"},
 	}}}
-	p.must(p.env.Client.Create(p.Context(), p.cluster))
+	p.Must(p.env.Client.Create(p.Context(), p.cluster))
 }
 
 // startMembers creates the DaemonSet's Pods, starts them once they are ungated, and waits until the cluster is ready.
@@ -89,14 +89,14 @@ func (p *poolBenchmark) startMembers() {
 	servers, err := garagefake.New(garagefake.Options{
 		Version: "2.4.1", Nodes: len(p.nodes), Clock: clocktesting.NewFakeClock(time.Now()), Busy: true,
 	})
-	p.must(err)
+	p.Must(err)
 	servers.Converge()
 	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: "g-storage-a"}}
 	p.Eventually(p.get).WithArguments(set).Should(gomega.Succeed())
 	pods := make([]*corev1.Pod, len(p.nodes))
 	for i, node := range p.nodes {
 		pods[i] = steadystate.DaemonPod(set, node.Name)
-		p.must(p.env.Client.Create(p.Context(), pods[i]))
+		p.Must(p.env.Client.Create(p.Context(), pods[i]))
 	}
 	// Every reconcile queries the running members, so starting them one by one would take minutes.
 	for _, pod := range pods {
@@ -114,7 +114,7 @@ func (p *poolBenchmark) startMembers() {
 				servers.Converge()
 			}
 		}))
-		p.must(steadystate.StartDaemonPod(p.Context(), p.env.Client, pod, address))
+		p.Must(steadystate.StartDaemonPod(p.Context(), p.env.Client, pod, address))
 	}
 	p.Eventually(func(g gomega.Gomega) {
 		g.Expect(p.get(p.cluster)).To(gomega.Succeed())
@@ -140,7 +140,7 @@ func (p *poolBenchmark) measureReconcile(b *testing.B) {
 	p.requests.Take()
 	p.scrapes = 0
 	touch := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"touched":"true"}}}`))
-	p.must(p.env.Client.Patch(b.Context(), p.cluster, touch))
+	p.Must(p.env.Client.Patch(b.Context(), p.cluster, touch))
 	reconciles := p.idleReconciles() - before
 	p.Expect(reconciles).To(gomega.BeNumerically(">", 0))
 	reads, writes := -p.scrapes, 0 // each scrape lists the records of unrevoked credentials
@@ -168,7 +168,7 @@ func (p *poolBenchmark) measureHeartbeats(b *testing.B) {
 		next.Status.Conditions = []corev1.NodeCondition{
 			{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastHeartbeatTime: metav1.Now()},
 		}
-		p.must(p.env.Client.Status().Patch(b.Context(), next, client.MergeFrom(node)))
+		p.Must(p.env.Client.Status().Patch(b.Context(), next, client.MergeFrom(node)))
 	}
 	b.ReportMetric(p.idleReconciles()-before, "heartbeat-reconciles")
 }
@@ -177,8 +177,8 @@ func (p *poolBenchmark) deleteCluster() {
 	if p.cluster == nil {
 		return
 	}
-	p.must(p.env.Client.Delete(p.Context(), p.cluster))
-	p.must(p.env.Client.DeleteAllOf(p.Context(), &corev1.Pod{}, client.InNamespace(p.cluster.Namespace),
+	p.Must(p.env.Client.Delete(p.Context(), p.cluster))
+	p.Must(p.env.Client.DeleteAllOf(p.Context(), &corev1.Pod{}, client.InNamespace(p.cluster.Namespace),
 		client.GracePeriodSeconds(0)))
 	p.Eventually(p.get).WithArguments(p.cluster).Should(gomega.Satisfy(apierrors.IsNotFound))
 }

@@ -86,7 +86,7 @@ func TestOperatorRequiresLeaderElection(t *testing.T) {
 func checkDefaultImage(in *installation, one, _, _ string) {
 	in.Helper()
 	set := &appsv1.StatefulSet{}
-	in.must(in.env.Client.Get(in.Context(), client.ObjectKey{Namespace: one, Name: "one-storage-0"}, set))
+	in.Must(in.env.Client.Get(in.Context(), client.ObjectKey{Namespace: one, Name: "one-storage-0"}, set))
 	if image := set.Spec.Template.Spec.Containers[0].Image; image != "registry.example.com/garage:v2.3.0" {
 		in.Errorf("Garage's image is %s", image)
 	}

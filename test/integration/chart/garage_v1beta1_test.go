@@ -48,7 +48,7 @@ func TestGarageV1beta1(t *testing.T) {
 		installation: newInstallation(t, garageChart(), e.Namespace(t)),
 		unwatched:    e.Namespace(t), admin: filepath.Join(t.TempDir(), "kubeconfig"),
 	}
-	r.must(os.WriteFile(r.admin, e.Kubeconfig(), 0o600))
+	r.Must(os.WriteFile(r.admin, e.Kubeconfig(), 0o600))
 	r.upgrade(release, r.namespace)
 	t.Cleanup(func() { r.helm("uninstall", release, "-n", r.namespace, "--ignore-not-found") })
 	r.objects = env.Decode(t, []byte(r.helm("get", "manifest", release, "-n", r.namespace)))
@@ -80,14 +80,14 @@ func TestGarageV1beta1(t *testing.T) {
 	r.kubectl("delete", "service", release+"-garage-webhook", "-n", r.namespace)
 	r.upgrade(release, r.namespace, "--set=webhook.enabled=false")
 	r.Expect(versions()).To(gomega.Equal("v1beta2"))
-	r.must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: d, "+legacyStorage)))
-	r.must(os.WriteFile(crds, []byte(r.helm("template", release, r.folder(), "-n", r.namespace,
+	r.Must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: d, "+legacyStorage)))
+	r.Must(os.WriteFile(crds, []byte(r.helm("template", release, r.folder(), "-n", r.namespace,
 		"--set=operator.image.repository=x", "--show-only=templates/crds.yaml")), 0o600))
 	r.kubectl("apply", "-f", crds)
 	r.Expect(versions()).To(gomega.Equal("v1beta2 v1beta1"))
 
 	r.helm("uninstall", release, "-n", r.namespace)
-	r.must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: e, "+legacyStorage)))
+	r.Must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: e, "+legacyStorage)))
 	const plainCRD = "../../../config/crd/garage.rajsingh.info_garageclusters.yaml"
 	r.kubectl("apply", "-f", plainCRD)
 	r.Expect(versions()).To(gomega.Equal("v1beta2"))
@@ -97,7 +97,7 @@ func TestGarageV1beta1(t *testing.T) {
 	clusters := r.kubectl("get", "garageclusters", "-A", "--no-headers",
 		"-o=custom-columns=:metadata.namespace,:metadata.name")
 	for key := range slices.Chunk(strings.Fields(clusters), 2) {
-		r.must(r.patch(r.cluster("v1beta2", key[0], key[1], ""), `{"metadata":{"finalizers":null}}`))
+		r.Must(r.patch(r.cluster("v1beta2", key[0], key[1], ""), `{"metadata":{"finalizers":null}}`))
 	}
 	r.kubectl("delete", "crd", garageClusterCRD, "--timeout="+wait.String())
 	r.kubectl("apply", "-f", plainCRD)
@@ -107,26 +107,26 @@ func TestGarageV1beta1(t *testing.T) {
 func (r *helmRelease) checkRules() {
 	view := r.cluster("v1beta1", r.unwatched, "rules", legacyStorage)
 	r.Expect(r.dryRun(r.cluster("v1beta1", r.unwatched, "x", ""))).To(rejectedWith("storage.data are required"))
-	r.must(r.env.Client.Create(r.Context(), view))
+	r.Must(r.env.Client.Create(r.Context(), view))
 	r.Expect(r.patch(view, `{"spec":{"initContainers":[{"name":"garage"}]}}`)).To(rejectedWith("name is reserved"))
 	r.Expect(r.dryRun(r.cluster("v1beta1", r.namespace, "x", legacyStorage+", "+typo))).To(rejectedWith("volumeMount"))
 	if strings.Contains(r.kubectl("api-resources"), "ValidatingAdmissionPolicy") {
 		r.Eventually(func() error { return r.patch(view, `{"spec":{"replicas":2,"zone":"b"}}`, client.DryRunAll) }).
 			Should(rejectedWith("spec.zone cannot change together with a scale-down"))
 	}
-	r.must(r.env.Client.Status().Patch(r.Context(), view,
+	r.Must(r.env.Client.Status().Patch(r.Context(), view,
 		client.RawPatch(types.MergePatchType, []byte(`{"status":{"layoutVersion":1}}`))))
 	r.Expect(r.patch(view, `{"spec":{"storage":{"data":{"size":"1Mi"}}}}`)).To(rejectedWith("size cannot decrease"))
-	r.must(r.patch(view, `{"spec":{"storage":{"data":{"size":"2Gi"}}}}`))
+	r.Must(r.patch(view, `{"spec":{"storage":{"data":{"size":"2Gi"}}}}`))
 }
 
 func (r *helmRelease) checkPayloads() {
 	const spec = "gateway: {extraContainers: [{name: a, image: i}]}, storage: {" + garageVolumes + ", " + localPool + "}"
 	stored := r.cluster("v1beta2", r.unwatched, "pools", spec)
-	r.must(r.env.Client.Create(r.Context(), stored))
+	r.Must(r.env.Client.Create(r.Context(), stored))
 	view := r.get("v1beta1", stored)
-	r.must(r.patch(view, `{"spec":{"replicas":4}}`))
-	r.must(unstructured.SetNestedField(stored.Object, int64(4), "spec", "storage", "replicas"))
+	r.Must(r.patch(view, `{"spec":{"replicas":4}}`))
+	r.Must(unstructured.SetNestedField(stored.Object, int64(4), "spec", "storage", "replicas"))
 	r.Expect(r.get("v1beta2", stored).Object["spec"]).To(gomega.Equal(stored.Object["spec"]))
 	r.Expect(r.get("v1beta2", stored).GetAnnotations()).To(gomega.BeEmpty())
 
@@ -155,9 +155,9 @@ func (r *helmRelease) checkPayloads() {
 	}
 	r.Expect(r.dryRun(padded(r.namespace, 262145))).To(rejectedWith("262145"))
 	largest, unchecked := padded(r.namespace, 262144), padded(r.unwatched, 262145)
-	r.must(r.env.Client.Create(r.Context(), largest))
+	r.Must(r.env.Client.Create(r.Context(), largest))
 	r.Expect(r.get("v1beta1", largest).GetAnnotations()).To(gomega.HaveKey(conversion.AnnotationPools))
-	r.must(r.env.Client.Create(r.Context(), unchecked))
+	r.Must(r.env.Client.Create(r.Context(), unchecked))
 	r.Expect(r.patch(r.get("v1beta1", unchecked), `{"spec":{"zone":"b"}}`)).To(rejectedWith("too large for v1beta1"))
 	r.Expect(r.kubectl("get", "garageclusters.v1beta1.garage.rajsingh.info", "-n", r.unwatched)).
 		To(gomega.ContainSubstring("large"))
@@ -167,13 +167,13 @@ func (r *helmRelease) checkPayloads() {
 func (r *helmRelease) checkServerSideApply() {
 	view := r.cluster("v1beta1", r.namespace, "applied", "podLabels: {a: b}, nodeSelector: {a: b}, "+legacyStorage)
 	view.SetLabels(map[string]string{"a": "b"})
-	r.must(r.apply("git", view))
+	r.Must(r.apply("git", view))
 	r.waitForManagedFields(view)
 	r.Expect(r.apply("other", r.cluster("v1beta2", r.namespace, "applied", "storage: {podLabels: {a: c}}"))).
 		To(rejectedWith(`conflict with "git"`))
-	r.must(r.apply("other", r.cluster("v1beta2", r.namespace, "applied",
+	r.Must(r.apply("other", r.cluster("v1beta2", r.namespace, "applied",
 		"gateway: {replicas: 0}, storage: {"+localPool+"}")))
-	r.must(r.apply("git", r.cluster("v1beta1", r.namespace, "applied", "podLabels: {a: d}, "+legacyStorage)))
+	r.Must(r.apply("git", r.cluster("v1beta1", r.namespace, "applied", "podLabels: {a: d}, "+legacyStorage)))
 	r.waitForManagedFields(view)
 	r.Expect(r.get("v1beta2", view).Object["spec"]).To(gomega.And(
 		gomega.HaveKey("gateway"),
@@ -186,23 +186,23 @@ func (r *helmRelease) checkServerSideApply() {
 func (r *helmRelease) checkEdgeAndHandle() {
 	const connect = "connectTo: {clusterRef: {name: absent}}"
 	edge := r.cluster("v1beta1", r.namespace, "edge", connect+", gateway: true, replicas: 1, podLabels: {a: b}")
-	r.must(r.apply("git", edge))
+	r.Must(r.apply("git", edge))
 	r.waitForManagedFields(edge)
-	r.must(r.patch(r.get("v1beta2", edge), `{"spec":{"gateway":{"readinessProbe":{"tcpSocket":{"port":"s3"}}}}}`))
-	r.must(r.apply("git", r.cluster("v1beta1", r.namespace, "edge", connect+", gateway: true, replicas: 2")))
+	r.Must(r.patch(r.get("v1beta2", edge), `{"spec":{"gateway":{"readinessProbe":{"tcpSocket":{"port":"s3"}}}}}`))
+	r.Must(r.apply("git", r.cluster("v1beta1", r.namespace, "edge", connect+", gateway: true, replicas: 2")))
 	r.Expect(r.get("v1beta2", edge).Object["spec"]).To(gomega.HaveKeyWithValue("gateway",
 		gomega.And(gomega.HaveLen(2), gomega.HaveKey("readinessProbe"), gomega.HaveKeyWithValue("replicas", int64(2)))))
 
 	handle := r.cluster("v1beta2", r.unwatched, "handle", connect)
-	r.must(r.env.Client.Create(r.Context(), handle))
-	r.must(r.env.Client.Update(r.Context(), handle)) // the first update stores the default status
-	r.must(r.env.Client.Update(r.Context(), r.get("v1beta1", handle)))
+	r.Must(r.env.Client.Create(r.Context(), handle))
+	r.Must(r.env.Client.Update(r.Context(), handle)) // the first update stores the default status
+	r.Must(r.env.Client.Update(r.Context(), r.get("v1beta1", handle)))
 	r.Expect(r.get("v1beta2", handle)).To(gomega.Equal(handle))
 }
 
 func (r *helmRelease) checkScale() {
 	view := r.cluster("v1beta1", r.namespace, "scaled", legacyStorage)
-	r.must(r.env.Client.Create(r.Context(), view))
+	r.Must(r.env.Client.Create(r.Context(), view))
 	scale := func(name, replicas string) error {
 		return r.env.Client.SubResource("scale").Patch(r.Context(), r.cluster("v1beta1", r.namespace, name, ""),
 			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":`+replicas+`}}`)))
@@ -223,8 +223,8 @@ func (r *helmRelease) checkMigration() {
 	stored := r.cluster("v1beta2", r.unwatched, "migrated", "storage: {"+moved+garageVolumes+"}")
 	for _, object := range []*unstructured.Unstructured{view, view, stored} {
 		manifest, err := object.MarshalJSON()
-		r.must(err)
-		r.must(os.WriteFile(file, manifest, 0o600))
+		r.Must(err)
+		r.Must(os.WriteFile(file, manifest, 0o600))
 		r.Expect(r.kubectl("apply", "-f", file, "-o=jsonpath={.metadata.generation}")).To(gomega.Equal("1"))
 	}
 }
@@ -232,22 +232,22 @@ func (r *helmRelease) checkMigration() {
 // checkOutage checks v1beta2, garbage collection and namespace deletion while the webhook is down.
 func (r *helmRelease) checkOutage() {
 	r.Expect(r.dryRun(r.cluster("v1beta1", r.unwatched, "x", legacyStorage))).To(rejectedWith("webhook"))
-	r.must(r.env.Client.Create(r.Context(), r.cluster("v1beta2", r.unwatched, "new", legacyStorage)))
-	r.must(r.apply("other", r.cluster("v1beta2", r.namespace, "scaled", "zone: c")))
-	r.must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: c, "+legacyStorage)))
+	r.Must(r.env.Client.Create(r.Context(), r.cluster("v1beta2", r.unwatched, "new", legacyStorage)))
+	r.Must(r.apply("other", r.cluster("v1beta2", r.namespace, "scaled", "zone: c")))
+	r.Must(r.apply("git", r.cluster("v1beta2", r.namespace, "applied", "zone: c, "+legacyStorage)))
 
 	// No operator converted the managedFields in this namespace.
 	stale := r.cluster("v1beta2", r.unwatched, "pools", "zone: c")
 	r.Expect(r.apply("git", stale)).To(rejectedWith("conversion webhook"))
-	r.must(r.patch(stale, `{"spec":{"image":"i"}}`))
-	r.must(r.patch(stale, `{"metadata":{"managedFields":[{}]}}`))
-	r.must(r.apply("git", stale))
+	r.Must(r.patch(stale, `{"spec":{"image":"i"}}`))
+	r.Must(r.patch(stale, `{"metadata":{"managedFields":[{}]}}`))
+	r.Must(r.apply("git", stale))
 
 	var controllers process.Process
-	r.must(controllers.Start("kube-controller-manager", filepath.Join(r.TempDir(), "log"),
+	r.Must(controllers.Start("kube-controller-manager", filepath.Join(r.TempDir(), "log"),
 		filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kube-controller-manager"), "--kubeconfig="+r.admin,
 		"--controllers=garbagecollector,namespace", "--leader-elect=false", "--secure-port=0"))
-	defer func() { r.must(controllers.Kill()) }()
+	defer func() { r.Must(controllers.Kill()) }()
 	r.kubectl("delete", "garagecluster", "rules", "-n", r.unwatched, "--cascade=foreground", "--timeout="+wait.String())
 	r.kubectl("delete", "namespace", r.unwatched, "--timeout="+wait.String())
 }
@@ -257,7 +257,7 @@ func (r *helmRelease) routeService() {
 	const name = release + "-garage-webhook"
 	r.webhook = ports.Address(r.TB)
 	host, port, err := net.SplitHostPort(r.webhook)
-	r.must(err)
+	r.Must(err)
 	r.kubectl("patch", "service", name, "-n", r.namespace, "-p", "spec: {type: ExternalName, externalName: "+host+"}")
 	config := "clientConfig: {service: {port: " + port + "}}"
 	r.kubectl("patch", "crd", garageClusterCRD, "--type=merge", "-p", "spec: {conversion: {webhook: {"+config+"}}}")
@@ -275,7 +275,7 @@ func (r *helmRelease) cluster(version, namespace, name, spec string) *unstructur
 func (r *helmRelease) get(version string, object client.Object) *unstructured.Unstructured {
 	r.Helper()
 	live := r.cluster(version, object.GetNamespace(), object.GetName(), "")
-	r.must(r.env.Client.Get(r.Context(), client.ObjectKeyFromObject(live), live))
+	r.Must(r.env.Client.Get(r.Context(), client.ObjectKeyFromObject(live), live))
 	return live
 }
 

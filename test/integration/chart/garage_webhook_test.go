@@ -44,15 +44,15 @@ func (in *installation) routeWebhook(bundle []byte) {
 	in.Helper()
 	in.webhook = ports.Address(in.TB)
 	configuration := &admissionv1.ValidatingWebhookConfiguration{}
-	in.must(in.env.Client.Get(in.Context(), client.ObjectKey{Name: release + "-garage-webhook"}, configuration))
+	in.Must(in.env.Client.Get(in.Context(), client.ObjectKey{Name: release + "-garage-webhook"}, configuration))
 	for i, hook := range configuration.Webhooks {
 		configuration.Webhooks[i].TimeoutSeconds = new(int32(30))
 		configuration.Webhooks[i].ClientConfig = admissionv1.WebhookClientConfig{
 			URL: new("https://" + in.webhook + *hook.ClientConfig.Service.Path), CABundle: bundle,
 		}
 	}
-	in.must(in.env.Client.Update(in.Context(), configuration))
-	in.Cleanup(func() { in.must(in.env.Client.Delete(context.Background(), configuration)) })
+	in.Must(in.env.Client.Update(in.Context(), configuration))
+	in.Cleanup(func() { in.Must(in.env.Client.Delete(context.Background(), configuration)) })
 }
 
 func (in *installation) dryRun(object client.Object) error {
@@ -69,7 +69,7 @@ func TestGarageWebhookRejectsInvalidExtras(t *testing.T) {
 	in := install(t, garageChart(), namespace, map[string]any{"watchNamespaces": []any{namespace}})
 	in.routeWebhook(nil)
 	api, admitted := in.env.Client, in.garageCluster("admitted", typo)
-	in.must(api.Create(t.Context(), admitted)) // the webhook is not running yet
+	in.Must(api.Create(t.Context(), admitted)) // the webhook is not running yet
 
 	replica := in.run()
 	in.Eventually(func() error { return in.dryRun(in.garageCluster("x", typo)) }).
@@ -82,8 +82,8 @@ func TestGarageWebhookRejectsInvalidExtras(t *testing.T) {
 	in.Expect(patch(`{"spec":{"zone":"b"}}`)).To(gomega.Succeed())
 	in.Expect(patch(`{"spec":{"storage":{"extraContainers":[{"name":"a"}]}}}`)).To(rejectedWith("image: is required"))
 
-	in.must(api.Create(t.Context(), in.garageCluster("plain", "")))
-	in.must(api.Create(t.Context(), in.garageCluster("scratch", "extraVolumes: [{name: scratch, emptyDir: {}}]")))
+	in.Must(api.Create(t.Context(), in.garageCluster("plain", "")))
+	in.Must(api.Create(t.Context(), in.garageCluster("scratch", "extraVolumes: [{name: scratch, emptyDir: {}}]")))
 	in.Expect(in.dryRun(in.garageNode("plain", mountsScratch))).To(rejectedWith("not in extraVolumes"))
 	in.Expect(in.dryRun(in.garageNode("absent", typo))).To(rejectedWith("unknown field"))
 	for _, cluster := range []string{"scratch", "absent", "admitted"} {
@@ -91,12 +91,12 @@ func TestGarageWebhookRejectsInvalidExtras(t *testing.T) {
 	}
 
 	secret := only[*corev1.Secret](t, in.objects)
-	in.must(api.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
+	in.Must(api.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
 	issued := secret.ResourceVersion
 	replica.stop(syscall.SIGTERM)
 	in.run()
 	in.Eventually(func() error { return in.dryRun(in.garageCluster("x", typo)) }).Should(rejectedWith("unknown field"))
-	in.must(api.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
+	in.Must(api.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
 	in.Expect(secret.ResourceVersion).To(gomega.Equal(issued), "a restart must reuse the certificate")
 }
 
@@ -115,10 +115,10 @@ func TestGarageWebhookServesAnIssuedCertificate(t *testing.T) {
 	})
 	in := installObjects(t, garageChart(), namespace, found)
 	chain, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
-	in.must(err)
+	in.Must(err)
 	in.routeWebhook(chain)
 	in.run() // the operator becomes ready without the Secret
 	secret.Data = map[string][]byte{corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key}
-	in.must(in.env.Client.Create(t.Context(), secret))
+	in.Must(in.env.Client.Create(t.Context(), secret))
 	in.Eventually(func() error { return in.dryRun(in.garageCluster("x", typo)) }).Should(rejectedWith("unknown field"))
 }

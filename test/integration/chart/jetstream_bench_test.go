@@ -61,7 +61,7 @@ func BenchmarkRetainedStreams(b *testing.B) {
 	workqueue.ParallelizeUntil(b.Context(), 8, r.size, func(i int) {
 		_, errs[i] = r.js.CreateStream(b.Context(), jetstream.StreamConfig{Name: fmt.Sprint("only-", i)})
 	})
-	r.must(errors.Join(errs...))
+	r.Must(errors.Join(errs...))
 	b.ReportMetric(took/time.Since(begin).Seconds(), "ready/streams-only")
 	b.ReportMetric(took/bare, "ready/bare")
 	b.ReportMetric(took, "ready-s")
@@ -111,27 +111,27 @@ func startStreamBenchmark(b *testing.B, size int) *streamBenchmark {
 	r, polls := &streamBenchmark{size: size}, 0
 	r.benchmark = startBenchmark(b, jetStreamChart(), func() int {
 		info, err := r.js.AccountInfo(b.Context())
-		r.must(err)
+		r.Must(err)
 		polls++
 		return int(info.API.Total) - polls
 	})
 	program, err := realnats.Program()
-	r.must(err)
+	r.Must(err)
 	servers, err := realnats.Make(program, b.TempDir(), 1, func(string) map[string]any { return nil })
-	r.must(err)
-	r.must(servers[0].Start())
-	b.Cleanup(func() { r.must(servers[0].Kill()) })
+	r.Must(err)
+	r.Must(servers[0].Start())
+	b.Cleanup(func() { r.Must(servers[0].Kill()) })
 	r.expectReasons(newConnection(r.namespace, servers[0].Client), natsv1beta1.ReasonConnected)
 	conn, err := nats.Connect(servers[0].Client)
-	r.must(err)
+	r.Must(err)
 	b.Cleanup(conn.Close)
 	r.js, err = jetstream.New(conn)
-	r.must(err)
+	r.Must(err)
 	config, err := clientcmd.BuildConfigFromFlags("", r.kubeconfig)
-	r.must(err)
+	r.Must(err)
 	config.QPS = -1
 	r.bare, err = client.NewWithWatch(config, client.Options{Scheme: r.env.Scheme})
-	r.must(err)
+	r.Must(err)
 	return r
 }
 
@@ -148,14 +148,14 @@ func (r *streamBenchmark) timed(done func(watch.Event) bool, workers int, do str
 	defer cancel()
 	defer group.Wait()
 	var list v1beta1.NatsStreamList
-	r.must(r.bare.List(ctx, &list, client.InNamespace(r.namespace), client.Limit(1)))
+	r.Must(r.bare.List(ctx, &list, client.InNamespace(r.namespace), client.Limit(1)))
 	// The API server ends a watch whose client falls behind.
 	events, err := watchtools.NewRetryWatcherWithContext(ctx, list.ResourceVersion, &cache.ListWatch{
 		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 			return r.bare.Watch(ctx, &list, &client.ListOptions{Namespace: r.namespace, Raw: &options})
 		},
 	})
-	r.must(err)
+	r.Must(err)
 	defer events.Stop()
 	begin := time.Now()
 	for worker := range workers {

@@ -70,19 +70,19 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 	found := c.rendered(t, home, map[string]any{"watchNamespaces": []any{watched}})
 	for _, object := range found {
 		if strings.HasPrefix(object.GetKind(), "Role") || strings.HasSuffix(object.GetName(), "-finalizers") {
-			in.must(in.env.Client.Create(t.Context(), object.DeepCopy()))
+			in.Must(in.env.Client.Create(t.Context(), object.DeepCopy()))
 			t.Cleanup(func() { _ = in.env.Client.Delete(context.Background(), object) })
 		}
 	}
 	config := rest.CopyConfig(in.env.Config)
 	config.Impersonate.UserName = "system:serviceaccount:" + home + ":" + only[*corev1.ServiceAccount](t, found).Name
 	as, err := client.New(config, client.Options{Scheme: env.NewScheme()})
-	in.must(err)
+	in.Must(err)
 	stream, foreign := newStream(watched, "s"), newStream(other, "s")
 	stream.Finalizers = []string{v1beta1.Finalizer}
-	in.must(in.env.Client.Create(t.Context(), newConnection(watched, "nats://127.0.0.1:1")))
-	in.must(in.env.Client.Create(t.Context(), stream))
-	in.must(in.env.Client.Create(t.Context(), foreign))
+	in.Must(in.env.Client.Create(t.Context(), newConnection(watched, "nats://127.0.0.1:1")))
+	in.Must(in.env.Client.Create(t.Context(), stream))
+	in.Must(in.env.Client.Create(t.Context(), foreign))
 	in.Eventually(func() error {
 		return as.Patch(t.Context(), foreign, client.RawPatch(types.MergePatchType, []byte("{}")), client.DryRunAll)
 	}).Should(gomega.MatchError(gomega.ContainSubstring("outside its watchNamespaces")))
@@ -102,11 +102,11 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 		return stream.Status.Conditions, err
 	}).ShouldNot(gomega.BeEmpty())
 
-	in.must(in.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: watched}}))
-	in.must(in.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(watched)))
+	in.Must(in.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: watched}}))
+	in.Must(in.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(watched)))
 	in.Eventually(get).WithArguments(as).Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
 	stop()
-	in.must(in.env.Client.Delete(t.Context(), stream))
+	in.Must(in.env.Client.Delete(t.Context(), stream))
 	env.Run(t, config, options, setup)
 	in.Eventually(get).WithArguments(in.env.Client).Should(gomega.MatchError(apierrors.IsNotFound, "IsNotFound"))
 }

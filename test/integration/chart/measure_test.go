@@ -51,12 +51,12 @@ func startBenchmarkWith(b *testing.B, c chart, values map[string]any, serverRequ
 		namespace:      e.Namespace(b),
 	}
 	target, err := url.Parse(e.Config.Host)
-	r.must(err)
+	r.Must(err)
 	// Omit the administrator's certificate, so that the controller authenticates with its own token.
 	transport, err := rest.TransportFor(&rest.Config{
 		Host: e.Config.Host, TLSClientConfig: rest.TLSClientConfig{CAData: e.Config.CAData},
 	})
-	r.must(err)
+	r.Must(err)
 	proxy := httptest.NewUnstartedServer(&httputil.ReverseProxy{
 		Rewrite:   func(request *httputil.ProxyRequest) { request.SetURL(target) },
 		Transport: r.requests.Through(transport),
@@ -75,7 +75,7 @@ func (r *benchmark) listen(port int, handler http.Handler) string {
 	r.Helper()
 	address := fmt.Sprintf("127.%d.%d.%d", 128+os.Getpid()%100, r.fakeServers/250, r.fakeServers%250+1)
 	listener, err := net.Listen("tcp", fmt.Sprintf("%s:%d", address, port))
-	r.must(err)
+	r.Must(err)
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(listener) }()
 	r.Cleanup(func() { _ = server.Close() })
@@ -111,7 +111,7 @@ func (r *benchmark) measure(b *testing.B, watched time.Duration) {
 func (r *benchmark) binarySize() float64 {
 	r.Helper()
 	info, err := os.Stat(r.binary)
-	r.must(err)
+	r.Must(err)
 	return float64(info.Size()) / (1 << 20)
 }
 
@@ -141,11 +141,11 @@ func (r *benchmark) counted(serverRequests int) map[string]int {
 func (r *benchmark) kilobytes(name string) float64 {
 	r.Helper()
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.replica.cmd.Process.Pid))
-	r.must(err)
+	r.Must(err)
 	for line := range strings.Lines(string(content)) {
 		if words := strings.Fields(line); len(words) > 1 && words[0] == name+":" {
 			number, err := strconv.ParseFloat(words[1], 64)
-			r.must(err)
+			r.Must(err)
 			return number
 		}
 	}
@@ -161,7 +161,7 @@ func (r *benchmark) gauge(name string) float64 {
 	for line := range strings.Lines(body) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
 			number, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			r.must(err)
+			r.Must(err)
 			return number
 		}
 	}

@@ -57,12 +57,12 @@ func (in *installation) trust(namespace, from string) {
 	in.Helper()
 	operator := testjwt.NewOperator("main")
 	meta := metav1.ObjectMeta{Namespace: namespace, Name: "main"}
-	in.must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsOperatorTrust{
+	in.Must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsOperatorTrust{
 		ObjectMeta: meta, Spec: natsv1beta1.NatsOperatorTrustSpec{
 			OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
 		},
 	}))
-	in.must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsReferenceGrant{
+	in.Must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsReferenceGrant{
 		ObjectMeta: meta, Spec: natsv1beta1.NatsReferenceGrantSpec{
 			From: []natsv1beta1.ReferenceGrantFrom{
 				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: from},
@@ -80,15 +80,15 @@ func (in *installation) checkPlaceholderJWTs(namespace string) {
 	for _, object := range env.Samples(in.TB)["auth.yaml"] {
 		object.SetNamespace(namespace)
 		if object.GetKind() != v1beta1.KindNatsCluster {
-			in.must(in.env.Client.Create(in.Context(), object))
+			in.Must(in.env.Client.Create(in.Context(), object))
 			continue
 		}
 		cluster := &v1beta1.NatsCluster{}
-		in.must(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster))
+		in.Must(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster))
 		in.expectReasons(cluster, v1beta1.ReasonTrustInvalid)
 	}
 	var sets appsv1.StatefulSetList
-	in.must(in.env.Client.List(in.Context(), &sets, client.InNamespace(namespace)))
+	in.Must(in.env.Client.List(in.Context(), &sets, client.InNamespace(namespace)))
 	if len(sets.Items) != 0 {
 		in.Errorf("got %d StatefulSets with an invalid trust, want none", len(sets.Items))
 	}
@@ -112,7 +112,7 @@ func checkWatchedTrust(in *installation, one, other, elsewhere string) {
 	in.expectReasons(trusting(one, "trusting", other), v1beta1.ReasonCreating)
 	in.expectReasons(trusting(one, "held", elsewhere), v1beta1.ReasonTrustNotReady)
 	set := &appsv1.StatefulSet{}
-	in.must(in.env.Client.Get(in.Context(), client.ObjectKey{Namespace: one, Name: "one-0"}, set))
+	in.Must(in.env.Client.Get(in.Context(), client.ObjectKey{Namespace: one, Name: "one-0"}, set))
 	if image := set.Spec.Template.Spec.Containers[1].Image; image != "registry.example.com/e:2@sha256:"+digits {
 		in.Errorf("the exporter's image is %s", image)
 	}

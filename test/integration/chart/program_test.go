@@ -42,9 +42,8 @@ const wait = 3 * time.Minute
 
 // An installation is an applied chart with a kubeconfig for its ServiceAccount.
 type installation struct {
-	testing.TB
+	env.Test
 	chart
-	*gomega.WithT
 	env        *env.Env
 	namespace  string
 	objects    objects
@@ -62,7 +61,9 @@ func install(tb testing.TB, c chart, namespace string, values map[string]any) *i
 
 func newInstallation(tb testing.TB, c chart, namespace string) *installation {
 	tb.Helper()
-	in := &installation{TB: tb, chart: c, WithT: gomega.NewWithT(tb), env: env.Start(tb), namespace: namespace}
+	in := &installation{
+		Test: env.Test{TB: tb, WithT: gomega.NewWithT(tb)}, chart: c, env: env.Start(tb), namespace: namespace,
+	}
 	in.SetDefaultEventuallyTimeout(wait)
 	in.SetDefaultEventuallyPollingInterval(200 * time.Millisecond)
 	return in
@@ -100,20 +101,13 @@ func (in *installation) build() {
 	in.writeKubeconfig(in.env.Config.Host, in.env.Config.CAData)
 }
 
-func (in *installation) must(err error) {
-	in.Helper()
-	if err != nil {
-		in.Fatal(err)
-	}
-}
-
 // token returns a ServiceAccount token that is valid for one hour.
 func (in *installation) token(account *corev1.ServiceAccount) string {
 	in.Helper()
 	request := &authenticationv1.TokenRequest{
 		Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: ptr.To[int64](3600)},
 	}
-	in.must(in.env.Client.SubResource("token").Create(in.Context(), account, request))
+	in.Must(in.env.Client.SubResource("token").Create(in.Context(), account, request))
 	return request.Status.Token
 }
 
@@ -125,7 +119,7 @@ func (in *installation) writeKubeconfig(server string, authority []byte) {
 	config.AuthInfos["a"] = &clientcmdapi.AuthInfo{Token: in.token(only[*corev1.ServiceAccount](in.TB, in.objects))}
 	config.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "a"}
 	config.CurrentContext = "x"
-	in.must(clientcmd.WriteToFile(*config, in.kubeconfig))
+	in.Must(clientcmd.WriteToFile(*config, in.kubeconfig))
 }
 
 // A replica is one process of the controller.
@@ -145,9 +139,9 @@ func (in *installation) run() *replica {
 	r := &replica{in: in, metrics: ports.Address(in.TB), health: ports.Address(in.TB)}
 	certificates := in.TempDir()
 	certificate, private, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
-	in.must(err)
-	in.must(os.WriteFile(filepath.Join(certificates, "tls.crt"), certificate, 0o600))
-	in.must(os.WriteFile(filepath.Join(certificates, "tls.key"), private, 0o600))
+	in.Must(err)
+	in.Must(os.WriteFile(filepath.Join(certificates, "tls.crt"), certificate, 0o600))
+	in.Must(os.WriteFile(filepath.Join(certificates, "tls.key"), private, 0o600))
 	r.authority = certificate
 	flags := append(args(in.TB, in.objects), "--metrics-cert-dir="+certificates, "--metrics-bind-address="+r.metrics,
 		"--health-probe-bind-address="+r.health,
@@ -160,7 +154,7 @@ func (in *installation) run() *replica {
 	r.cmd.Env = append(environment(in.TB, in.objects), "KUBECONFIG="+in.kubeconfig, "POD_NAMESPACE="+in.namespace)
 	r.cmd.Stdout, r.cmd.Stderr = &r.output, &r.output
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	in.must(r.cmd.Start())
+	in.Must(r.cmd.Start())
 	in.Cleanup(func() {
 		r.stop(syscall.SIGTERM)
 		output := r.output.String()
@@ -205,7 +199,7 @@ func (in *installation) expectReconciled(namespace, name string) {
 // expectReasons creates object and waits until its conditions have the given reasons.
 func (in *installation) expectReasons(object client.Object, reasons ...string) {
 	in.Helper()
-	in.must(in.env.Client.Create(in.Context(), object))
+	in.Must(in.env.Client.Create(in.Context(), object))
 	in.Eventually(func() ([]string, error) { return in.conditionReasons(object) }).Should(gomega.ContainElements(reasons))
 }
 
@@ -213,7 +207,7 @@ func (in *installation) expectReasons(object client.Object, reasons ...string) {
 func (in *installation) conditionReasons(object client.Object) (reasons []string, err error) {
 	in.Helper()
 	gvk, err := in.env.Client.GroupVersionKindFor(object)
-	in.must(err)
+	in.Must(err)
 	seen := &unstructured.Unstructured{}
 	seen.SetGroupVersionKind(gvk)
 	if err := in.env.Client.Get(in.Context(), client.ObjectKeyFromObject(object), seen); err != nil {
@@ -230,7 +224,7 @@ func (in *installation) conditionReasons(object client.Object) (reasons []string
 func (in *installation) leader() string {
 	in.Helper()
 	var leases coordinationv1.LeaseList
-	in.must(in.env.Client.List(in.Context(), &leases, client.InNamespace(in.namespace)))
+	in.Must(in.env.Client.List(in.Context(), &leases, client.InNamespace(in.namespace)))
 	if len(leases.Items) != 1 || !slices.ContainsFunc(args(in.TB, in.objects), func(arg string) bool {
 		return arg == "--leader-election-id="+leases.Items[0].Name
 	}) {
@@ -281,7 +275,7 @@ func checkFailover(t *testing.T, c chart) {
 func (in *installation) account(name string) *corev1.ServiceAccount {
 	in.Helper()
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: in.namespace, Name: name}}
-	in.must(in.env.Client.Create(in.Context(), account))
+	in.Must(in.env.Client.Create(in.Context(), account))
 	return account
 }
 
@@ -293,8 +287,8 @@ func (in *installation) scraper() *corev1.ServiceAccount {
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"},
 		Rules:      []rbacv1.PolicyRule{{NonResourceURLs: []string{"/metrics"}, Verbs: []string{"get"}}},
 	}
-	in.must(in.env.Client.Create(in.Context(), role))
-	in.must(in.env.Client.Create(in.Context(), &rbacv1.ClusterRoleBinding{
+	in.Must(in.env.Client.Create(in.Context(), role))
+	in.Must(in.env.Client.Create(in.Context(), &rbacv1.ClusterRoleBinding{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"},
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: account.Namespace, Name: account.Name}},
@@ -306,7 +300,7 @@ func (in *installation) scraper() *corev1.ServiceAccount {
 func (in *installation) scrape(r *replica, bearer string) (status int, body string) {
 	in.Helper()
 	request, err := http.NewRequestWithContext(in.Context(), http.MethodGet, "https://"+r.metrics+"/metrics", nil)
-	in.must(err)
+	in.Must(err)
 	if bearer != "" {
 		request.Header.Set("Authorization", "Bearer "+bearer)
 	}
@@ -316,10 +310,10 @@ func (in *installation) scrape(r *replica, bearer string) (status int, body stri
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}},
 	}
 	response, err := httpClient.Do(request)
-	in.must(err)
+	in.Must(err)
 	defer func() { _ = response.Body.Close() }()
 	content, err := io.ReadAll(response.Body)
-	in.must(err)
+	in.Must(err)
 	return response.StatusCode, string(content)
 }
 
@@ -337,7 +331,7 @@ func checkWatched(t *testing.T, c chart) {
 	values["watchNamespaces"] = []any{one, other}
 	in := install(t, c, e.Namespace(t), values)
 	stranger := c.newResource(elsewhere, "stranger")
-	in.must(e.Client.Create(t.Context(), stranger))
+	in.Must(e.Client.Create(t.Context(), stranger))
 	in.run()
 	in.expectReconciled(one, "one")
 	in.expectReconciled(other, "two")

@@ -27,7 +27,7 @@ func checkTokenSecrets(t *testing.T, c chart) {
 	found := c.rendered(t, namespace, map[string]any{"watchNamespaces": []any{namespace}})
 	for _, object := range found {
 		if strings.HasPrefix(object.GetKind(), "Role") || strings.HasPrefix(object.GetName(), "token-secrets.") {
-			in.must(in.env.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
+			in.Must(in.env.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
 				client.ForceOwnership, client.FieldOwner("helm")))
 		}
 	}
@@ -37,7 +37,7 @@ func checkTokenSecrets(t *testing.T, c chart) {
 			UserName: "system:serviceaccount:" + namespace + ":" + account, Groups: groups,
 		}
 		impersonated, err := client.New(config, client.Options{})
-		in.must(err)
+		in.Must(err)
 		return impersonated
 	}
 	secret := func(secretType corev1.SecretType) *corev1.Secret {
@@ -52,13 +52,13 @@ func checkTokenSecrets(t *testing.T, c chart) {
 	refused := gomega.MatchError(gomega.ContainSubstring("cannot create or edit Kubernetes token Secrets"))
 	in.Eventually(create).WithArguments(corev1.SecretTypeServiceAccountToken).Should(refused)
 	in.Expect(create(corev1.SecretTypeBootstrapToken)).To(refused)
-	in.must(create(corev1.SecretTypeOpaque))
+	in.Must(create(corev1.SecretTypeOpaque))
 
 	existing := secret(corev1.SecretTypeServiceAccountToken)
-	in.must(as("gitops", "system:masters").Create(t.Context(), existing))
+	in.Must(as("gitops", "system:masters").Create(t.Context(), existing))
 	// The garbage collector may also update every status, and makes this kind of edit.
 	orphan := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["orphan"]}}`))
-	in.must(controller.Patch(t.Context(), existing.DeepCopy(), orphan, client.DryRunAll))
+	in.Must(controller.Patch(t.Context(), existing.DeepCopy(), orphan, client.DryRunAll))
 	replace := client.RawPatch(types.MergePatchType, []byte(`{"stringData":{"token":"x"}}`))
 	in.Expect(controller.Patch(t.Context(), existing.DeepCopy(), replace)).To(refused)
 	retarget := client.MergeFrom(existing.DeepCopy())

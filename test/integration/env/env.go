@@ -20,6 +20,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/onsi/gomega"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
@@ -56,9 +57,11 @@ type Env struct {
 	// Config authenticates as cluster administrator, with a high client-side rate limit.
 	Config *rest.Config
 	// Client is an uncached client for Config.
-	Client client.Client
+	Client client.WithWatch
 	// Scheme has the built-in kinds and Holdfast's kinds.
 	Scheme *runtime.Scheme
+	// APIVersions has the stored API version of each of Holdfast's kinds.
+	APIVersions map[string]string
 
 	plane *envtest.Environment
 }
@@ -150,8 +153,21 @@ func start() (*Env, error) {
 	if e.Config, err = e.plane.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting the API server: %w", err), e.plane.Stop())
 	}
-	e.Client, err = client.New(e.Config, client.Options{Scheme: e.Scheme})
+	e.APIVersions = storedVersions(e.plane.CRDs)
+	e.Client, err = client.NewWithWatch(e.Config, client.Options{Scheme: e.Scheme})
 	return e, err
+}
+
+func storedVersions(crds []*apiextensionsv1.CustomResourceDefinition) map[string]string {
+	all := map[string]string{}
+	for _, crd := range crds {
+		for _, version := range crd.Spec.Versions {
+			if version.Storage {
+				all[crd.Spec.Names.Kind] = crd.Spec.Group + "/" + version.Name
+			}
+		}
+	}
+	return all
 }
 
 // NewScheme returns a scheme with the built-in kinds and Holdfast's kinds. Managers modify their scheme, so they cannot

@@ -90,7 +90,7 @@ func (l *fixture) waitForController() {
 		cluster.Name, cluster.Spec.Maintenance.Suspended = "other", new(true)
 	})
 	l.Eventually(func() []metav1.Condition {
-		l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
+		l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
 		return other.Status.Conditions
 	}).ShouldNot(gomega.BeEmpty())
 }
@@ -181,7 +181,7 @@ func BenchmarkDrain(b *testing.B) {
 	}
 	l.scale(cluster, 3)
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		d.sample(cluster.Status.StorageDrain.Step, disks)
 		_, exists := l.nodes()[leaving]
 		g.Expect(exists || cluster.Status.StorageDrain.GarageNodeName != "").To(gomega.BeFalse())

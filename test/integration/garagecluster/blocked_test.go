@@ -34,8 +34,8 @@ func TestEmptyMetadataVolumeBlocksNode(t *testing.T) {
 	l.waitReady(cluster)
 	before := l.nodes()["garage-storage-1"]
 	l.kubelet.EmptyClaim("metadata-garage-storage-1-0")
-	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "garage-storage-1-0"},
+	l.Expect(l.Client.Delete(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "garage-storage-1-0"},
 	})).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		node := l.nodes()["garage-storage-1"]
@@ -46,7 +46,7 @@ func TestEmptyMetadataVolumeBlocksNode(t *testing.T) {
 		g.Expect(node.Status.NodeID).To(gomega.Equal(before.Status.NodeID))
 	}).Should(gomega.Succeed())
 	var pod corev1.Pod
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}, &pod)).
+	l.Expect(l.Client.Get(t.Context(), l.Key("garage-storage-1-0"), &pod)).
 		To(gomega.Succeed())
 	if pod.Labels[v1beta2.LabelS3Member] != "" {
 		t.Error("a process without a role is in the S3 Service")
@@ -73,9 +73,9 @@ func TestForeignStagingBlocksLayoutChange(t *testing.T) {
 	}
 	moved := cluster.DeepCopy()
 	moved.Spec.Zone = "elsewhere"
-	l.Expect(l.client.Patch(t.Context(), moved, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), moved, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(cluster.Status.LayoutDiagnosis).
 			To(gomega.ContainSubstring("node ee00000000000000 with 1073741824 bytes in zone theirs"))
 	}).Should(gomega.Succeed())
@@ -124,7 +124,7 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	}
 	l.Eventually(func(g gomega.Gomega) {
 		var serving corev1.PodList
-		g.Expect(l.client.List(t.Context(), &serving, client.InNamespace(l.namespace),
+		g.Expect(l.Client.List(t.Context(), &serving, client.InNamespace(l.Namespace),
 			client.HasLabels{v1beta2.LabelS3Member})).To(gomega.Succeed())
 		g.Expect(serving.Items).To(gomega.HaveLen(3))
 	}).Should(gomega.Succeed())
@@ -157,14 +157,14 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 
 	// A disabled PodDisruptionBudget must be deleted, or it would keep blocking evictions.
 	budget := &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.BudgetName(clusterName)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: render.BudgetName(clusterName)},
 	}
-	l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget)).To(gomega.Succeed())
 	without := cluster.DeepCopy()
 	without.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
-	l.Expect(l.client.Patch(t.Context(), without, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), without, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func() bool {
-		return apierrors.IsNotFound(l.client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget))
+		return apierrors.IsNotFound(l.Client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget))
 	}).Should(gomega.BeTrue())
 }
 
@@ -188,7 +188,7 @@ func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
 	cluster := l.cluster()
 	l.waitReady(cluster)
 	theirs := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "data-garage-storage-3-0"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "data-garage-storage-3-0"},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources: corev1.VolumeResourceRequirements{
@@ -196,26 +196,26 @@ func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
 			},
 		},
 	}
-	l.Expect(l.client.Create(t.Context(), theirs)).To(gomega.Succeed())
+	l.Expect(l.Client.Create(t.Context(), theirs)).To(gomega.Succeed())
 	more := cluster.DeepCopy()
 	more.Spec.Storage.Replicas = new(int32(4))
-	l.Expect(l.client.Patch(t.Context(), more, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), more, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).
 			To(gomega.HavePrefix("Name conflict with existing objects that do not belong to this GarageCluster: " +
 				"PersistentVolumeClaim data-garage-storage-3-0."))
 		g.Expect(cluster.Status.Phase).To(gomega.Equal(v1beta2.PhaseFailed))
 	}).Should(gomega.Succeed())
 
-	l.Expect(l.client.DeleteAllOf(t.Context(), &corev1.ConfigMap{}, client.InNamespace(l.namespace),
+	l.Expect(l.Client.DeleteAllOf(t.Context(), &corev1.ConfigMap{}, client.InNamespace(l.Namespace),
 		client.HasLabels{v1beta2.LabelCluster})).To(gomega.Succeed())
-	replaced := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}
+	replaced := l.Key("garage-storage-1-0")
 	var before, after corev1.Pod
-	l.Expect(l.client.Get(t.Context(), replaced, &before)).To(gomega.Succeed())
-	l.Expect(l.client.Delete(t.Context(), before.DeepCopy())).To(gomega.Succeed())
+	l.Expect(l.Client.Get(t.Context(), replaced, &before)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), before.DeepCopy())).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), replaced, &after)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), replaced, &after)).To(gomega.Succeed())
 		g.Expect(after.UID).NotTo(gomega.Equal(before.UID))
 		g.Expect(after.Labels[v1beta2.LabelS3Member]).To(gomega.Equal("true"))
 	}).Should(gomega.Succeed())

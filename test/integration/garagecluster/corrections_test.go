@@ -25,14 +25,14 @@ func singleNode(cluster *v1beta2.GarageCluster) {
 }
 
 func (l *fixture) objectKey(name string) client.ObjectKey {
-	return client.ObjectKey{Namespace: l.namespace, Name: name}
+	return l.Key(name)
 }
 
 // waitForAdvice waits until the message of the Ready condition contains text.
 func (l *fixture) waitForAdvice(cluster *v1beta2.GarageCluster, text string) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
 		g.Expect(ready.Message).To(gomega.ContainSubstring(text))
@@ -44,7 +44,7 @@ func (l *fixture) waitForEventReason(kind, reason string) {
 	l.Helper()
 	l.Eventually(func() ([]corev1.Event, error) {
 		var list corev1.EventList
-		err := l.client.List(l.Context(), &list, client.InNamespace(l.namespace),
+		err := l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace),
 			client.MatchingFields{"type": kind, "reason": reason})
 		return list.Items, err
 	}).ShouldNot(gomega.BeEmpty())
@@ -57,15 +57,15 @@ func TestMistypedStorageClassIsCorrected(t *testing.T) {
 	l.startController(controllerOptions{})
 	cluster := l.cluster(singleNode, func(c *v1beta2.GarageCluster) { c.Spec.Storage.Data.StorageClassName = new("locl") })
 	var set appsv1.StatefulSet
-	l.Eventually(func() error { return l.client.Get(t.Context(), l.objectKey(firstNode), &set) }).Should(gomega.Succeed())
-	l.Expect(l.client.Create(t.Context(), &corev1.Event{
-		ObjectMeta:     metav1.ObjectMeta{Namespace: l.namespace, Name: "refusal"},
-		InvolvedObject: corev1.ObjectReference{Namespace: l.namespace, UID: set.UID},
+	l.Eventually(func() error { return l.Client.Get(t.Context(), l.objectKey(firstNode), &set) }).Should(gomega.Succeed())
+	l.Expect(l.Client.Create(t.Context(), &corev1.Event{
+		ObjectMeta:     metav1.ObjectMeta{Namespace: l.Namespace, Name: "refusal"},
+		InvolvedObject: corev1.ObjectReference{Namespace: l.Namespace, UID: set.UID},
 		Type:           corev1.EventTypeWarning, Reason: "FailedCreate", Message: "failed quota: cpu",
 	})).To(gomega.Succeed())
 	for _, pvc := range set.Spec.VolumeClaimTemplates {
-		pvc.Namespace, pvc.Name = l.namespace, render.PVCName(pvc.Name, firstNode)
-		l.Expect(l.client.Create(t.Context(), &pvc)).To(gomega.Succeed())
+		pvc.Namespace, pvc.Name = l.Namespace, render.PVCName(pvc.Name, firstNode)
+		l.Expect(l.Client.Create(t.Context(), &pvc)).To(gomega.Succeed())
 	}
 	l.waitForAdvice(cluster, "The Pod of garage-storage-0 is not running: failed quota: cpu")
 	l.Eventually(func() int { return len(l.nodes()[firstNode].Status.ManagedPVCs) }).Should(gomega.Equal(2))
@@ -73,8 +73,8 @@ func TestMistypedStorageClassIsCorrected(t *testing.T) {
 
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Data.StorageClassName = new("local") })
 	l.Eventually(func() *metav1.Time { return l.pvcs()[data].DeletionTimestamp }).ShouldNot(gomega.BeNil())
-	l.kubelet = kubelet.Start(t, l.env.Config, kubelet.Options{
-		Namespace: l.namespace, Servers: kubelet.ShortDelayGarageFromEnv(t),
+	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
+		Namespace: l.Namespace, Servers: kubelet.ShortDelayGarageFromEnv(t),
 	})
 	l.waitReady(cluster)
 	l.Expect(l.pvcs()[data].Spec.StorageClassName).To(gomega.HaveValue(gomega.Equal("local")))
@@ -111,12 +111,12 @@ func TestEphemeralClusterRestartsEmpty(t *testing.T) {
 
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "warn" })
 	l.waitForAdvice(cluster, "delete all Garage Pods together")
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(firstNode)}}
-	l.Expect(l.client.Delete(t.Context(), pod)).To(gomega.Succeed())
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: render.PodName(firstNode)}}
+	l.Expect(l.Client.Delete(t.Context(), pod)).To(gomega.Succeed())
 	l.waitForEventReason(corev1.EventTypeWarning, "EphemeralDataLost")
 	l.waitReady(cluster)
 	l.Eventually(func() (map[string]string, error) {
-		err := l.client.Get(t.Context(), client.ObjectKeyFromObject(pod), pod)
+		err := l.Client.Get(t.Context(), client.ObjectKeyFromObject(pod), pod)
 		return pod.Labels, err
 	}).Should(gomega.HaveKey(v1beta2.LabelS3Member))
 	l.Expect(pod.Spec.Containers[0].Env).To(gomega.ContainElement(corev1.EnvVar{Name: "RUST_LOG", Value: "warn"}))
@@ -129,8 +129,8 @@ func TestEphemeralClusterRestartsEmpty(t *testing.T) {
 func TestCredentialsAndAdminPortCanBeEdited(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "token"},
+	l.Expect(l.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "token"},
 		StringData: map[string]string{"admin-token": "q+7Zr/0c1m5eXk9T2w8uV3yB6nH4sJdLfGaPoIiUyE0=\n"},
 	})).To(gomega.Succeed())
 	cluster := l.cluster(singleNode, func(cluster *v1beta2.GarageCluster) {

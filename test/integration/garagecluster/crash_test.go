@@ -76,7 +76,7 @@ func (l *fixture) waitForPDB(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		var budget policyv1.PodDisruptionBudget
-		g.Expect(l.client.Get(l.Context(), client.ObjectKey{
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKey{
 			Namespace: cluster.Namespace, Name: render.BudgetName(cluster.Name),
 		}, &budget)).To(gomega.Succeed())
 		g.Expect(budget.Spec.Selector.MatchLabels).To(gomega.HaveKey(v1beta2.LabelS3Member))
@@ -223,7 +223,7 @@ func (l *fixture) describeRequest(request *http.Request) string {
 // converged asserts that the GarageCluster is ready and rolled out at its current generation.
 func (l *fixture) converged(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageRolloutReady} {
 			found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 			g.Expect(found).NotTo(gomega.BeNil())

@@ -44,7 +44,7 @@ func TestClusterBootstraps(t *testing.T) {
 	}
 	l.Eventually(func(g gomega.Gomega) {
 		var pods corev1.PodList
-		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace),
+		g.Expect(l.Client.List(t.Context(), &pods, client.InNamespace(l.Namespace),
 			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))
 	}).Should(gomega.Succeed())
@@ -87,7 +87,7 @@ func TestManyNodesJoin(t *testing.T) {
 	// With replication factor 1, the next layout change waits until the blocks have moved.
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(8)) })
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady).Message).
 			To(gomega.ContainSubstring("may have blocks to move until"))
 	}).Should(gomega.Succeed())
@@ -106,7 +106,7 @@ func TestANodeThatNeverStarts(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.nodes()).To(gomega.HaveLen(4))
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready.Reason).To(gomega.Equal(v1beta2.ReasonNotAllReplicasReady))
 		g.Expect(l.rolloutCondition(cluster)).To(gomega.HavePrefix("True Converged"))

@@ -33,9 +33,9 @@ func TestTemplateEditsRestartThroughTheGates(t *testing.T) {
 		"garage-storage-1": `{"spec":{"containers":[{"name":"garage","env":[{"name":"STAKATER_A_SECRET","value":"1"}]}]}}`,
 	}
 	for name, template := range edits {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name}}
+		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name}}
 		patch := client.RawPatch(types.StrategicMergePatchType, []byte(`{"spec":{"template":`+template+`}}`))
-		l.Expect(l.client.Patch(t.Context(), set, patch)).To(gomega.Succeed())
+		l.Expect(l.Client.Patch(t.Context(), set, patch)).To(gomega.Succeed())
 	}
 	for name := range edits {
 		l.Eventually(func() types.UID { return l.nodes()[name].Status.ObservedPodUID }).
@@ -65,12 +65,12 @@ func TestBudgetClosesUntilRestartedNodeCatchesUp(t *testing.T) {
 	l.waitForPDB(cluster)
 	budget := func() (spec policyv1.PodDisruptionBudgetSpec, err error) {
 		var pdb policyv1.PodDisruptionBudget
-		err = l.client.Get(t.Context(), l.objectKey(render.BudgetName(clusterName)), &pdb)
+		err = l.Client.Get(t.Context(), l.objectKey(render.BudgetName(clusterName)), &pdb)
 		return pdb.Spec, err
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(firstNode)}}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: render.PodName(firstNode)}}
 	thaw := l.kubelet.Freeze(pod.Name)
-	l.Expect(l.client.Delete(t.Context(), pod)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), pod)).To(gomega.Succeed())
 	l.Eventually(budget).Should(gomega.HaveField("MinAvailable.IntVal", int32(3)))
 	thaw()
 	l.waitForEventReason(corev1.EventTypeNormal, "CatchUpStarted")
@@ -107,7 +107,7 @@ func TestDrainRestartsSourceBeforeRemovingRole(t *testing.T) {
 	l.setDrainAnnotation(firstNode, "true")
 	l.Eventually(func() bool { return *l.nodes()[firstNode].Status.InLayout }).Should(gomega.BeFalse())
 	var pod corev1.Pod
-	l.Expect(l.client.Get(t.Context(), l.objectKey(render.PodName(firstNode)), &pod)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(t.Context(), l.objectKey(render.PodName(firstNode)), &pod)).To(gomega.Succeed())
 	l.Expect(l.stoppedPods()).To(gomega.ConsistOf(pod.Name))
 	l.Expect(pod.Labels).NotTo(gomega.HaveKey(v1beta2.LabelS3Member))
 	l.Expect(pod.Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationFormerS3Member))

@@ -127,7 +127,7 @@ func expectDrainCalls(t *testing.T, r *crashinject.Injector, source string) {
 }
 
 func (l *drainFixture) getCluster(g gomega.Gomega) *v1beta2.GarageCluster {
-	g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(l.cluster), l.cluster)).To(gomega.Succeed())
+	g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(l.cluster), l.cluster)).To(gomega.Succeed())
 	return l.cluster
 }
 
@@ -140,7 +140,7 @@ func (l *drainFixture) drainIdle(g gomega.Gomega) {
 	g.Expect(found.ObservedGeneration).To(gomega.Equal(l.cluster.Generation))
 	g.Expect(l.cluster.Status.StorageDrain).To(gomega.BeZero())
 	var pods corev1.PodList
-	g.Expect(l.client.List(l.Context(), &pods, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	g.Expect(l.Client.List(l.Context(), &pods, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 	for _, pod := range pods.Items {
 		g.Expect(pod.Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationListing), pod.Name)
 	}
@@ -178,7 +178,7 @@ func (l *fixture) expectLayoutVersion(wanted uint64, nodes int) {
 func (l *drainFixture) createForeignObjects() []client.Object {
 	l.Helper()
 	about := metav1.ObjectMeta{
-		Namespace: l.namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName},
+		Namespace: l.Namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName},
 	}
 	config, pvc := &corev1.ConfigMap{ObjectMeta: about}, &corev1.PersistentVolumeClaim{
 		ObjectMeta: about, Spec: corev1.PersistentVolumeClaimSpec{
@@ -189,7 +189,7 @@ func (l *drainFixture) createForeignObjects() []client.Object {
 		},
 	}
 	for _, object := range []client.Object{config, pvc} {
-		l.Expect(l.client.Create(l.Context(), object)).To(gomega.Succeed())
+		l.Expect(l.Client.Create(l.Context(), object)).To(gomega.Succeed())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l.Cleanup(cancel)
@@ -199,7 +199,7 @@ func (l *drainFixture) createForeignObjects() []client.Object {
 			case <-ctx.Done():
 			case now := <-ticks.C:
 				patch := fmt.Appendf(nil, `{"data":{"at":%q}}`, now)
-				_ = l.client.Patch(ctx, &corev1.ConfigMap{ObjectMeta: about},
+				_ = l.Client.Patch(ctx, &corev1.ConfigMap{ObjectMeta: about},
 					client.RawPatch("application/merge-patch+json", patch))
 			}
 		}
@@ -212,7 +212,7 @@ func (l *drainFixture) expectUntouched(objects []client.Object) {
 	l.Helper()
 	for _, was := range objects {
 		is := was.DeepCopyObject().(client.Object)
-		l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(was), is)).To(gomega.Succeed())
+		l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(was), is)).To(gomega.Succeed())
 		touched := slices.ContainsFunc(is.GetManagedFields(), func(by metav1.ManagedFieldsEntry) bool {
 			return strings.HasPrefix(by.Manager, garagecontroller.Owner)
 		})

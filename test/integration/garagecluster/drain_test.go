@@ -112,16 +112,16 @@ func (l *drainFixture) expectReadable(ordinals ...int) {
 
 func (l *fixture) scale(cluster *v1beta2.GarageCluster, replicas int32) {
 	l.Helper()
-	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	scaled := cluster.DeepCopy()
 	scaled.Spec.Storage.Replicas = &replicas
-	l.Expect(l.client.Patch(l.Context(), scaled, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(l.Context(), scaled, client.MergeFrom(cluster))).To(gomega.Succeed())
 }
 
 func (l *fixture) waitForReason(cluster *v1beta2.GarageCluster, kind, reason string) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		g.Expect(found).NotTo(gomega.BeNil())
 		g.Expect(found.Reason).To(gomega.Equal(reason), found.Message)
@@ -171,14 +171,14 @@ func TestDeletionDuringDrainRetainsPVCs(t *testing.T) {
 	pvcs := l.pvcs()
 	l.scale(l.cluster, 3)
 	l.Eventually(func() bool { return *l.nodes()["garage-storage-3"].Status.InLayout }).Should(gomega.BeFalse())
-	l.Expect(l.client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
 	l.waitDeleted("token")
 	l.expectSamePVCs(pvcs)
 
 	l.cluster = l.cluster.DeepCopy()
-	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.namespace, Name: clusterName}
+	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName}
 	l.cluster.Spec.Storage.Replicas = new(int32(3))
-	l.Expect(l.client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		ready := meta.FindStatusCondition(l.getCluster(g).Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
@@ -270,5 +270,5 @@ func (l *fixture) setDrainAnnotation(name, value string) {
 	node := l.nodes()[name]
 	marked := node.DeepCopy()
 	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, v1beta2.AnnotationDrain, value)
-	l.Expect(l.client.Patch(l.Context(), marked, client.MergeFrom(&node))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(l.Context(), marked, client.MergeFrom(&node))).To(gomega.Succeed())
 }

@@ -24,36 +24,36 @@ import (
 func TestDisksGrow(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}, Provisioner: "example.com/none"}
-	l.Expect(l.client.Create(t.Context(), class)).To(gomega.Succeed())
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}, Provisioner: "example.com/none"}
+	l.Expect(l.Client.Create(t.Context(), class)).To(gomega.Succeed())
 	cluster := l.cluster(func(c *v1beta2.GarageCluster) {
-		c.Spec.Storage.Metadata.StorageClassName, c.Spec.Storage.Data.StorageClassName = &l.namespace, &l.namespace
+		c.Spec.Storage.Metadata.StorageClassName, c.Spec.Storage.Data.StorageClassName = &l.Namespace, &l.Namespace
 	})
 	l.waitReady(cluster)
 	grown := cluster.DeepCopy()
 	edit := `{"spec":{"storage":{"metadata":{"size":"2Gi"},"data":{"size":"2.8Gi"}}}}` // a fractional number of bytes
-	l.Expect(l.client.Patch(t.Context(), grown, client.RawPatch(types.MergePatchType, []byte(edit)))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), grown, client.RawPatch(types.MergePatchType, []byte(edit)))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(grown), grown)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(grown), grown)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(grown.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready.Status).To(gomega.Equal(metav1.ConditionTrue))
 		g.Expect(ready.Message).To(
 			gomega.ContainSubstring("garage-storage-0: PVC data-garage-storage-0-0 cannot expand from 1Gi to " +
-				"3006477108: StorageClass " + l.namespace + " does not allow expansion"))
+				"3006477108: StorageClass " + l.Namespace + " does not allow expansion"))
 	}).Should(gomega.Succeed())
 	l.Consistently(func() string { return l.sizes("metadata") + l.sizes("data") + l.capacities() },
 		5*time.Second, time.Second).
 		Should(gomega.Equal("1Gi/1Gi 1Gi/1Gi 1Gi/1Gi 1Gi/1Gi 1Gi/1Gi 1Gi/1Gi version 1: 1Gi 1Gi 1Gi"))
 
 	class.AllowVolumeExpansion = new(true)
-	l.Expect(l.client.Update(t.Context(), class)).To(gomega.Succeed())
+	l.Expect(l.Client.Update(t.Context(), class)).To(gomega.Succeed())
 	// A larger size on one GarageNode is kept and does not block the others.
 	l.editNode("garage-storage-1", func(node *v1beta1.GarageNode) {
 		node.Spec.Storage.Data.Size = new(resource.MustParse("4Gi"))
 	})
 	awake := grown.DeepCopy() // trigger a reconcile, since StorageClasses are only polled
 	awake.Annotations = map[string]string{"example.com/awake": "true"}
-	l.Expect(l.client.Patch(t.Context(), awake, client.MergeFrom(grown))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), awake, client.MergeFrom(grown))).To(gomega.Succeed())
 	l.Eventually(func() string { return l.sizes("metadata") + l.sizes("data") + l.capacities() }).
 		Should(gomega.Equal("2Gi/2Gi 2Gi/2Gi 2Gi/2Gi 3006477108/3006477108 4Gi/4Gi 3006477108/3006477108 version " +
 			"2: 3006477108 3006477108 3006477108"))
@@ -66,7 +66,7 @@ func (l *fixture) editNode(name string, change func(*v1beta1.GarageNode)) {
 	node := l.nodes()[name]
 	edited := node.DeepCopy()
 	change(edited)
-	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
 }
 
 // sizes formats the requested and actual size of each node's PVC for a volume.
@@ -75,8 +75,8 @@ func (l *fixture) sizes(volume string) string {
 	text := ""
 	for _, node := range []string{"0", "1", "2"} {
 		var pvc corev1.PersistentVolumeClaim
-		l.Expect(l.client.Get(l.Context(), client.ObjectKey{
-			Namespace: l.namespace, Name: volume + "-garage-storage-" + node + "-0",
+		l.Expect(l.Client.Get(l.Context(), client.ObjectKey{
+			Namespace: l.Namespace, Name: volume + "-garage-storage-" + node + "-0",
 		}, &pvc)).To(gomega.Succeed())
 		text += pvc.Spec.Resources.Requests.Storage().String() + "/" + pvc.Status.Capacity.Storage().String() + " "
 	}

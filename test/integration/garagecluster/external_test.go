@@ -29,8 +29,8 @@ func TestExternalNodeIsDrained(t *testing.T) {
 		}
 	})
 	var secret corev1.Secret
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{
-		Namespace: l.namespace, Name: render.RPCSecretName(clusterName),
+	l.Expect(l.Client.Get(t.Context(), client.ObjectKey{
+		Namespace: l.Namespace, Name: render.RPCSecretName(clusterName),
 	}, &secret)).To(gomega.Succeed())
 	program, err := realgarage.ShortDelay()
 	l.Expect(err).NotTo(gomega.HaveOccurred())

@@ -19,7 +19,7 @@ func (l *fixture) mergePatch(object client.Object, text string) error {
 	l.Helper()
 	patch, err := yaml.YAMLToJSON([]byte(text))
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	return l.client.Patch(l.Context(), object, client.RawPatch(types.MergePatchType, patch))
+	return l.Client.Patch(l.Context(), object, client.RawPatch(types.MergePatchType, patch))
 }
 
 // Without the webhook, the CRD and the operator keep invalid extras away from the workloads.
@@ -32,8 +32,8 @@ func TestInvalidExtrasLeaveWorkloadsUnchanged(t *testing.T) {
 	l.waitReady(cluster)
 	set := func(extras string) error { return l.mergePatch(cluster, "spec: {storage: {"+extras+"}}") }
 	workload := func() (found appsv1.StatefulSet) {
-		key := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-0"}
-		l.Expect(l.client.Get(t.Context(), key, &found)).To(gomega.Succeed())
+		key := l.Key("garage-storage-0")
+		l.Expect(l.Client.Get(t.Context(), key, &found)).To(gomega.Succeed())
 		return found
 	}
 	for extras, message := range map[string]string{

@@ -164,7 +164,7 @@ func TestUnconfirmedFactorChangeRestartsNothing(t *testing.T) {
 	l.installPolicy("garagecluster-update", func() error {
 		changed := l.cluster.DeepCopy()
 		changed.Spec.Replication.Factor = 3
-		return l.client.Patch(t.Context(), changed, client.MergeFrom(l.cluster), client.DryRunAll)
+		return l.Client.Patch(t.Context(), changed, client.MergeFrom(l.cluster), client.DryRunAll)
 	})
 	l.Expect(l.requestFactor(3)).To(gomega.Succeed())
 	l.waitForAdvice(l.cluster, "1 of the 3 storage nodes")
@@ -180,7 +180,7 @@ func TestFactorMigrationIsCancelledAndAbandoned(t *testing.T) {
 	t.Parallel()
 	l, _ := startRecoveries(t, 2, 1)
 	pod := &corev1.Pod{}
-	pod.Namespace, pod.Name = l.namespace, "garage-storage-1-0"
+	pod.Namespace, pod.Name = l.Namespace, "garage-storage-1-0"
 	abort := func(value string) {
 		l.Expect(l.annotate(l.cluster, clusterName, v1beta2.AnnotationPurgeClusterLayoutAbort+"="+value)).To(gomega.Succeed())
 	}

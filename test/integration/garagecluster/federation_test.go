@@ -44,8 +44,8 @@ func startSite(t *testing.T, zone string) *site {
 	s.entry = v1beta2.RemoteCluster{
 		Name: zone, Zone: zone, Connection: v1beta2.RemoteConnection{AdminAPIEndpoint: ingress.URL},
 	}
-	s.Expect(s.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "rpc"},
+	s.Expect(s.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: "rpc"},
 		StringData: map[string]string{render.KeyRPCSecret: strings.Repeat("ab", 32)},
 	})).To(gomega.Succeed())
 	s.stop = s.startController(controllerOptions{clock: s.clock})
@@ -121,9 +121,9 @@ func TestPublicEndpointPublishesAddresses(t *testing.T) {
 	east.Expect(east.endpoints(name)).To(gomega.HaveLen(1))
 
 	var service corev1.Service
-	east.Expect(east.client.Get(t.Context(), east.objectKey(name), &service)).To(gomega.Succeed())
+	east.Expect(east.Client.Get(t.Context(), east.objectKey(name), &service)).To(gomega.Succeed())
 	service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "east.example"}}
-	east.Expect(east.client.Status().Update(t.Context(), &service)).To(gomega.Succeed())
+	east.Expect(east.Client.Status().Update(t.Context(), &service)).To(gomega.Succeed())
 	east.Eventually(tags).Should(gomega.ContainElement("rpc-address:east.example:3901"))
 	east.waitForReason(east.cluster, v1beta2.ConditionFederationConfigured, v1beta2.ReasonConfigured)
 

@@ -3,14 +3,12 @@
 package garagecluster
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"testing"
 	"time"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -31,11 +29,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
@@ -51,12 +48,8 @@ const (
 
 // A fixture is a test's own namespace, with its clients and simulated kubelet.
 type fixture struct {
-	testing.TB
-	*gomega.WithT
-	env       *env.Env
-	client    client.Client // as administrator, uncached
-	namespace string
-	kubelet   *kubelet.Kubelet
+	env.Fixture
+	kubelet *kubelet.Kubelet
 	// user holds the controller's credentials, and requests records its API calls.
 	user     *rest.Config
 	requests env.Requests
@@ -74,7 +67,7 @@ func start(tb testing.TB) *fixture {
 func startServers(tb testing.TB, servers map[string]string) *fixture {
 	tb.Helper()
 	l := newFixture(tb)
-	l.kubelet = kubelet.Start(tb, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: servers, Job: scanDisks})
+	l.kubelet = kubelet.Start(tb, l.Env.Config, kubelet.Options{Namespace: l.Namespace, Servers: servers, Job: scanDisks})
 	l.Cleanup(func() {
 		if l.Failed() {
 			l.logStatuses()
@@ -86,12 +79,11 @@ func startServers(tb testing.TB, servers map[string]string) *fixture {
 // newFixture returns a fixture with no kubelet and no controller.
 func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
-	l := &fixture{TB: tb, WithT: env.NewGomega(tb, wait), env: env.Start(tb)}
-	l.client, l.namespace = l.env.Client, l.env.Namespace(tb)
+	l := &fixture{Fixture: env.NewFixture(tb, wait)}
 	// The controller gets exactly the RBAC permissions of the chart's ServiceAccount.
 	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
-	l.user = l.env.UserWithRole(tb, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace}, Rules: there,
+	l.user = l.Env.UserWithRole(tb, &rbacv1.Role{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace}, Rules: there,
 	}, &rbacv1.ClusterRole{Rules: everywhere})
 	l.user.Wrap(l.requests.Through)
 	return l
@@ -152,16 +144,14 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 		config.Wrap(o.transport)
 	}
 	options := manager.Options{
-		FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(), WatchNamespaces: []string{l.namespace},
+		FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(), WatchNamespaces: []string{l.Namespace},
 	}
 	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		reconciler := &garagecontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(),
-			Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
-			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
-			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+			Clock: o.clock, Transport: o.admin,
 			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
 		}
+		garageenv.Wire(reconciler, mgr)
 		if o.api != nil {
 			reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)
 		}
@@ -182,7 +172,7 @@ func (l *fixture) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.Gara
 	l.Helper()
 	size := resource.MustParse("1Gi")
 	cluster := &v1beta2.GarageCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: clusterName},
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName},
 		Spec: v1beta2.GarageClusterSpec{Storage: v1beta2.StorageSpec{
 			Replicas: new(int32(3)),
 			Metadata: &v1beta2.VolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: &size}},
@@ -192,15 +182,15 @@ func (l *fixture) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.Gara
 	for _, change := range changes {
 		change(cluster)
 	}
-	l.Expect(l.client.Create(l.Context(), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Create(l.Context(), cluster)).To(gomega.Succeed())
 	return cluster
 }
 
 // withToken creates a Secret with the tests' admin token and returns a change that makes a cluster use it.
 func (l *fixture) withToken() func(*v1beta2.GarageCluster) {
 	l.Helper()
-	l.Expect(l.client.Create(l.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "token"},
+	l.Expect(l.Client.Create(l.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "token"},
 		StringData: map[string]string{"admin-token": realgarage.Token},
 	})).To(gomega.Succeed())
 	return func(cluster *v1beta2.GarageCluster) {
@@ -212,7 +202,7 @@ func (l *fixture) withToken() func(*v1beta2.GarageCluster) {
 func (l *fixture) waitReady(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		found := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(found).NotTo(gomega.BeNil())
 		g.Expect(found.Status).To(gomega.Equal(metav1.ConditionTrue), found.Message)
@@ -224,7 +214,7 @@ func (l *fixture) waitReady(cluster *v1beta2.GarageCluster) {
 func (l *fixture) nodes() map[string]v1beta1.GarageNode {
 	l.Helper()
 	var list v1beta1.GarageNodeList
-	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	l.Expect(l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 	found := map[string]v1beta1.GarageNode{}
 	for _, node := range list.Items {
 		found[node.Name] = node
@@ -236,8 +226,8 @@ func (l *fixture) nodes() map[string]v1beta1.GarageNode {
 func (l *fixture) admin(pod string) *adminapi.Client {
 	l.Helper()
 	var secret corev1.Secret
-	l.Expect(l.client.Get(l.Context(), client.ObjectKey{
-		Namespace: l.namespace, Name: credentials.AdminName(clusterName),
+	l.Expect(l.Client.Get(l.Context(), client.ObjectKey{
+		Namespace: l.Namespace, Name: credentials.AdminName(clusterName),
 	}, &secret)).To(gomega.Succeed())
 	api, err := adminapi.New("http://"+l.kubelet.Addr(pod)+":3903", string(secret.Data[render.KeyAdminToken]), nil)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -248,7 +238,7 @@ func (l *fixture) logStatuses() {
 	var clusters v1beta2.GarageClusterList
 	var nodes v1beta1.GarageNodeList
 	for _, list := range []client.ObjectList{&clusters, &nodes} {
-		if err := l.client.List(context.Background(), list, client.InNamespace(l.namespace)); err != nil {
+		if err := l.Client.List(context.Background(), list, client.InNamespace(l.Namespace)); err != nil {
 			l.Log(err)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -29,7 +28,7 @@ func TestRandomSpecs(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t)
 	l.startController(controllerOptions{})
-	accepted := specfuzz.Create(t, l.client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.namespace,
+	accepted := specfuzz.Create(t, l.Client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.Namespace,
 		specGenerator{specfuzz.Generator{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	good := l.cluster()
 	l.Eventually(func() string { return l.missingStatefulSet(good) }).Should(gomega.BeEmpty(),
@@ -39,7 +38,7 @@ func TestRandomSpecs(t *testing.T) {
 		var why string
 		l.Eventually(func(g gomega.Gomega) {
 			var cluster v1beta2.GarageCluster
-			g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &cluster)).
+			g.Expect(l.Client.Get(t.Context(), l.Key(name), &cluster)).
 				To(gomega.Succeed())
 			ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 			g.Expect(ready).NotTo(gomega.BeNil())
@@ -67,7 +66,7 @@ func TestRandomSpecs(t *testing.T) {
 func (l *fixture) missingStatefulSet(cluster *v1beta2.GarageCluster) (missing string) {
 	for ordinal := range int(*cluster.Spec.Storage.Replicas) {
 		name := render.NodeName(cluster.Name, ordinal)
-		err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &appsv1.StatefulSet{})
+		err := l.Client.Get(l.Context(), l.Key(name), &appsv1.StatefulSet{})
 		switch {
 		case apierrors.IsNotFound(err):
 			return name

@@ -185,7 +185,7 @@ func TestDeadEdgeGatewayOfSingleNodeIsSkippedOnRequest(t *testing.T) {
 	request := []string{v1beta2.AnnotationSkipDeadNodes + "=true", v1beta2.AnnotationAllowMissingData + "=3"}
 	l.wake()
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), l.objectKey(clusterName), storage)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), l.objectKey(clusterName), storage)).To(gomega.Succeed())
 		g.Expect(meta.FindStatusCondition(storage.Status.Conditions, v1beta2.ConditionStorageTopologyReady)).
 			To(gomega.HaveField("Message", gomega.ContainSubstring(strings.Join(request, " "))))
 	}).Should(gomega.Succeed())

@@ -76,7 +76,7 @@ func (l *fixture) expectImageAndZone(image, zone string) int {
 	nodes := l.nodes()
 	for name, node := range nodes {
 		var pod corev1.Pod
-		l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)},
+		l.Expect(l.Client.Get(l.Context(), l.Key(render.PodName(name)),
 			&pod)).To(gomega.Succeed())
 		if runs := pod.Spec.Containers[0].Image; node.Status.Zone != zone || runs != image {
 			l.Errorf("%s runs %s in zone %s", name, runs, node.Status.Zone)
@@ -97,7 +97,7 @@ func (l *fixture) waitBlockedBy(cluster *v1beta2.GarageCluster, adminProxy *prox
 	l.Eventually(func(g gomega.Gomega) {
 		l.wake()
 		g.Expect(adminProxy.count()).To(gomega.BeNumerically(">=", looks))
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready.Status).To(gomega.Equal(metav1.ConditionFalse))
 		g.Expect(cluster.Status.LayoutDiagnosis + "; " + ready.Message).To(reports)
@@ -108,8 +108,8 @@ func (l *fixture) waitBlockedBy(cluster *v1beta2.GarageCluster, adminProxy *prox
 // wake triggers a reconcile by updating an object with the cluster's label.
 func (l *fixture) wake() {
 	l.Helper()
-	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "wakes"}}
-	_, err := controllerutil.CreateOrUpdate(l.Context(), l.client, config, func() error {
+	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "wakes"}}
+	_, err := controllerutil.CreateOrUpdate(l.Context(), l.Client, config, func() error {
 		config.Labels = map[string]string{v1beta2.LabelCluster: clusterName}
 		config.Data = map[string]string{"at": time.Now().String()}
 		return nil

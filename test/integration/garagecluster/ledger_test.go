@@ -26,8 +26,8 @@ func (l *fixture) endpoints(name string) []*realgarage.Server {
 		list    corev1.PodList
 		servers []*realgarage.Server
 	)
-	if l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &service) != nil ||
-		l.client.List(l.Context(), &list, client.InNamespace(l.namespace),
+	if l.Client.Get(l.Context(), l.Key(name), &service) != nil ||
+		l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace),
 			client.MatchingLabels(service.Spec.Selector)) != nil {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (l *fixture) startLedger(bucket realgarage.Bucket, service string) (verify 
 	ctx, stop := context.WithCancel(l.Context())
 	writer.Go(func() {
 		for i := 0; observe.Pause(ctx, 250*time.Millisecond) == nil; i++ {
-			key, servers := fmt.Sprintf("%s-%s-%d", l.namespace, service, i), l.endpoints(service)
+			key, servers := fmt.Sprintf("%s-%s-%d", l.Namespace, service, i), l.endpoints(service)
 			if len(servers) > 0 && bucket.Put(l.Context(), servers[i%len(servers)], key, content(key)) == nil {
 				acknowledged = append(acknowledged, key)
 			} else {

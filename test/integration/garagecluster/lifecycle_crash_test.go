@@ -42,7 +42,7 @@ func TestLifecycleKilledAtEveryCall(t *testing.T) {
 		l.expectCleanBootstrap(1, 2*round+1)
 		identities, kept := l.identities(), l.pvcUIDs()
 		r.Begin(deleting)
-		l.Expect(l.client.Delete(t.Context(), first)).To(gomega.Succeed())
+		l.Expect(l.Client.Delete(t.Context(), first)).To(gomega.Succeed())
 		l.runWithCrashes(r, controllerOptions{}, func(g gomega.Gomega) {
 			g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token"))
 		})
@@ -58,7 +58,7 @@ func TestLifecycleKilledAtEveryCall(t *testing.T) {
 			t.Errorf("retained PVCs or node IDs were not reused (-before +after):\n%s", diff)
 		}
 		r.Begin(deleting)
-		l.Expect(l.client.Delete(t.Context(), second)).To(gomega.Succeed())
+		l.Expect(l.Client.Delete(t.Context(), second)).To(gomega.Succeed())
 		l.runWithCrashes(r, controllerOptions{}, func(g gomega.Gomega) {
 			g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token"))
 			g.Expect(l.pvcs()).To(gomega.BeEmpty())
@@ -106,7 +106,7 @@ func (l *fixture) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
 		l.converged(cluster)(g)
 		var serving corev1.PodList
-		g.Expect(l.client.List(l.Context(), &serving, client.InNamespace(l.namespace),
+		g.Expect(l.Client.List(l.Context(), &serving, client.InNamespace(l.Namespace),
 			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(serving.Items).To(gomega.HaveLen(3))
 	}

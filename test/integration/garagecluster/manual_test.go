@@ -62,20 +62,20 @@ func (l *fixture) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
 	l.Helper()
 	capacity := resource.MustParse("1Gi")
 	node := &v1beta1.GarageNode{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name},
 		Spec: v1beta1.GarageNodeSpec{
 			ClusterRef: v1beta1.ClusterReference{Name: clusterName}, Zone: "default", Capacity: &capacity,
 		},
 	}
 	change(&node.Spec)
-	l.Expect(l.client.Create(l.Context(), node)).To(gomega.Succeed())
+	l.Expect(l.Client.Create(l.Context(), node)).To(gomega.Succeed())
 }
 
 // userPVC creates a user-managed PVC and returns a volume that references it.
 func (l *fixture) userPVC(name string) v1beta1.NodeVolume {
 	l.Helper()
-	l.Expect(l.client.Create(l.Context(), &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
+	l.Expect(l.Client.Create(l.Context(), &corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources: corev1.VolumeResourceRequirements{
@@ -93,8 +93,8 @@ func TestUserManagedNodes(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "known"},
+	l.Expect(l.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "known"},
 		StringData: map[string]string{"admin-token": realgarage.Token, "rpc-secret": rpcSecret},
 	})).To(gomega.Succeed())
 	outside := l.startExternal()
@@ -126,7 +126,7 @@ func TestUserManagedNodes(t *testing.T) {
 	before, pods := l.identities(), l.podUIDs()
 	left := cluster.DeepCopy()
 	left.Spec.LayoutPolicy = v1beta2.LayoutPolicyManual
-	l.Expect(l.client.Patch(t.Context(), left, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), left, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func() []metav1.OwnerReference { return l.nodes()["garage-storage-0"].OwnerReferences }).
 		Should(gomega.BeEmpty())
 	// Argo CD would prune a node with this label
@@ -136,7 +136,7 @@ func TestUserManagedNodes(t *testing.T) {
 		t.Errorf("switching to Manual restarted a Pod:\n%s", diff)
 	}
 
-	l.Expect(l.client.Delete(t.Context(), left)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), left)).To(gomega.Succeed())
 	l.waitDeleted("known", "elsewhere", "mine", "garage-storage-0")
 	policy = v1beta2.LayoutPolicyManual
 	again := l.cluster(spec)
@@ -150,7 +150,7 @@ func TestUserManagedNodes(t *testing.T) {
 	for _, role := range l.roles("mine-0") {
 		l.Expect(role.Tags).To(gomega.ContainElement(v1beta2.TagClusterUID + string(again.UID)))
 	}
-	l.Expect(l.client.Delete(t.Context(), again)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), again)).To(gomega.Succeed())
 	l.waitDeleted("known", "elsewhere", "mine", "garage-storage-0")
 	l.deleteUserNodes(outside)
 }
@@ -194,7 +194,7 @@ func TestClusterOnUserPVCsCanBeRecreated(t *testing.T) {
 		if diff := cmp.Diff(before, l.identities()); diff != "" {
 			t.Errorf("node IDs changed on the %s creation:\n%s", time, diff)
 		}
-		l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
+		l.Expect(l.Client.Delete(t.Context(), cluster)).To(gomega.Succeed())
 		l.waitDeleted(names...)
 		for _, name := range names {
 			l.Expect(l.deleteNode(name)).To(gomega.Succeed())
@@ -208,11 +208,11 @@ func (l *fixture) expectNoStart(message string) {
 	l.Helper()
 	l.Eventually(func() ([]metav1.Condition, error) {
 		var cluster v1beta2.GarageCluster
-		err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: clusterName}, &cluster)
+		err := l.Client.Get(l.Context(), l.Key(clusterName), &cluster)
 		return cluster.Status.Conditions, err
 	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(message))))
 	var sets appsv1.StatefulSetList
-	l.Expect(l.client.List(l.Context(), &sets, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	l.Expect(l.Client.List(l.Context(), &sets, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 	l.Expect(sets.Items).To(gomega.BeEmpty())
 }
 
@@ -237,7 +237,7 @@ func (l *fixture) deleteUserNodes(outside *realgarage.Server) {
 func (l *fixture) podUIDs() map[string]string {
 	l.Helper()
 	var list corev1.PodList
-	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	l.Expect(l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 	found := map[string]string{}
 	for _, pod := range list.Items {
 		found[pod.Name] = string(pod.UID)

@@ -101,8 +101,8 @@ func (l *fixture) snapshot(ctx context.Context, names []string) snapshot {
 	}
 	asking.Wait()
 	now := snapshot{at: time.Now(), meshed: true}
-	_ = l.client.List(ctx, &sets, client.InNamespace(l.namespace))
-	_ = l.client.List(ctx, &there, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})
+	_ = l.Client.List(ctx, &sets, client.InNamespace(l.Namespace))
+	_ = l.Client.List(ctx, &there, client.InNamespace(l.Namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})
 	now.sets = len(sets.Items)
 	for i := range there.Items {
 		if pods.Ready(&there.Items[i]) {

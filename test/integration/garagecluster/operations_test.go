@@ -68,12 +68,12 @@ func TestAnnotationOperations(t *testing.T) {
 // requestOperation sets an annotation and waits for the operation to end with the given error, or "" for success.
 func (l *fixture) requestOperation(cluster *v1beta2.GarageCluster, annotation, value, fails string) {
 	l.Helper()
-	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	ordered := cluster.DeepCopy()
 	ordered.Annotations = map[string]string{annotation: value}
-	l.Expect(l.client.Patch(l.Context(), ordered, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(l.Context(), ordered, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(cluster.Annotations).NotTo(gomega.HaveKey(annotation))
 		last := cluster.Status.LastOperation
 		g.Expect(last).NotTo(gomega.BeNil())

@@ -37,11 +37,11 @@ func (l *fixture) deletingCluster() *v1beta2.GarageCluster {
 	})
 	var set appsv1.StatefulSet
 	l.Eventually(func() error {
-		return l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: onlyNode}, &set)
+		return l.Client.Get(l.Context(), l.Key(onlyNode), &set)
 	}).Should(gomega.Succeed())
 	for _, pvc := range set.Spec.VolumeClaimTemplates {
-		pvc.Namespace, pvc.Name = l.namespace, render.PVCName(pvc.Name, onlyNode)
-		l.Expect(l.client.Create(l.Context(), &pvc)).To(gomega.Succeed())
+		pvc.Namespace, pvc.Name = l.Namespace, render.PVCName(pvc.Name, onlyNode)
+		l.Expect(l.Client.Create(l.Context(), &pvc)).To(gomega.Succeed())
 	}
 	l.Eventually(func() []v1beta1.ManagedPVC { return l.nodes()[onlyNode].Status.ManagedPVCs }).Should(gomega.HaveLen(2))
 	return cluster
@@ -53,7 +53,7 @@ func (l *fixture) orphanDependents(owner client.Object) {
 	for _, list := range []client.ObjectList{
 		&v1beta1.GarageNodeList{}, &appsv1.StatefulSetList{}, &corev1.ServiceList{}, &corev1.SecretList{},
 	} {
-		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+		l.Expect(l.Client.List(l.Context(), list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 		l.Expect(meta.EachListItem(list, func(item runtime.Object) error {
 			if !metav1.IsControlledBy(item.(client.Object), owner) {
 				return nil
@@ -61,9 +61,9 @@ func (l *fixture) orphanDependents(owner client.Object) {
 			return l.mergePatch(item.(client.Object), "metadata: {ownerReferences: null}")
 		})).To(gomega.Succeed())
 	}
-	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(owner), owner)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(owner), owner)).To(gomega.Succeed())
 	l.Expect(controllerutil.RemoveFinalizer(owner, metav1.FinalizerOrphanDependents)).To(gomega.BeTrue())
-	l.Expect(l.client.Update(l.Context(), owner)).To(gomega.Succeed())
+	l.Expect(l.Client.Update(l.Context(), owner)).To(gomega.Succeed())
 }
 
 // An orphan deletion keeps the workload and the PVCs, whether the operator or the garbage collector sees it first.
@@ -88,13 +88,13 @@ func TestOrphanDeletionKeepsData(t *testing.T) {
 			if c.background {
 				propagation = client.PropagationPolicy(metav1.DeletePropagationBackground)
 			}
-			l.Expect(l.client.Delete(t.Context(), owner, propagation)).To(gomega.Succeed())
+			l.Expect(l.Client.Delete(t.Context(), owner, propagation)).To(gomega.Succeed())
 			if c.collected {
 				l.orphanDependents(owner)
 			}
 			l.startController(controllerOptions{})
 			l.Eventually(func() bool {
-				err := l.client.Get(t.Context(), client.ObjectKeyFromObject(owner), owner)
+				err := l.Client.Get(t.Context(), client.ObjectKeyFromObject(owner), owner)
 				return apierrors.IsNotFound(err) || owner.GetDeletionTimestamp() == nil || // recreated
 					slices.Equal(owner.GetFinalizers(), []string{metav1.FinalizerOrphanDependents})
 			}).Should(gomega.BeTrue(), "the operator must remove its finalizer")
@@ -105,7 +105,7 @@ func TestOrphanDeletionKeepsData(t *testing.T) {
 					kept++
 				}
 			}
-			err := l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: onlyNode}, &appsv1.StatefulSet{})
+			err := l.Client.Get(t.Context(), l.Key(onlyNode), &appsv1.StatefulSet{})
 			if c.background != (kept == 0) || c.background != (kept < 2) || c.background != (err != nil) {
 				t.Errorf("%d PVCs remain, and reading the StatefulSet returns %v", kept, err)
 			}
@@ -123,21 +123,21 @@ func TestClusterDeletionKeepsDeletedPVCUntilConfirmed(t *testing.T) {
 			l.startController(controllerOptions{})
 			cluster, name := l.deletingCluster(), render.MetadataPVCName(onlyNode)
 			l.Expect(l.mergePatch(cluster, "spec: {storage: {pvcRetentionPolicy: null}}")).To(gomega.Succeed())
-			l.Expect(l.client.Status().Patch(t.Context(), new(l.nodes()[onlyNode]),
+			l.Expect(l.Client.Status().Patch(t.Context(), new(l.nodes()[onlyNode]),
 				client.RawPatch(types.MergePatchType, []byte(`{"status": {"everInLayout": true}}`)))).To(gomega.Succeed())
-			l.Expect(l.client.Delete(t.Context(), new(l.pvcs()[name]))).To(gomega.Succeed())
+			l.Expect(l.Client.Delete(t.Context(), new(l.pvcs()[name]))).To(gomega.Succeed())
 			pvc := l.pvcs()[name]
 			l.Eventually(time.Now).Should(gomega.BeTemporally(">", pvc.DeletionTimestamp.Add(time.Second)))
-			l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
-			get := func() error { return l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster) }
+			l.Expect(l.Client.Delete(t.Context(), cluster)).To(gomega.Succeed())
+			get := func() error { return l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster) }
 			annotation := v1beta2.AnnotationAllowMissingData + "=" + string(pvc.UID)
 			l.Eventually(func() ([]metav1.Condition, error) { err := get(); return cluster.Status.Conditions, err }).
 				Should(gomega.ContainElement(gomega.HaveField("Message", gomega.HaveSuffix(annotation))))
 			l.Expect(l.pvcs()[name].Finalizers).To(gomega.ContainElement(v1beta2.FinalizerClaim))
 
 			if consent == "namespace" {
-				namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}}
-				l.Expect(l.client.Delete(t.Context(), namespace)).To(gomega.Succeed())
+				namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}}
+				l.Expect(l.Client.Delete(t.Context(), namespace)).To(gomega.Succeed())
 				annotation = "example.com/reconcile=now"
 			}
 			l.Expect(l.annotate(&v1beta1.GarageNode{}, onlyNode, annotation)).To(gomega.Succeed())

@@ -79,11 +79,11 @@ func TestDeletePolicy(t *testing.T) {
 		node := l.nodes()[name]
 		if value := strings.Replace(c.givenUp, "uid", string(node.UID), 1); value != "" {
 			node.Annotations = map[string]string{v1beta2.AnnotationAllowMissingData: value}
-			l.Expect(l.client.Update(t.Context(), &node)).To(gomega.Succeed())
+			l.Expect(l.Client.Update(t.Context(), &node)).To(gomega.Succeed())
 		}
 		node.Status = c.status
 		node.Status.ObservedGeneration = 1
-		l.Expect(l.client.Status().Update(t.Context(), &node)).To(gomega.Succeed())
+		l.Expect(l.Client.Status().Update(t.Context(), &node)).To(gomega.Succeed())
 	}
 	l.usePolicy("member")
 	for name, c := range cases {
@@ -92,12 +92,12 @@ func TestDeletePolicy(t *testing.T) {
 		}
 	}
 	everything := &v1beta1.GarageNode{}
-	l.Expect(l.client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.namespace))).
+	l.Expect(l.Client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.Namespace))).
 		To(gomega.Satisfy(apierrors.IsForbidden))
-	l.Expect(l.client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}})).
+	l.Expect(l.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}})).
 		To(gomega.Succeed())
 	l.Eventually(func() error {
-		return l.client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.namespace))
+		return l.Client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.Namespace))
 	}).WithPolling(200 * time.Millisecond).Should(gomega.Succeed())
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
 }
@@ -111,7 +111,7 @@ func TestUpdatePolicy(t *testing.T) {
 	})
 	is := func(change func(*v1beta2.GarageClusterStatus)) func() {
 		return func() {
-			l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+			l.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 			five := new(int32(5))
 			cluster.Status = v1beta2.GarageClusterStatus{LayoutVersion: new(int64(1)), Health: &v1beta2.ClusterHealth{
 				Status: "healthy", Healthy: new(true), Available: new(true), KnownNodes: five, ConnectedNodes: five,
@@ -123,7 +123,7 @@ func TestUpdatePolicy(t *testing.T) {
 				LastTransitionTime: metav1.Now(), ObservedGeneration: 1,
 			}}
 			change(&cluster.Status)
-			l.Expect(l.client.Status().Update(t.Context(), cluster)).To(gomega.Succeed())
+			l.Expect(l.Client.Status().Update(t.Context(), cluster)).To(gomega.Succeed())
 		}
 	}
 	settled := is(func(*v1beta2.GarageClusterStatus) {})
@@ -150,7 +150,7 @@ func TestUpdatePolicy(t *testing.T) {
 		if others != nil {
 			others(&edited.Spec)
 		}
-		return l.client.Patch(t.Context(), edited, client.MergeFrom(cluster), client.DryRunAll)
+		return l.Client.Patch(t.Context(), edited, client.MergeFrom(cluster), client.DryRunAll)
 	}
 	zone := func(spec *v1beta2.GarageClusterSpec) { spec.Zone = "b" }
 	unzoned := func(spec *v1beta2.GarageClusterSpec) { spec.Zone = "" }

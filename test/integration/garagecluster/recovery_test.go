@@ -54,7 +54,7 @@ func (l *drainFixture) followAdvice(reason string) {
 	var words []string
 	l.Eventually(func(g gomega.Gomega) {
 		condition := l.recoveryCondition(g)
-		_, command, found := strings.Cut(condition.Message, "kubectl -n "+l.namespace+" ")
+		_, command, found := strings.Cut(condition.Message, "kubectl -n "+l.Namespace+" ")
 		g.Expect(found && condition.Reason == reason).To(gomega.BeTrue(), "%+v", condition)
 		l.Logf("%s: %s", reason, condition.Message)
 		words = strings.Fields(command)
@@ -85,7 +85,7 @@ func (l *fixture) annotate(object client.Object, name string, pairs ...string) e
 			entries = append(entries, fmt.Sprintf("%s: %q", key, value))
 		}
 	}
-	object.SetNamespace(l.namespace)
+	object.SetNamespace(l.Namespace)
 	object.SetName(name)
 	return l.mergePatch(object, "metadata: {annotations: {"+strings.Join(entries, ", ")+"}}")
 }
@@ -94,9 +94,9 @@ func (l *fixture) deleteAll(object client.Object, names ...string) {
 	l.Helper()
 	for _, name := range names {
 		target := object.DeepCopyObject().(client.Object)
-		target.SetNamespace(l.namespace)
+		target.SetNamespace(l.Namespace)
 		target.SetName(name)
-		l.Expect(client.IgnoreNotFound(l.client.Delete(l.Context(), target))).To(gomega.Succeed())
+		l.Expect(client.IgnoreNotFound(l.Client.Delete(l.Context(), target))).To(gomega.Succeed())
 	}
 }
 
@@ -188,7 +188,7 @@ func TestLostNodeIsReplacedInPlace(t *testing.T) {
 
 	// The recreated GarageNode must not start on the retained PVCs.
 	l.Eventually(l.reportsLoss(v1beta2.ReasonRecoveryBlocked)).Should(gomega.Succeed())
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: node}, &appsv1.StatefulSet{})).
+	l.Expect(l.Client.Get(t.Context(), l.Key(node), &appsv1.StatefulSet{})).
 		To(gomega.Satisfy(apierrors.IsNotFound))
 	l.followAdvice(v1beta2.ReasonRecoveryBlocked)
 	if !tier.Full() { // the repairs take another minute
@@ -237,7 +237,7 @@ func TestNodeLostDuringRolloutIsRemovedManually(t *testing.T) {
 	l.followAdvice("Completed")
 	l.Eventually(l.reportsLoss(v1beta2.ReasonRecoveryBlocked)).Should(gomega.Succeed())
 	l.Eventually(rollingOut).ShouldNot(gomega.BeEmpty())
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: node}, &appsv1.StatefulSet{})).
+	l.Expect(l.Client.Get(t.Context(), l.Key(node), &appsv1.StatefulSet{})).
 		To(gomega.Satisfy(apierrors.IsNotFound))
 }
 
@@ -356,10 +356,10 @@ func TestCycleReplacesHealthyNode(t *testing.T) {
 
 	identities := l.identities()
 	retention("Retain")
-	l.Expect(l.client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
 	l.waitDeleted("token")
-	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.namespace, Name: clusterName}
-	l.Expect(l.client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
+	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName}
+	l.Expect(l.Client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
 	l.waitReady(l.cluster)
 	l.Expect(l.identities()).To(gomega.Equal(identities))
 	l.stopForGood("garage-storage-0")

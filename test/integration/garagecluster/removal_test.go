@@ -37,20 +37,20 @@ func (l *fixture) usePolicy(node string) {
 // installPolicy installs a policy for the test's namespace and waits until it rejects the probe.
 func (l *fixture) installPolicy(name string, probe func() error) {
 	l.Helper()
-	env.Policy(l.TB, l.client, l.namespace, "garage.rajsingh.info_"+name+".yaml")
+	env.Policy(l.TB, l.Client, l.Namespace, "garage.rajsingh.info_"+name+".yaml")
 	l.Eventually(probe).Should(gomega.Satisfy(apierrors.IsForbidden))
 }
 
 func (l *fixture) deleteNode(name string, options ...client.DeleteOption) error {
-	return l.client.Delete(l.Context(), &v1beta1.GarageNode{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
+	return l.Client.Delete(l.Context(), &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name},
 	}, options...)
 }
 
 func (l *fixture) pvcs() map[string]corev1.PersistentVolumeClaim {
 	l.Helper()
 	var list corev1.PersistentVolumeClaimList
-	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	l.Expect(l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 	found := map[string]corev1.PersistentVolumeClaim{}
 	for _, pvc := range list.Items {
 		found[pvc.Name] = pvc
@@ -67,7 +67,7 @@ func (l *fixture) remainingObjects() []string {
 		&corev1.ServiceList{},
 		&corev1.SecretList{}, &corev1.ConfigMapList{}, &policyv1.PodDisruptionBudgetList{},
 	} {
-		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+		l.Expect(l.Client.List(l.Context(), list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 		items, err := meta.ExtractList(list)
 		l.Expect(err).NotTo(gomega.HaveOccurred())
 		for _, item := range items {
@@ -93,7 +93,7 @@ func TestDeletedMember(t *testing.T) {
 	l.Expect(l.deleteNode("garage-storage-1")).To(gomega.Succeed())
 	l.usePolicy("garage-storage-0")
 	if err := l.deleteNode("garage-storage-0"); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(),
-		"kubectl annotate garagenode garage-storage-0 -n "+l.namespace+" garage.rajsingh.info/drain=true") {
+		"kubectl annotate garagenode garage-storage-0 -n "+l.Namespace+" garage.rajsingh.info/drain=true") {
 		t.Errorf("want a rejection that names the drain command, got %v", err)
 	}
 	l.Eventually(func(g gomega.Gomega) {
@@ -101,16 +101,16 @@ func TestDeletedMember(t *testing.T) {
 		g.Expect(held).NotTo(gomega.BeNil())
 		g.Expect(held.Reason).To(gomega.Equal(v1beta1.ReasonPreparationBlocked))
 		g.Expect(held.Message).To(gomega.HaveSuffix("kubectl annotate garagenode garage-storage-1 -n " +
-			l.namespace + " garage.rajsingh.info/drain=true"))
+			l.Namespace + " garage.rajsingh.info/drain=true"))
 	}).Should(gomega.Succeed())
 	// Its StatefulSet is recreated if deleted, because a stopped node cannot be drained.
 	before, set := l.pvcs(), &appsv1.StatefulSet{}
-	key := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1"}
-	l.Expect(l.client.Get(t.Context(), key, set)).To(gomega.Succeed())
+	key := l.Key("garage-storage-1")
+	l.Expect(l.Client.Get(t.Context(), key, set)).To(gomega.Succeed())
 	was := set.UID
-	l.Expect(l.client.Delete(t.Context(), set)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), set)).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), key, set)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), key, set)).To(gomega.Succeed())
 		g.Expect(set.UID).NotTo(gomega.Equal(was))
 		_, err := l.admin("garage-storage-1-0").GetClusterLayout(t.Context())
 		g.Expect(err).NotTo(gomega.HaveOccurred())
@@ -124,7 +124,7 @@ func TestDeletedMember(t *testing.T) {
 	// Neither a manually removed role nor a forged proof releases the node.
 	grown := cluster.DeepCopy()
 	grown.Spec.Storage.Replicas = new(int32(4))
-	l.Expect(l.client.Patch(t.Context(), grown, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), grown, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func() bool { in := l.nodes()["garage-storage-3"].Status.InLayout; return in != nil && *in }).
 		Should(gomega.BeTrue())
 	node := l.nodes()["garage-storage-1"]
@@ -138,7 +138,7 @@ func TestDeletedMember(t *testing.T) {
 		node.Status.DrainProof = v1beta1.DrainProof{
 			TransactionID: "t", NodeID: node.Status.NodeID, LayoutVersion: 3, RoleHash: "h", CompletedAt: new(metav1.Now()),
 		}
-		return l.client.Status().Update(t.Context(), &node)
+		return l.Client.Status().Update(t.Context(), &node)
 	}).Should(gomega.Succeed())
 	l.Eventually(func() v1beta1.DrainProof { return l.nodes()["garage-storage-1"].Status.DrainProof }).
 		Should(gomega.BeZero())
@@ -183,7 +183,7 @@ func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 	bucket, err := realgarage.NewBucket(t.Context(), l.server(0), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.Eventually(func() error { return bucket.Put(t.Context(), l.server(0), "object", object) }).Should(gomega.Succeed())
-	l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), cluster)).To(gomega.Succeed())
 	l.waitDeleted("token")
 	kept := l.pvcs()
 	if len(kept) != 6 {
@@ -202,14 +202,14 @@ func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 		data.VolumeShape = v1beta2.VolumeShape{}
 	})
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(other.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
 		g.Expect(ready.Message).To(gomega.ContainSubstring(
 			"Retained PVCs data-garage-storage-0-0, data-garage-storage-1-0, data-garage-storage-2-0"))
 	}).Should(gomega.Succeed())
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
-	l.Expect(l.client.Delete(t.Context(), other)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), other)).To(gomega.Succeed())
 	l.waitDeleted("token")
 
 	again := l.cluster(known)
@@ -234,8 +234,8 @@ func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 	// With whenDeleted: Delete nothing is left.
 	dropping := again.DeepCopy()
 	dropping.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: v1beta2.RetentionDelete}
-	l.Expect(l.client.Patch(t.Context(), dropping, client.MergeFrom(again))).To(gomega.Succeed())
-	l.Expect(l.client.Delete(t.Context(), dropping)).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(t.Context(), dropping, client.MergeFrom(again))).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), dropping)).To(gomega.Succeed())
 	l.waitDeleted("token")
 	l.Eventually(func() []string { return slices.Collect(maps.Keys(l.pvcs())) }).Should(gomega.BeEmpty())
 }

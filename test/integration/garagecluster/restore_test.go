@@ -55,7 +55,7 @@ func (l *fixture) storeObject(pod string) (expectReadable func()) {
 func (l *fixture) labelled(lists ...client.ObjectList) (objects []client.Object) {
 	l.Helper()
 	for _, list := range lists {
-		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace),
+		l.Expect(l.Client.List(l.Context(), list, client.InNamespace(l.Namespace),
 			client.HasLabels{v1beta2.LabelCluster})).To(gomega.Succeed())
 		l.Expect(meta.EachListItem(list, func(item runtime.Object) error {
 			objects = append(objects, item.(client.Object))
@@ -88,15 +88,15 @@ func (l *fixture) restore(objects ...client.Object) {
 				object.Spec.ClusterIP, object.Spec.ClusterIPs = "", nil
 			}
 		}
-		l.Expect(client.IgnoreAlreadyExists(l.client.Create(l.Context(), object))).To(gomega.Succeed())
+		l.Expect(client.IgnoreAlreadyExists(l.Client.Create(l.Context(), object))).To(gomega.Succeed())
 	}
 }
 
 func (l *fixture) deleteAndWait(object client.Object) {
 	l.Helper()
-	l.Expect(l.client.Delete(l.Context(), object)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(l.Context(), object)).To(gomega.Succeed())
 	l.Eventually(func() error {
-		return l.client.Get(l.Context(), client.ObjectKeyFromObject(object), object.DeepCopyObject().(client.Object))
+		return l.Client.Get(l.Context(), client.ObjectKeyFromObject(object), object.DeepCopyObject().(client.Object))
 	}).Should(gomega.Satisfy(apierrors.IsNotFound))
 }
 
@@ -109,10 +109,10 @@ func (l *fixture) deleteOrphaning(cluster *v1beta2.GarageCluster, stop func()) {
 			l.Expect(l.mergePatch(child, "metadata: {ownerReferences: null}")).To(gomega.Succeed())
 		}
 	}
-	l.Expect(l.client.Delete(l.Context(), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(l.Context(), cluster)).To(gomega.Succeed())
 	defer l.startController(controllerOptions{})()
 	l.Eventually(func() error {
-		return l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), &v1beta2.GarageCluster{})
+		return l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), &v1beta2.GarageCluster{})
 	}).Should(gomega.Satisfy(apierrors.IsNotFound))
 }
 
@@ -137,7 +137,7 @@ func (l *fixture) runAdoptionCommand(cluster *v1beta2.GarageCluster) []string {
 	l.waitForAdvice(cluster, owner.AnnotationAdopt)
 	message := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message
 	l.Expect(strings.ToLower(message)).NotTo(gomega.ContainSubstring("delete"))
-	command := regexp.MustCompile(`kubectl annotate -n ` + l.namespace + ` --overwrite (.+) (\S+=\S+)`).
+	command := regexp.MustCompile(`kubectl annotate -n ` + l.Namespace + ` --overwrite (.+) (\S+=\S+)`).
 		FindStringSubmatch(message)
 	l.Expect(command).NotTo(gomega.BeEmpty(), message)
 	kinds := map[string]client.Object{
@@ -155,7 +155,7 @@ func (l *fixture) runAdoptionCommand(cluster *v1beta2.GarageCluster) []string {
 func (l *fixture) rpcSecret() string {
 	l.Helper()
 	var secret corev1.Secret
-	l.Expect(l.client.Get(l.Context(), l.objectKey(render.RPCSecretName(clusterName)), &secret)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(l.Context(), l.objectKey(render.RPCSecretName(clusterName)), &secret)).To(gomega.Succeed())
 	return string(secret.Data[render.KeyRPCSecret])
 }
 
@@ -271,8 +271,8 @@ func TestRestoredPVCsAreAdoptedWithOneCommand(t *testing.T) {
 	for _, pvc := range l.pvcs() {
 		l.Expect(l.mergePatch(&pvc, "metadata: {labels: null, annotations: null}")).To(gomega.Succeed())
 	}
-	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: credentials.RPCName(clusterName, false)},
+	l.Expect(l.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: credentials.RPCName(clusterName, false)},
 		StringData: map[string]string{render.KeyRPCSecret: strings.Repeat("0a", 32)},
 	})).To(gomega.Succeed())
 	l.restore(cluster)
@@ -285,7 +285,7 @@ func TestRestoredPVCsAreAdoptedWithOneCommand(t *testing.T) {
 	command := strings.Fields(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionHistoryLost).Message)
 	l.Expect(l.annotate(&v1beta2.GarageCluster{}, clusterName, command[len(command)-1])).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) *metav1.Condition {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		return meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionHistoryLost)
 	}).Should(gomega.BeNil())
 }
@@ -394,7 +394,7 @@ func TestManualClusterIsDeletedInAnyOrder(t *testing.T) {
 	expectReadable()
 
 	t.Log("the cluster comes first")
-	l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), cluster)).To(gomega.Succeed())
 	l.Expect(l.deleteNode("first")).To(gomega.Succeed())
 	l.waitDeleted("token")
 	l.expectSamePVCs(pvcs)
@@ -502,7 +502,7 @@ func (l *drainFixture) followStatus() {
 	l.Eventually(func(g gomega.Gomega) {
 		if found := meta.FindStatusCondition(l.getCluster(g).Status.Conditions,
 			v1beta2.ConditionStorageRecoveryReady); found != nil {
-			_, command, offered := strings.Cut(found.Message, "kubectl -n "+l.namespace+" ")
+			_, command, offered := strings.Cut(found.Message, "kubectl -n "+l.Namespace+" ")
 			// The operator's clock runs ahead of the API server's, so every terminating Pod looks overdue.
 			if offered && !slices.Contains(done, command) && !strings.HasPrefix(command, "delete pod ") {
 				l.Logf("%s: %s", found.Reason, found.Message)

@@ -57,7 +57,7 @@ func TestSiteRetiresWithoutLosingObjects(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	east, west := startRetirement(t, 1)
-	tryDelete := func() error { return west.client.Delete(t.Context(), west.cluster, client.DryRunAll) }
+	tryDelete := func() error { return west.Client.Delete(t.Context(), west.cluster, client.DryRunAll) }
 	west.installPolicy("garagecluster-delete", tryDelete)
 	west.patch(requestRetirement)
 	west.waitForReason(west.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonRetirementBlocked)
@@ -71,7 +71,7 @@ func TestSiteRetiresWithoutLosingObjects(t *testing.T) {
 	west.waitForReason(west.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonCompleted)
 	west.Expect(west.cluster.Status.SiteRetirement.DrainedNodeIDs).To(gomega.HaveLen(2))
 	west.Expect(west.blocks()).To(gomega.HaveEach(0))
-	west.Expect(west.client.Delete(t.Context(), west.cluster)).To(gomega.Succeed())
+	west.Expect(west.Client.Delete(t.Context(), west.cluster)).To(gomega.Succeed())
 	west.waitDeleted("rpc", "token")
 	east.expectRoles(1, 0)
 	east.expectReadable(0)
@@ -127,7 +127,7 @@ func TestRetirementKilledAtEveryWrite(t *testing.T) {
 	t.Log("the retirement was cancelled")
 
 	r.Begin("retirement")
-	west.Expect(west.client.Delete(t.Context(), west.cluster)).To(gomega.Succeed())
+	west.Expect(west.Client.Delete(t.Context(), west.cluster)).To(gomega.Succeed())
 	west.runWithCrashes(r, o, func(g gomega.Gomega) {
 		g.Expect(west.getCluster(g).Status.Conditions).To(gomega.ContainElement(
 			gomega.HaveField("Message", gomega.ContainSubstring("waits until the site is retired"))))

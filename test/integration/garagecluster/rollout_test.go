@@ -29,17 +29,17 @@ import (
 // edit changes the GarageCluster's spec.
 func (l *fixture) edit(cluster *v1beta2.GarageCluster, change func(*v1beta2.GarageClusterSpec)) {
 	l.Helper()
-	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	edited := cluster.DeepCopy()
 	change(&edited.Spec)
-	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(l.Context(), edited, client.MergeFrom(cluster))).To(gomega.Succeed())
 	edited.DeepCopyInto(cluster)
 }
 
 // rolloutCondition formats the StorageRolloutReady condition.
 func (l *fixture) rolloutCondition(cluster *v1beta2.GarageCluster) string {
 	l.Helper()
-	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	l.Expect(l.Client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	found := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageRolloutReady)
 	if found == nil {
 		return ""
@@ -53,7 +53,7 @@ func (l *fixture) uids() map[string]types.UID {
 	found := map[string]types.UID{}
 	for name := range l.nodes() {
 		var pod corev1.Pod
-		if err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)},
+		if err := l.Client.Get(l.Context(), l.Key(render.PodName(name)),
 			&pod); client.IgnoreNotFound(err) != nil {
 			l.Fatal(err)
 		}
@@ -66,10 +66,10 @@ func (l *fixture) uids() map[string]types.UID {
 // them, and waits until the operator has applied it again.
 func (l *fixture) expectWorkloadRestored(name string) {
 	l.Helper()
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name}}
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name}}
 	l.Expect(l.mergePatch(set, `{"metadata":{"managedFields":[{}]}}`)).To(gomega.Succeed())
 	l.Eventually(func() ([]metav1.ManagedFieldsEntry, error) {
-		err := l.client.Get(l.Context(), client.ObjectKeyFromObject(set), set)
+		err := l.Client.Get(l.Context(), client.ObjectKeyFromObject(set), set)
 		return set.ManagedFields, err
 	}).Should(gomega.ContainElement(gomega.HaveField("Operation", metav1.ManagedFieldsOperationApply)))
 }
@@ -83,7 +83,7 @@ func TestStatefulSetGetsItsClusterLabelBack(t *testing.T) {
 	})
 	l.waitReady(cluster)
 	before := l.uids()
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "garage-storage-0"}}
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "garage-storage-0"}}
 	l.Expect(l.mergePatch(set, "metadata: {labels: {"+v1beta2.LabelCluster+": null}}")).To(gomega.Succeed())
 	l.Eventually(func() []client.Object { return l.labelled(&appsv1.StatefulSetList{}) }).Should(gomega.HaveLen(1))
 	l.Expect(l.uids()).To(gomega.Equal(before))
@@ -112,8 +112,8 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 			t.Errorf("%s runs %s", name, node.Status.Version)
 		}
 	}
-	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "metrics"},
+	l.Expect(l.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "metrics"},
 		StringData: map[string]string{"metrics-token": "a-token-for-metrics"},
 	})).To(gomega.Succeed())
 	tokens := cluster.Status.CredentialSnapshots
@@ -128,21 +128,21 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 	l.waitReady(cluster)
 	l.expectOneDownAtATime()
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(cluster.Status.CredentialSnapshots).To(gomega.HaveLen(1))
 		g.Expect(cluster.Status.CredentialSnapshots).NotTo(gomega.Equal(tokens))
-		g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: tokens[0]}, &corev1.Secret{})).
+		g.Expect(l.Client.Get(t.Context(), l.Key(tokens[0]), &corev1.Secret{})).
 			To(gomega.MatchError(apierrors.IsNotFound, "is gone"))
 	}).Should(gomega.Succeed())
 	var pvcs corev1.PersistentVolumeClaimList
-	l.Expect(l.client.List(t.Context(), &pvcs, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	l.Expect(l.Client.List(t.Context(), &pvcs, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 	for _, pvc := range pvcs.Items {
 		if slices.Contains(pvc.Finalizers, v1beta2.FinalizerStorageRollout) {
 			t.Errorf("PVC %s still has the rollout finalizer", pvc.Name)
 		}
 	}
 	var configs corev1.ConfigMapList
-	l.Expect(l.client.List(t.Context(), &configs, client.InNamespace(l.namespace),
+	l.Expect(l.Client.List(t.Context(), &configs, client.InNamespace(l.Namespace),
 		client.MatchingLabels{v1beta2.LabelCluster: cluster.Name})).To(gomega.Succeed())
 	if len(configs.Items) != 1 {
 		t.Errorf("%d ConfigMaps remain, want 1", len(configs.Items))
@@ -177,7 +177,7 @@ func TestMissingImageStopsRollout(t *testing.T) {
 	l.Consistently(func(g gomega.Gomega) {
 		for _, name := range []string{"garage-storage-1-0", "garage-storage-2-0"} {
 			var pod corev1.Pod
-			g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &pod)).To(gomega.Succeed())
+			g.Expect(l.Client.Get(t.Context(), l.Key(name), &pod)).To(gomega.Succeed())
 			g.Expect(pod.Spec.Containers[0].Image).To(gomega.Equal(image))
 		}
 	}, 10*time.Second, time.Second).Should(gomega.Succeed())

@@ -83,7 +83,7 @@ func TestSlowAPIServerDoesNotStopALargeCluster(t *testing.T) {
 	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) { cluster.Spec.Storage.Replicas = new(int32(nodes)) })
 	l.Eventually(func() ([]appsv1.StatefulSet, error) {
 		var sets appsv1.StatefulSetList
-		err := l.client.List(t.Context(), &sets, client.InNamespace(l.namespace))
+		err := l.Client.List(t.Context(), &sets, client.InNamespace(l.Namespace))
 		return sets.Items, err
 	}).Should(gomega.HaveLen(nodes))
 	l.waitForAdvice(cluster, "0 of 12 nodes are ready")

@@ -27,7 +27,7 @@ func (l *fixture) suspend(name string, suspended bool) {
 	node := l.nodes()[name]
 	edited := node.DeepCopy()
 	edited.Spec.Maintenance.Suspended = &suspended
-	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
+	l.Expect(l.Client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
 }
 
 // A suspended node keeps its Pod while the others upgrade. A suspended cluster keeps all its Pods and still reports
@@ -64,7 +64,7 @@ func TestSuspended(t *testing.T) {
 		spec.Maintenance.Suspended, spec.Logging.Level = new(true), "debug"
 	})
 	reports := func(kind string) string {
-		l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		l.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		if found == nil {
 			return "none"
@@ -88,15 +88,15 @@ func TestSuspended(t *testing.T) {
 			looks[at].problems)
 	}
 	// A lost Pod is still reported during suspension.
-	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(one)},
+	l.Expect(l.Client.Delete(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: render.PodName(one)},
 	})).To(gomega.Succeed())
 	l.Eventually(func() string {
 		return reports(v1beta2.ConditionReady)
 	}).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
 	l.Eventually(func(g gomega.Gomega) { // and its replacement rejoins the S3 Service
 		var pods corev1.PodList
-		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace),
+		g.Expect(l.Client.List(t.Context(), &pods, client.InNamespace(l.Namespace),
 			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))
 		g.Expect(reports(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))

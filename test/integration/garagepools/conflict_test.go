@@ -39,11 +39,11 @@ func TestConflictingSelectorsActivateNothing(t *testing.T) {
 
 func TestHostPathsAreExclusiveAcrossClusters(t *testing.T) {
 	f := newFixture(t)
-	other := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.env.PrivilegedNamespace(t), Name: "other"}}
+	other := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.Env.PrivilegedNamespace(t), Name: "other"}}
 	parent := f.pool(poolName)
 	parent.Metadata.HostPath, parent.Data.HostPath = "/other", "/mnt"
 	other.Spec.Storage = v1beta2.StorageSpec{Replicas: new(int32(0)), NodeLocalPools: []v1beta2.NodeLocalPoolSpec{parent}}
-	f.must(f.client.Create(t.Context(), other.DeepCopy()))
+	f.Must(f.Client.Create(t.Context(), other.DeepCopy()))
 	f.selectHosts(poolName, true, 0)
 	f.create(f.pool(poolName))
 	f.rounds(2)
@@ -52,12 +52,12 @@ func TestHostPathsAreExclusiveAcrossClusters(t *testing.T) {
 	f.expectMembers()
 
 	t.Log("the first claim wins against a later spec")
-	f.must(f.client.Delete(t.Context(), other.DeepCopy()))
+	f.Must(f.Client.Delete(t.Context(), other.DeepCopy()))
 	f.until("the claim", func() bool { return f.marks(0) != "" })
-	f.must(f.client.Create(t.Context(), other))
+	f.Must(f.Client.Create(t.Context(), other))
 	for range 3 {
 		_, err := f.operator.Reconcile(t.Context(), other)
-		f.must(err)
+		f.Must(err)
 	}
 	f.Expect(meta.FindStatusCondition(other.Status.Conditions, v1beta2.ConditionNodeLocalPoolsReady).Message).
 		To(gomega.ContainSubstring("kubectl annotate node " + f.hosts[0]))
@@ -80,9 +80,9 @@ func TestHostPathsAreExclusiveAcrossClusters(t *testing.T) {
 func TestRestrictedNamespaceClaimsNothing(t *testing.T) {
 	f := newFixture(t)
 	var namespace corev1.Namespace
-	f.must(f.client.Get(t.Context(), client.ObjectKey{Name: f.namespace}, &namespace))
+	f.Must(f.Client.Get(t.Context(), client.ObjectKey{Name: f.Namespace}, &namespace))
 	metav1.SetMetaDataLabel(&namespace.ObjectMeta, "pod-security.kubernetes.io/enforce", "baseline")
-	f.must(f.client.Update(t.Context(), &namespace))
+	f.Must(f.Client.Update(t.Context(), &namespace))
 	f.selectHosts(poolName, true, 0)
 	f.create(f.pool(poolName))
 	f.untilReason(v1beta2.ReasonSchedulingGateCapabilityUnknown, "violates PodSecurity")
@@ -117,24 +117,24 @@ func TestForgedMemberStartsNothing(t *testing.T) {
 		ClusterRef: v1beta1.ClusterReference{Name: clusterName}, Zone: "z", Capacity: f.pool(poolName).Capacity,
 		Backing: v1beta1.BackingNodeLocalPool, NodeLocalPoolName: poolName, KubernetesNodeName: f.hosts[0],
 	}}
-	forged.Namespace, forged.Name = f.namespace, render.MemberName(clusterName, poolName, f.hosts[0])
+	forged.Namespace, forged.Name = f.Namespace, render.MemberName(clusterName, poolName, f.hosts[0])
 	forged.OwnerReferences = []metav1.OwnerReference{
 		*metav1.NewControllerRef(f.cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)),
 	}
-	tenant, err := client.New(f.env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
+	tenant, err := client.New(f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
 		{APIGroups: []string{v1beta2.GroupVersion.Group}, Resources: []string{"garagenodes"}, Verbs: []string{"create"}},
-	}}), client.Options{Scheme: f.env.Scheme})
-	f.must(err)
-	env.Policy(t, f.client, f.namespace, "garage.rajsingh.info_garagenode-create.yaml")
+	}}), client.Options{Scheme: f.Env.Scheme})
+	f.Must(err)
+	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garagenode-create.yaml")
 	f.Eventually(func() error { return tenant.Create(t.Context(), forged.DeepCopy(), client.DryRunAll) }).
 		Should(gomega.MatchError(gomega.ContainSubstring("Only the operator creates pool members")))
-	f.must(f.operator.Client.Create(t.Context(), forged.DeepCopy(), client.DryRunAll))
+	f.Must(f.operator.Client.Create(t.Context(), forged.DeepCopy(), client.DryRunAll))
 	restored := forged.DeepCopy()
 	restored.OwnerReferences, restored.Annotations = nil, map[string]string{v1beta2.AnnotationSpecDigest: "0"}
 	f.Expect(tenant.Create(t.Context(), restored.DeepCopy(), client.DryRunAll)).NotTo(gomega.Succeed())
-	f.must(f.client.Create(t.Context(), restored, client.DryRunAll))
+	f.Must(f.Client.Create(t.Context(), restored, client.DryRunAll))
 
-	f.must(f.client.Create(t.Context(), forged))
+	f.Must(f.Client.Create(t.Context(), forged))
 	f.until("its deletion", func() bool {
 		f.Expect(f.marks(0)).To(gomega.BeEmpty())
 		return len(f.members()) == 0
@@ -144,13 +144,13 @@ func TestForgedMemberStartsNothing(t *testing.T) {
 func TestPolicySeparatesMembershipChanges(t *testing.T) {
 	f := newFixture(t)
 	f.bootstrap()
-	env.Policy(t, f.client, f.namespace, "garage.rajsingh.info_garagecluster-update.yaml")
+	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garagecluster-update.yaml")
 	type spec = v1beta2.GarageClusterSpec
 	reselect := func(and func(*spec)) error {
 		next := f.cluster.DeepCopy()
 		next.Spec.Storage.NodeLocalPools[0].Selector = f.pool("b").Selector
 		and(&next.Spec)
-		return f.client.Update(t.Context(), next, client.DryRunAll)
+		return f.Client.Update(t.Context(), next, client.DryRunAll)
 	}
 	for want, and := range map[string]func(*spec){
 		"spec.image cannot change together": func(s *spec) { s.Image = "other" },
@@ -159,44 +159,44 @@ func TestPolicySeparatesMembershipChanges(t *testing.T) {
 	} {
 		f.Eventually(reselect).WithArguments(and).Should(gomega.MatchError(gomega.ContainSubstring(want)))
 	}
-	f.must(reselect(func(s *spec) { s.Storage.NodeLocalPools = append(s.Storage.NodeLocalPools, f.pool("c")) }))
-	f.must(reselect(func(s *spec) { s.Storage.NodeLocalPools = nil }))
+	f.Must(reselect(func(s *spec) { s.Storage.NodeLocalPools = append(s.Storage.NodeLocalPools, f.pool("c")) }))
+	f.Must(reselect(func(s *spec) { s.Storage.NodeLocalPools = nil }))
 	replaceBy := func(change func(*v1beta2.NodeLocalPoolSpec)) error {
 		pool := f.pool("c")
 		change(&pool)
 		return reselect(func(s *spec) { s.Storage.NodeLocalPools[0] = pool })
 	}
-	f.must(replaceBy(func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a/data2" }))
+	f.Must(replaceBy(func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a/data2" }))
 	for name, overlap := range map[string]func(*v1beta2.NodeLocalPoolSpec){
 		"same data":    func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a/data" },
 		"subdirectory": func(pool *v1beta2.NodeLocalPoolSpec) { pool.Metadata.HostPath = "/mnt/a/data/meta" },
 		"parent":       func(pool *v1beta2.NodeLocalPoolSpec) { pool.Data.HostPath = "/mnt/a" },
-		"some Nodes":   func(pool *v1beta2.NodeLocalPoolSpec) { pool.Selector.MatchLabels[f.namespace+"-a"] = "true" },
+		"some Nodes":   func(pool *v1beta2.NodeLocalPoolSpec) { pool.Selector.MatchLabels[f.Namespace+"-a"] = "true" },
 	} {
 		f.Expect(replaceBy(overlap)).To(gomega.MatchError(gomega.ContainSubstring("overlapping")), name)
 	}
 
 	f.cluster.Status.Health.Healthy = new(false)
-	f.must(f.client.Status().Update(t.Context(), f.cluster))
+	f.Must(f.Client.Status().Update(t.Context(), f.cluster))
 	f.Expect(reselect(func(s *spec) { s.Storage.NodeLocalPools = nil })).
 		To(gomega.MatchError(gomega.ContainSubstring("status.health.healthy")))
 	f.Expect(reselect(func(*spec) {})).To(gomega.MatchError(gomega.ContainSubstring("status.health.healthy")))
 	f.cluster.Status.LostNodes = []v1beta2.LostNode{
 		{NodeID: f.garage.ID(2), GarageNodeName: "lost", Step: v1beta2.RecoveryWaitingForReplacement},
 	}
-	f.must(f.client.Status().Update(t.Context(), f.cluster))
+	f.Must(f.Client.Status().Update(t.Context(), f.cluster))
 	f.cluster.Spec.Storage.NodeLocalPools[0].Selector = f.pool("b").Selector
 	f.cluster.Spec.Storage.NodeLocalPools = append(f.cluster.Spec.Storage.NodeLocalPools, f.pool("c"))
-	f.must(f.client.Update(t.Context(), f.cluster))
+	f.Must(f.Client.Update(t.Context(), f.cluster))
 	f.cluster.Status.LostNodes = nil
-	f.must(f.client.Status().Update(t.Context(), f.cluster))
+	f.Must(f.Client.Status().Update(t.Context(), f.cluster))
 	f.cluster.Spec.Image = "other"
-	f.must(f.client.Update(t.Context(), f.cluster))
+	f.Must(f.Client.Update(t.Context(), f.cluster))
 	f.Expect(reselect(func(s *spec) { s.Storage.NodeLocalPools[0].Selector = f.pool("d").Selector })).
 		To(gomega.MatchError(gomega.ContainSubstring("has rolled out")))
 
 	t.Log("all of these edits are reverted at once, although the cluster is unhealthy")
-	f.must(reselect(func(s *spec) {
+	f.Must(reselect(func(s *spec) {
 		s.Image, s.Storage.NodeLocalPools = "", []v1beta2.NodeLocalPoolSpec{f.pool(poolName)}
 	}))
 }

@@ -59,7 +59,7 @@ func TestCrashesNeverShareAnIdentity(t *testing.T) {
 	f.Expect([]int{f.garage.Blocks(0), f.garage.Blocks(3)}).To(gomega.Equal([]int{0, 4}))
 
 	f.crashes.Begin("DaemonSet loss")
-	f.must(f.client.Delete(t.Context(), &f.daemonSets()[0]))
+	f.Must(f.Client.Delete(t.Context(), &f.daemonSets()[0]))
 	f.until("a new DaemonSet", func() bool { return len(f.daemonSets()) == 1 })
 	f.untilReady()
 	f.expectMembers(1, 2, 3)
@@ -95,7 +95,7 @@ func TestLateRequestCannotStartASecondPod(t *testing.T) {
 	f.selectHosts(poolName, true, 0)
 	f.create(f.pool(poolName))
 	f.until("the stalled request", func() bool { return stalled })
-	f.must(f.client.Create(t.Context(), steadystate.DaemonPod(&f.daemonSets()[0], f.hosts[0])))
+	f.Must(f.Client.Create(t.Context(), steadystate.DaemonPod(&f.daemonSets()[0], f.hosts[0])))
 	f.rounds(2)
 	close(f.crashes.Release)
 	f.Expect(<-f.crashes.Arrived).To(gomega.Equal(http.StatusOK))

@@ -20,7 +20,7 @@ func TestCollisionInTheBuiltPodIsReportedAndRetriedSlowly(t *testing.T) {
 	f := newFixture(t)
 	f.bootstrap()
 	before, pool := f.daemonSets()[0].Generation, f.pool(poolName)
-	f.must(yaml.Unmarshal([]byte("podTemplate: {extraVolumes: [{name: marker-data, emptyDir: {}}]}"), &pool))
+	f.Must(yaml.Unmarshal([]byte("podTemplate: {extraVolumes: [{name: marker-data, emptyDir: {}}]}"), &pool))
 	f.editPools(pool)
 	f.rounds(2)
 	f.Expect(meta.FindStatusCondition(f.cluster.Status.Conditions, v1beta2.ConditionPodExtrasValid)).

@@ -51,15 +51,11 @@ const (
 
 // A fixture has its own namespace and Nodes. Each Node has the disks of one fake Garage node.
 type fixture struct {
-	*testing.T
-	*gomega.WithT
-	env       *env.Env
-	client    client.Client
-	namespace string
-	hosts     []string
-	clock     *clocktesting.FakeClock
-	garage    *garagefake.Cluster
-	cluster   *v1beta2.GarageCluster
+	env.Fixture
+	hosts   []string
+	clock   *clocktesting.FakeClock
+	garage  *garagefake.Cluster
+	cluster *v1beta2.GarageCluster
 
 	user      *rest.Config
 	requests  env.Requests
@@ -79,44 +75,33 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	t.Parallel()
 	f := &fixture{
-		T: t, WithT: env.NewGomega(t, time.Minute), env: env.Start(t),
-		clock: clocktesting.NewFakeClock(time.Now()), terminating: map[string]int{},
+		Fixture: env.NewFixtureIn(t, time.Minute, env.Start(t).PrivilegedNamespace(t)),
+		clock:   clocktesting.NewFakeClock(time.Now()), terminating: map[string]int{},
 	}
-	f.client, f.namespace = f.env.Client, f.env.PrivilegedNamespace(t)
 	var err error
 	f.garage, err = garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: hostCount, Clock: f.clock})
-	f.must(err)
+	f.Must(err)
 	for i := range hostCount {
 		f.garage.Stop(i)
-		f.hosts = append(f.hosts, fmt.Sprintf("%s-%d", f.namespace, i))
-		f.must(f.client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+		f.hosts = append(f.hosts, fmt.Sprintf("%s-%d", f.Namespace, i))
+		f.Must(f.Client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
 			Name: f.hosts[i], Labels: map[string]string{"rack": fmt.Sprint("r", i)}, Annotations: map[string]string{"a": "b"},
 		}}))
 	}
-	f.must(f.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "token"},
-		StringData: map[string]string{render.KeyAdminToken: garagefake.Token},
-	}))
-	f.user = f.env.UserWithRole(t, &rbacv1.ClusterRole{Rules: f.shippedRules()})
+	f.CreateSecret("token", map[string]string{render.KeyAdminToken: garagefake.Token})
+	f.user = f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: f.shippedRules()})
 	f.user.Wrap(f.requests.Through)
 	f.restartOperator()
 	f.Eventually(func() error { return f.operator.Live.List(t.Context(), &corev1.NodeList{}) }).Should(gomega.Succeed())
 	return f
 }
 
-func (f *fixture) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
-}
-
 func (f *fixture) shippedRules() []rbacv1.PolicyRule {
 	content, err := os.ReadFile("../../../charts/holdfast-garage/files/rules/optional/node-local-pools.yaml")
-	f.must(err)
+	f.Must(err)
 	var pools []rbacv1.PolicyRule
-	f.must(yaml.UnmarshalStrict(content, &pools))
-	namespaced, clusterWide := env.ShippedRules(f.T, "holdfast-garage")
+	f.Must(yaml.UnmarshalStrict(content, &pools))
+	namespaced, clusterWide := env.ShippedRules(f.TB, "holdfast-garage")
 	return slices.Concat(pools, namespaced, clusterWide)
 }
 
@@ -129,9 +114,9 @@ func (f *fixture) restartOperator() {
 		admin = f.victim.WrapServerTransport(admin, func(r *http.Request) string { return r.URL.Path })
 	}
 	c, err := client.New(config, client.Options{
-		Scheme: f.env.Scheme, Mapper: f.client.RESTMapper(), FieldOwner: controller.Owner,
+		Scheme: f.Env.Scheme, Mapper: f.Client.RESTMapper(), FieldOwner: controller.Owner,
 	})
-	f.must(err)
+	f.Must(err)
 	f.operator = &controller.Reconciler{
 		Client: c, Live: c, Transport: admin, Clock: f.clock, Pools: discovery.NewDiscoveryClientForConfigOrDie(config),
 		Events:       events.Recorder{Events: &clientevents.FakeRecorder{}},
@@ -144,7 +129,7 @@ func (f *fixture) restartOperator() {
 func (f *fixture) pool(name string) v1beta2.NodeLocalPoolSpec {
 	return v1beta2.NodeLocalPoolSpec{
 		Name: name, Capacity: new(resource.MustParse("1Gi")),
-		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{f.namespace + "-" + name: "true"}},
+		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{f.Namespace + "-" + name: "true"}},
 		Metadata: v1beta2.HostPathVolume{HostPath: "/mnt/" + name + "/metadata"},
 		Data:     v1beta2.HostPathVolume{HostPath: "/mnt/" + name + "/data"},
 	}
@@ -152,14 +137,14 @@ func (f *fixture) pool(name string) v1beta2.NodeLocalPoolSpec {
 
 func (f *fixture) selectHosts(pool string, selected bool, hosts ...int) {
 	for _, i := range hosts {
-		edit(f, f.host(i), func(n *corev1.Node) { n.Labels[f.namespace+"-"+pool] = fmt.Sprint(selected) })
+		edit(f, f.host(i), func(n *corev1.Node) { n.Labels[f.Namespace+"-"+pool] = fmt.Sprint(selected) })
 	}
 }
 
 func edit[T client.Object](f *fixture, object T, change func(T)) {
 	f.Helper()
-	_, err := apply.Patch(f.Context(), f.client, object, change)
-	f.must(err)
+	_, err := apply.Patch(f.Context(), f.Client, object, change)
+	f.Must(err)
 }
 
 func (f *fixture) editPools(pools ...v1beta2.NodeLocalPoolSpec) {
@@ -170,14 +155,14 @@ func (f *fixture) editPools(pools ...v1beta2.NodeLocalPoolSpec) {
 // create creates a pool-only GarageCluster.
 func (f *fixture) create(pools ...v1beta2.NodeLocalPoolSpec) {
 	f.cluster = &v1beta2.GarageCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: clusterName},
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: clusterName},
 		Spec: v1beta2.GarageClusterSpec{
 			Storage:  v1beta2.StorageSpec{Replicas: new(int32(0)), NodeLocalPools: pools},
 			ZoneFrom: v1beta2.ZoneSource{NodeLabel: "rack"},
 			Admin:    &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}},
 		},
 	}
-	f.must(f.client.Create(f.Context(), f.cluster))
+	f.Must(f.Client.Create(f.Context(), f.cluster))
 }
 
 // bootstrap creates a ready cluster on the first three Nodes, and stores some objects.
@@ -186,7 +171,7 @@ func (f *fixture) bootstrap() {
 	f.selectHosts(poolName, true, 0, 1, 2)
 	f.create(f.pool(poolName))
 	f.untilReady()
-	f.must(f.garage.Store(4))
+	f.Must(f.garage.Store(4))
 }
 
 // round runs Kubernetes, Garage and the operator once each.
@@ -196,13 +181,13 @@ func (f *fixture) round() {
 	if f.clock.Step(4 * time.Second); f.cluster.Status.StorageDrain.GarageNodeName != "" {
 		f.clock.Step(2 * time.Minute)
 	}
-	key := client.ObjectKey{Namespace: f.namespace, Name: clusterName}
+	key := f.Key(clusterName)
 	_, f.lastError = f.operator.ByName().Reconcile(f.Context(), reconcile.Request{NamespacedName: key})
 	if f.victim != nil && f.victim.IsDead() {
 		f.restartOperator()
 	}
 	f.cluster = &v1beta2.GarageCluster{}
-	f.must(client.IgnoreNotFound(f.client.Get(f.Context(), key, f.cluster)))
+	f.Must(client.IgnoreNotFound(f.Client.Get(f.Context(), key, f.cluster)))
 	f.checkExclusiveMounts()
 }
 
@@ -250,13 +235,13 @@ func (f *fixture) untilReason(reason, text string) {
 
 func (f *fixture) deleteCluster() {
 	f.Helper()
-	f.must(f.client.Delete(f.Context(), f.cluster))
+	f.Must(f.Client.Delete(f.Context(), f.cluster))
 	f.until("deletion", func() bool { return f.cluster.UID == "" })
 }
 
 func (f *fixture) host(i int) *corev1.Node {
 	var node corev1.Node
-	f.must(f.client.Get(f.Context(), client.ObjectKey{Name: f.hosts[i]}, &node))
+	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Name: f.hosts[i]}, &node))
 	return &node
 }
 
@@ -284,7 +269,7 @@ func (f *fixture) marks(i int) string {
 // members returns the GarageNodes by the index of their Node.
 func (f *fixture) members() map[int]v1beta1.GarageNode {
 	var list v1beta1.GarageNodeList
-	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	found := map[int]v1beta1.GarageNode{}
 	for _, node := range list.Items {
 		found[slices.Index(f.hosts, node.Spec.KubernetesNodeName)] = node

@@ -23,14 +23,14 @@ const terminationRounds = 3
 
 func (f *fixture) pods() []corev1.Pod {
 	var list corev1.PodList
-	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace),
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace),
 		client.HasLabels{v1beta2.LabelNodeLocalPool}))
 	return list.Items
 }
 
 func (f *fixture) daemonSets() []appsv1.DaemonSet {
 	var list appsv1.DaemonSetList
-	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	return list.Items
 }
 
@@ -58,7 +58,7 @@ func (f *fixture) runKubernetes() {
 	pods, wanted := f.pods(), map[string]bool{}
 	for _, set := range f.daemonSets() {
 		var nodes corev1.NodeList
-		f.must(f.client.List(f.Context(), &nodes, client.MatchingLabels(set.Spec.Template.Spec.NodeSelector)))
+		f.Must(f.Client.List(f.Context(), &nodes, client.MatchingLabels(set.Spec.Template.Spec.NodeSelector)))
 		for _, node := range nodes.Items {
 			exists := false
 			for _, pod := range pods {
@@ -67,7 +67,7 @@ func (f *fixture) runKubernetes() {
 				}
 			}
 			if !exists {
-				f.must(f.client.Create(f.Context(), steadystate.DaemonPod(&set, node.Name)))
+				f.Must(f.Client.Create(f.Context(), steadystate.DaemonPod(&set, node.Name)))
 			}
 		}
 	}
@@ -84,19 +84,19 @@ func (f *fixture) advancePod(pod *corev1.Pod, wanted bool) {
 	case pod.DeletionTimestamp != nil:
 		if f.terminating[pod.Name]++; f.terminating[pod.Name] >= terminationRounds {
 			f.garage.Stop(i)
-			f.must(f.client.Delete(f.Context(), pod, client.GracePeriodSeconds(0)))
+			f.Must(f.Client.Delete(f.Context(), pod, client.GracePeriodSeconds(0)))
 		}
 	case !wanted:
-		f.must(f.client.Delete(f.Context(), pod))
+		f.Must(f.Client.Delete(f.Context(), pod))
 	case pod.Spec.NodeName == "" && len(pod.Spec.SchedulingGates) == 0 && f.hosts[i] != f.unschedulable:
 		f.garage.Start(i)
-		f.must(steadystate.StartDaemonPod(f.Context(), f.client, pod, fmt.Sprint("10.0.0.", i+1)))
+		f.Must(steadystate.StartDaemonPod(f.Context(), f.Client, pod, fmt.Sprint("10.0.0.", i+1)))
 	}
 }
 
 func (f *fixture) completeDiskScans() {
 	var list corev1.PodList
-	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	for _, pod := range list.Items {
 		if pod.Annotations[v1beta2.AnnotationListing] == "" || pod.Status.Phase == corev1.PodSucceeded {
 			continue
@@ -106,7 +106,7 @@ func (f *fixture) completeDiskScans() {
 			Name:  pod.Spec.Containers[0].Name,
 			State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: found.Encode()}},
 		}}
-		f.must(f.client.Status().Update(f.Context(), &pod))
+		f.Must(f.Client.Status().Update(f.Context(), &pod))
 	}
 }
 
@@ -115,7 +115,7 @@ func (f *fixture) collectGarbage() {
 	for _, kind := range []client.Object{
 		&appsv1.DaemonSet{}, &corev1.ConfigMap{}, &corev1.Secret{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{},
 	} {
-		f.must(f.client.DeleteAllOf(f.Context(), kind, client.InNamespace(f.namespace),
+		f.Must(f.Client.DeleteAllOf(f.Context(), kind, client.InNamespace(f.Namespace),
 			client.HasLabels{v1beta2.LabelCluster}))
 	}
 }

@@ -47,7 +47,7 @@ func TestPoolBootstrapsAndIsDeleted(t *testing.T) {
 	}
 	f.until("a budget that Kubernetes can evaluate for a DaemonSet", func() bool {
 		var budget policyv1.PodDisruptionBudget
-		f.must(f.client.Get(t.Context(), client.ObjectKeyFromObject(f.cluster), &budget))
+		f.Must(f.Client.Get(t.Context(), client.ObjectKeyFromObject(f.cluster), &budget))
 		return budget.Spec.MinAvailable.String() == "3"
 	})
 
@@ -93,7 +93,7 @@ func TestRemovedPoolDrainsOneMemberAtATime(t *testing.T) {
 	f.selectHosts("b", true, 3, 4)
 	f.create(f.pool(poolName), f.pool("b"))
 	f.untilReady()
-	f.must(f.garage.Store(5))
+	f.Must(f.garage.Store(5))
 
 	t.Log("restoring the pool cancels its drain")
 	f.editPools(f.pool(poolName))
@@ -138,7 +138,7 @@ func TestAddedDiskRollsOutBeforeCapacityGrows(t *testing.T) {
 	f.expectMembers(0, 1, 2)
 	f.Expect(f.cluster.Status.LayoutVersion).To(gomega.HaveValue(gomega.BeEquivalentTo(2)))
 	var configs corev1.ConfigMapList
-	f.must(f.client.List(t.Context(), &configs, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(t.Context(), &configs, client.InNamespace(f.Namespace)))
 	f.Expect(configs.Items).To(gomega.HaveLen(1))
 }
 
@@ -147,11 +147,11 @@ func TestPodsReturnWhileSuspendedAndAfterDaemonSetLoss(t *testing.T) {
 	f.bootstrap()
 	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = new(true) })
 	before := f.members()[0].Status.ObservedPodUID
-	f.must(f.client.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(f.namespace)))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(f.Namespace)))
 	f.until("a new Pod", func() bool { return f.members()[0].Status.ObservedPodUID != before })
 	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = new(false) })
 
-	f.must(f.client.Delete(t.Context(), &f.daemonSets()[0]))
+	f.Must(f.Client.Delete(t.Context(), &f.daemonSets()[0]))
 	f.untilReason(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod, "has not terminated")
 	f.Expect(f.daemonSets()).To(gomega.BeEmpty())
 
@@ -188,7 +188,7 @@ func TestRecreatedClusterRecoversItsIdentities(t *testing.T) {
 	f.deleteCluster()
 	f.collectGarbage()
 	for _, member := range f.members() {
-		f.must(f.client.Delete(t.Context(), &member))
+		f.Must(f.Client.Delete(t.Context(), &member))
 	}
 	f.until("the end of the old Pods", func() bool { return len(f.pods())+len(f.members()) == 0 })
 	lost := f.garage.ID(2)

@@ -28,7 +28,7 @@ func TestPreviewAndReplicasCoverPoolMembers(t *testing.T) {
 	}
 
 	groups, err := f.operator.Replicas(t.Context(), f.cluster)
-	f.must(err)
+	f.Must(err)
 	f.Expect(groups[0].Remaining(f.hosts[0])).To(gomega.Equal(2))
 	f.Expect(f.operator.Preview(t.Context(), f.cluster, nil)).To(gomega.BeEmpty())
 

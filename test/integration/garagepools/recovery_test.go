@@ -37,7 +37,7 @@ func TestLostMemberIsReplaced(t *testing.T) {
 	})
 	f.untilRecovery(v1beta2.RecoveryWaitingForReplacement)
 	f.Expect(f.pods()).To(gomega.HaveLen(2))
-	f.must(f.client.Delete(t.Context(), lost))
+	f.Must(f.Client.Delete(t.Context(), lost))
 	f.untilReason(v1beta2.ReasonWaitingForMembers, "Unselect the Node")
 	f.selectHosts(poolName, false, 2)
 	f.until("the release of the Node", func() bool { return f.marks(2) == "" })
@@ -48,7 +48,7 @@ func TestLostMemberIsReplaced(t *testing.T) {
 	f.Expect(check.Spec.NodeName).To(gomega.Equal(f.hosts[2]))
 	f.Expect(check.Spec.Containers[0].Args).To(gomega.ContainElement(id))
 	check.Status.Phase = corev1.PodFailed
-	f.must(f.client.Status().Update(t.Context(), &check))
+	f.Must(f.Client.Status().Update(t.Context(), &check))
 	f.rounds(5)
 	f.Expect(f.pods()).To(gomega.HaveLen(2))
 	f.Expect(f.cluster.Status.Conditions).To(gomega.ContainElement(
@@ -73,7 +73,7 @@ func (f *fixture) untilRecovery(phase v1beta2.RecoveryPhase) {
 
 func (f *fixture) identityChecks() []corev1.Pod {
 	var list corev1.PodList
-	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool {
 		return pod.Annotations[v1beta2.AnnotationDiskTask] != render.TaskCheckIdentity
 	})
@@ -107,11 +107,11 @@ func TestMemoryIsRaisedDuringADrain(t *testing.T) {
 	f := newFixture(t)
 	f.selectHosts(poolName, true, 3)
 	f.bootstrap()
-	env.Policy(t, f.client, f.namespace, "garage.rajsingh.info_garagecluster-update.yaml")
+	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garagecluster-update.yaml")
 	f.Eventually(func() error {
 		next := f.cluster.DeepCopy()
 		next.Spec.Storage.NodeLocalPools[0].Name = "b"
-		return f.client.Update(t.Context(), next, client.DryRunAll)
+		return f.Client.Update(t.Context(), next, client.DryRunAll)
 	}).Should(gomega.MatchError(gomega.ContainSubstring("cannot be renamed")))
 	f.selectHosts(poolName, false, 3)
 	f.until("the removal of the role", func() bool { return f.cluster.Status.StorageDrain.QuietSince != nil })
@@ -124,7 +124,7 @@ func TestMemoryIsRaisedDuringADrain(t *testing.T) {
 	killed, serving := podOf(0), podOf(1)
 	f.garage.Stop(0)
 	killed.Status.Conditions = nil
-	f.must(f.client.Status().Update(t.Context(), &killed))
+	f.Must(f.Client.Status().Update(t.Context(), &killed))
 	f.rounds(5)
 	f.Expect(podOf(0).UID).To(gomega.Equal(killed.UID))
 
@@ -170,7 +170,7 @@ func TestRecreatedPoolReplacesAMissingMember(t *testing.T) {
 			if member, exists := f.members()[2]; exists {
 				f.untilAdvice("delete garagenode " + member.Name)
 				f.Expect(f.members()[2].Annotations).To(gomega.HaveKeyWithValue(v1beta2.AnnotationAcknowledgeLostSource, id))
-				f.must(f.client.Delete(t.Context(), &member))
+				f.Must(f.Client.Delete(t.Context(), &member))
 			}
 			f.untilReason(v1beta2.ReasonWaitingForMembers, "Unselect the Node")
 			f.selectHosts(poolName, false, 2)

@@ -33,10 +33,10 @@ func TestRecreatedPoolNeedsTheSameSettings(t *testing.T) {
 		f.deleteCluster()
 		f.collectGarbage()
 		f.cluster = &v1beta2.GarageCluster{
-			ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: clusterName}, Spec: *spec.DeepCopy(),
+			ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: clusterName}, Spec: *spec.DeepCopy(),
 		}
 		change(&f.cluster.Spec)
-		f.must(f.client.Create(t.Context(), f.cluster))
+		f.Must(f.Client.Create(t.Context(), f.cluster))
 		f.rounds(3)
 		f.Expect(meta.FindStatusCondition(f.cluster.Status.Conditions, v1beta2.ConditionReady)).
 			To(gomega.HaveField("Message", gomega.ContainSubstring(message)))
@@ -56,7 +56,7 @@ func TestRecreatedPoolNeedsTheSameSettings(t *testing.T) {
 func TestOrphanDeletionKeepsPoolRunning(t *testing.T) {
 	f := newFixture(t)
 	f.bootstrap()
-	f.must(f.client.Delete(t.Context(), f.cluster, client.PropagationPolicy(metav1.DeletePropagationOrphan)))
+	f.Must(f.Client.Delete(t.Context(), f.cluster, client.PropagationPolicy(metav1.DeletePropagationOrphan)))
 	f.until("the removal of the operator's finalizer", func() bool { return len(f.cluster.Finalizers) == 1 })
 	f.rounds(2)
 	f.expectMembers(0, 1, 2)

@@ -35,9 +35,9 @@ func TestOrphanedPoolIsTakenBackWithoutRestart(t *testing.T) {
 			&v1beta1.GarageNodeList{}, &appsv1.DaemonSetList{}, &corev1.ConfigMapList{}, &corev1.SecretList{},
 			&corev1.ServiceList{}, &policyv1.PodDisruptionBudgetList{},
 		} {
-			f.must(f.client.List(t.Context(), list, client.InNamespace(f.namespace)))
-			f.must(meta.EachListItem(list, func(item runtime.Object) error {
-				return f.client.Patch(t.Context(), item.(client.Object),
+			f.Must(f.Client.List(t.Context(), list, client.InNamespace(f.Namespace)))
+			f.Must(meta.EachListItem(list, func(item runtime.Object) error {
+				return f.Client.Patch(t.Context(), item.(client.Object),
 					client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"ownerReferences": null}}`)))
 			}))
 		}

@@ -59,20 +59,20 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 		start := output.Len()
 		for _, name := range slices.Repeat(names, 3) {
 			_, err := f.operator.ByName().Reconcile(log.IntoContext(t.Context(), logger),
-				reconcile.Request{NamespacedName: client.ObjectKey{Namespace: f.namespace, Name: name}})
+				reconcile.Request{NamespacedName: f.Key(name)})
 			fmt.Fprintln(&output, err)
 		}
 		for _, list := range []client.ObjectList{
 			&v1beta2.GarageClusterList{}, &v1beta1.GarageNodeList{}, &corev1.ConfigMapList{}, &corev1.PodList{},
 			&corev1.ServiceList{}, &appsv1.StatefulSetList{}, &appsv1.DaemonSetList{},
 		} {
-			f.must(f.client.List(t.Context(), list, client.InNamespace(f.namespace)))
+			f.Must(f.Client.List(t.Context(), list, client.InNamespace(f.Namespace)))
 			if clusters, is := list.(*v1beta2.GarageClusterList); is {
 				for i := range clusters.Items {
 					clusters.Items[i].Spec = v1beta2.GarageClusterSpec{} // the user wrote it
 				}
 			}
-			f.must(json.NewEncoder(&output).Encode(list))
+			f.Must(json.NewEncoder(&output).Encode(list))
 		}
 		f.Expect(strings.Contains(output.String()[start:], want)).To(gomega.BeTrue(), "nothing reports %q", want)
 	}
@@ -80,10 +80,10 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 	valid := map[string]string{
 		"rpc": strings.Repeat(canary, 4), "admin": garagefake.Token, "metrics": canary + "m", "remote": canary + "r",
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "s"}, StringData: valid}
-	f.must(f.client.Create(t.Context(), secret.DeepCopy()))
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "s"}, StringData: valid}
+	f.Must(f.Client.Create(t.Context(), secret.DeepCopy()))
 	set := func(key, value string) {
-		f.must(f.client.Patch(t.Context(), secret.DeepCopy(), client.RawPatch(types.MergePatchType,
+		f.Must(f.Client.Patch(t.Context(), secret.DeepCopy(), client.RawPatch(types.MergePatchType,
 			fmt.Appendf(nil, `{"stringData": {%q: %q}}`, key, value))))
 	}
 	for name, spec := range map[string]string{
@@ -98,13 +98,13 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 		"edge": `{gateway: {replicas: 1}, connectTo: {adminApiEndpoint: "http://remote.example.com",
 			adminTokenSecretRef: {name: s, key: remote}, rpcSecretRef: {name: s, key: rpc}}}`,
 	} {
-		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}}
-		f.must(yaml.UnmarshalStrict([]byte(strings.NewReplacer("CANARY", canary, "\t", " ").Replace(spec)), &cluster.Spec))
+		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: name}}
+		f.Must(yaml.UnmarshalStrict([]byte(strings.NewReplacer("CANARY", canary, "\t", " ").Replace(spec)), &cluster.Spec))
 		if name == clusterName {
 			cluster.Spec.Storage.NodeLocalPools = []v1beta2.NodeLocalPoolSpec{f.pool(poolName)}
 			f.cluster = cluster
 		}
-		f.must(f.client.Create(t.Context(), cluster))
+		f.Must(f.Client.Create(t.Context(), cluster))
 	}
 	all := []string{clusterName, "handle", "edge"}
 	for _, key := range []string{"rpc", "admin", "metrics", "remote"} {
@@ -120,7 +120,7 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 	f.until("a pool member", func() bool { return f.members()[0].Status.NodeID != "" })
 	reconcileAll("Bearer [token]", all...)
 	set("rpc", strings.Repeat(canary, 3)+strings.Repeat("0", 16))
-	clients := step.Env{Client: f.client, Live: f.client, Applier: &apply.Applier{Client: f.client}}
+	clients := step.Env{Client: f.Client, Live: f.Client, Applier: &apply.Applier{Client: f.Client}}
 	warning := credentials.Preview(t.Context(), clients, f.cluster).Warning // only a ready cluster reports it
 	f.Expect(warning).To(gomega.ContainSubstring("cannot be rotated"))
 	output.WriteString(warning)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
@@ -48,11 +49,11 @@ func TestNoSecretLeaves(t *testing.T) {
 
 	const invalid, notReady = v1beta1.ReasonInvalidSpec, v1beta1.ReasonSecretNotReady
 	fromSecret := func(name, id, secret string) string {
-		f.createSecret(name, map[string]string{"access-key-id": id, "secret-access-key": secret})
+		f.CreateSecret(name, map[string]string{"access-key-id": id, "secret-access-key": secret})
 		return "importKey: {secretRef: {name: " + name + "}}"
 	}
 	existing, err := realgarage.NewBucket(t.Context(), f.server, "existing")
-	f.must(err)
+	f.Must(err)
 	cases := map[string]struct{ spec, reason string }{
 		"generated":        {"secretTemplate: {additionalData: {a: " + canary + "}}", v1beta1.ReasonKeyReady},
 		"inline":           {fmt.Sprintf(inlineKey, id(), valid), v1beta1.ReasonKeyReady},
@@ -76,13 +77,13 @@ func TestNoSecretLeaves(t *testing.T) {
 	}
 
 	for name, token := range map[string]string{"wrong": canary, "echoed": canary + "echo", "spaced": canary + " \x01x"} {
-		f.createSecret(name, map[string]string{"admin-token": token})
+		f.CreateSecret(name, map[string]string{"admin-token": token})
 		f.apply(clusterKind, name, "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: %s}}", f.server.Admin, name)
 		f.await(clusterKind, name, v1beta2.ReasonReconcileFailed)
-		published = append(published, read(f, name, &v1beta2.GarageCluster{}).Status)
+		published = append(published, env.Get(f, name, &v1beta2.GarageCluster{}).Status)
 	}
 	for _, field := range []string{"adminApiEndpoint", "s3Endpoint"} {
-		f.Expect(f.env.Client.Patch(t.Context(), f.object(clusterKind, "garage"), mergePatch(
+		f.Expect(f.Client.Patch(t.Context(), f.Object(clusterKind, "garage"), mergePatch(
 			`{"spec":{"connectTo":{"`+field+`":"http://user:`+canary+`@host"}}}`))).To(failWith("should match"))
 	}
 	f.apply(v1beta1.KindGarageAdminToken, "admin", "")
@@ -90,13 +91,13 @@ func TestNoSecretLeaves(t *testing.T) {
 	f.awaitEvent(v1beta1.ReasonTokenNotUsed, "")
 
 	var events corev1.EventList
-	f.must(f.env.Client.List(t.Context(), &events, client.InNamespace(f.namespace)))
-	published = append(published, events, read(f, "admin", &v1beta1.GarageAdminToken{}).Status)
+	f.Must(f.Client.List(t.Context(), &events, client.InNamespace(f.Namespace)))
+	published = append(published, events, env.Get(f, "admin", &v1beta1.GarageAdminToken{}).Status)
 	for line := range logged.Range {
 		published = append(published, line)
 	}
 	text, err := json.Marshal(published)
-	f.must(err)
+	f.Must(err)
 	f.Expect(string(text)).To(gomega.And(gomega.ContainSubstring("[secret key]"), gomega.ContainSubstring("[token]")))
 	for _, secret := range []string{
 		canary, realgarage.Token, existing.SecretKey,

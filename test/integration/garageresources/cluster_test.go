@@ -25,25 +25,25 @@ func TestHandleReportsItsConnection(t *testing.T) {
 	f.apply(clusterKind, "alias", `connectTo: {clusterRef: {name: garage}, s3Endpoint: "https://s3.example"}`)
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", readWrite+"clusterRef: {name: alias}")
-	f.must(f.s3("app", "photos").write())
+	f.Must(f.s3("app", "photos").write())
 	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("endpoint", "https://s3.example"))
-	f.awaitCondition(clusterKind, "alias", condition, v1beta2.ReasonReconcileSuccess)
-	f.Expect(read(f, "garage", &v1beta2.GarageCluster{}).Status.Phase).To(gomega.Equal(v1beta2.PhaseRunning))
-	f.Expect(f.exists(v1beta1.KindGarageNode, "garage-storage-0")).To(gomega.BeFalse())
+	f.Await(clusterKind, "alias", condition, v1beta2.ReasonReconcileSuccess)
+	f.Expect(env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.Phase).To(gomega.Equal(v1beta2.PhaseRunning))
+	f.Expect(f.Exists(v1beta1.KindGarageNode, "garage-storage-0")).To(gomega.BeFalse())
 
 	f.apply(clusterKind, "loop", "connectTo: {clusterRef: {name: loop}}")
-	f.awaitCondition(clusterKind, "loop", condition, v1beta2.ReasonReconcileFailed)
+	f.Await(clusterKind, "loop", condition, v1beta2.ReasonReconcileFailed)
 	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: none}}", f.server.Admin)
-	f.awaitCondition(clusterKind, "other", condition, v1beta2.ReasonAdminTokenMissing)
+	f.Await(clusterKind, "other", condition, v1beta2.ReasonAdminTokenMissing)
 
 	// While Garage is down, a key's deletion waits, and the advice in its message works.
-	f.must(f.server.Kill())
-	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonAdminUnreachable)
+	f.Must(f.server.Kill())
+	f.Await(clusterKind, "garage", condition, v1beta2.ReasonAdminUnreachable)
 	id := f.key("app").AccessKeyID
-	f.delete(keyKind, "app")
+	f.Delete(keyKind, "app")
 	f.Expect(f.await(keyKind, "app", v1beta1.ReasonClusterNotReady)).To(gomega.ContainSubstring("Retain"))
 	f.apply(keyKind, "app", "clusterRef: {name: alias}, deletionPolicy: Retain")
-	f.awaitGone(keyKind, "app")
+	f.AwaitGone(keyKind, "app")
 	f.Expect(f.unrevoked()).To(gomega.ConsistOf(id))
 }
 
@@ -52,29 +52,29 @@ func TestAdminToken(t *testing.T) {
 	const kind = v1beta1.KindGarageAdminToken
 	f := newFixture(t, 0)
 	f.startOperator(nil, nil)
-	f.delete("Secret", "token")
+	f.Delete("Secret", "token")
 	f.apply(kind, "admin", "secretTemplate: {name: token}")
 	f.apply(kind, "unused", "secretTemplate: {tokenKey: bearer, includeEndpoint: false}")
 	f.startCluster(1)
 	f.await(kind, "admin", v1beta1.ReasonTokenReady)
 	f.await(kind, "unused", v1beta1.ReasonTokenNotUsed)
 	f.Expect(f.secret("unused")).To(gomega.And(gomega.HaveLen(1), gomega.HaveKey("bearer")))
-	f.Expect(f.secret("token")["admin-endpoint"]).To(gomega.Equal("http://garage-headless." + f.namespace + ".svc:3903"))
+	f.Expect(f.secret("token")["admin-endpoint"]).To(gomega.Equal("http://garage-headless." + f.Namespace + ".svc:3903"))
 	api, err := adminapi.New(f.server.Admin, f.secret("token")["admin-token"], nil)
-	f.must(err)
+	f.Must(err)
 	f.Expect(api.ListKeys(t.Context())).To(gomega.BeEmpty())
 
 	before := f.secret("token")
-	f.delete(kind, "admin")
+	f.Delete(kind, "admin")
 	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
 	f.cancelDeletion(kind, "admin")
 	f.await(kind, "admin", v1beta1.ReasonTokenReady)
 	f.Expect(f.secret("token")).To(gomega.Equal(before))
 
-	f.delete(kind, "admin")
+	f.Delete(kind, "admin")
 	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
-	f.delete(clusterKind, "garage")
-	f.awaitGone(kind, "admin")
+	f.Delete(clusterKind, "garage")
+	f.AwaitGone(kind, "admin")
 }
 
 // Foreground deletion would remove the Secret despite the finalizer, even if the servers are only unreachable.
@@ -83,22 +83,22 @@ func TestAdminTokenInUseIsNotDeletedInTheForeground(t *testing.T) {
 	const kind = v1beta1.KindGarageAdminToken
 	f := newFixture(t, 0)
 	f.startOperator(nil, nil)
-	env.Policy(t, f.env.Client, f.namespace, "garage.rajsingh.info_garageadmintoken-delete.yaml")
+	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_garageadmintoken-delete.yaml")
 	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: admin}}",
 		"http://127.0.0.1:1")
 	f.apply(kind, "admin", "clusterRef: {name: garage}")
 	f.await(kind, "admin", v1beta1.ReasonClusterNotReady)
-	f.awaitCondition(kind, "admin", v1beta1.ConditionInUse, v1beta1.ReasonTokenInUse)
-	f.Eventually(f.exists).WithArguments("Secret", "admin").Should(gomega.BeTrue())
+	f.Await(kind, "admin", v1beta1.ConditionInUse, v1beta1.ReasonTokenInUse)
+	f.Eventually(f.Exists).WithArguments("Secret", "admin").Should(gomega.BeTrue())
 	try := func(policy metav1.DeletionPropagation) error {
-		return f.env.Client.Delete(t.Context(), f.object(kind, "admin"), client.PropagationPolicy(policy), client.DryRunAll)
+		return f.Client.Delete(t.Context(), f.Object(kind, "admin"), client.PropagationPolicy(policy), client.DryRunAll)
 	}
 	f.Eventually(try).WithArguments(metav1.DeletePropagationForeground).
 		Should(gomega.MatchError(gomega.ContainSubstring("--cascade=background")))
-	f.must(try(metav1.DeletePropagationBackground))
-	f.must(try(metav1.DeletePropagationOrphan))
+	f.Must(try(metav1.DeletePropagationBackground))
+	f.Must(try(metav1.DeletePropagationOrphan))
 
-	f.delete(clusterKind, "garage")
+	f.Delete(clusterKind, "garage")
 	f.Eventually(try).WithArguments(metav1.DeletePropagationForeground).Should(gomega.Succeed())
 }
 
@@ -128,10 +128,10 @@ func TestServiceMonitor(t *testing.T) {
 	f.startOperator(requests.Through, nil)
 	f.apply(clusterKind, "garage", base+`monitoring: {enabled: true, interval: 15s, additionalLabels: {release: main},
 		metricRelabelings: [{action: drop, sourceLabels: [__name__], regex: rpc_.*}]}`)
-	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonServiceMonitorCRDMissing)
-	f.must(f.env.Client.Create(t.Context(), env.Decode(t, []byte(serviceMonitorCRD))[0]))
-	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
-	monitor := read(f, "garage", f.object("ServiceMonitor", "garage"))
+	f.Await(clusterKind, "garage", condition, v1beta2.ReasonServiceMonitorCRDMissing)
+	f.Must(f.Client.Create(t.Context(), env.Decode(t, []byte(serviceMonitorCRD))[0]))
+	f.Await(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
+	monitor := env.Get(f, "garage", f.Object("ServiceMonitor", "garage"))
 	f.Expect(monitor.GetLabels()).To(gomega.HaveKeyWithValue("release", "main"))
 	f.Expect(json.Marshal(monitor.Object["spec"])).To(gomega.MatchJSON(`{
 		"jobLabel": "app.kubernetes.io/name", "selector": {"matchLabels": {"garage.rajsingh.info/cluster": "garage"}},
@@ -142,15 +142,15 @@ func TestServiceMonitor(t *testing.T) {
 			"metricRelabelings": [{"action": "drop", "sourceLabels": ["__name__"], "regex": "rpc_.*"}]}]}`))
 
 	f.apply(clusterKind, "garage", base+"monitoring: {enabled: true}")
-	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
-	f.Expect(read(f, "garage", monitor).GetLabels()).NotTo(gomega.HaveKey("release"))
+	f.Await(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
+	f.Expect(env.Get(f, "garage", monitor).GetLabels()).NotTo(gomega.HaveKey("release"))
 	requests.Take()
 	f.apply(clusterKind, "garage", base+"monitoring: {enabled: true}, zone: unrelated")
-	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
+	f.Await(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
 	f.Expect(requests.Take()).NotTo(gomega.HaveKey(env.Request{Verb: "patch", Resource: "servicemonitors"}))
 
 	f.apply(clusterKind, "garage", base)
-	f.awaitGone("ServiceMonitor", "garage")
+	f.AwaitGone("ServiceMonitor", "garage")
 }
 
 func TestVolumeAttributesClassChangesWithoutRestart(t *testing.T) {
@@ -159,13 +159,13 @@ func TestVolumeAttributesClassChangesWithoutRestart(t *testing.T) {
 	f := newFixture(t, 0)
 	f.startOperator(nil, nil)
 	f.startCluster(1)
-	pod := read(f, "garage-storage-0-0", &corev1.Pod{}).UID
+	pod := env.Get(f, "garage-storage-0-0", &corev1.Pod{}).UID
 	for _, class := range []string{"fast", "slow"} {
-		f.patch(f.object(clusterKind, "garage"), `{"spec":{"storage":{"data":{"volumeAttributesClassName":"`+class+`"}}}}`)
+		f.Patch(f.Object(clusterKind, "garage"), `{"spec":{"storage":{"data":{"volumeAttributesClassName":"`+class+`"}}}}`)
 		f.Eventually(func() *string {
-			return read(f, "data-garage-storage-0-0", &corev1.PersistentVolumeClaim{}).Spec.VolumeAttributesClassName
+			return env.Get(f, "data-garage-storage-0-0", &corev1.PersistentVolumeClaim{}).Spec.VolumeAttributesClassName
 		}).Should(gomega.HaveValue(gomega.Equal(class)))
 		f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
 	}
-	f.Expect(read(f, "garage-storage-0-0", &corev1.Pod{}).UID).To(gomega.Equal(pod))
+	f.Expect(env.Get(f, "garage-storage-0-0", &corev1.Pod{}).UID).To(gomega.Equal(pod))
 }

@@ -56,7 +56,7 @@ func TestDriftChecksUseLists(t *testing.T) {
 	}
 	for i := range count {
 		f.await(keyKind, fmt.Sprint("app-", i), v1beta1.ReasonKeyReady)
-		f.awaitCondition(bucketKind, fmt.Sprint("app-", i), v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
+		f.Await(bucketKind, fmt.Sprint("app-", i), v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
 	}
 	awaitRounds := func(n int) {
 		want := calls.count("ListBucketsInfo") + n
@@ -64,7 +64,7 @@ func TestDriftChecksUseLists(t *testing.T) {
 	}
 	awaitRounds(1)
 	reads := calls.count("GetBucketInfo", "GetKeyInfo")
-	f.must(f.s3("app-0", "own").write())
+	f.Must(f.s3("app-0", "own").write())
 	awaitRounds(2) // more than a drift period
 	f.Expect(calls.count("GetBucketInfo", "GetKeyInfo")).To(gomega.Equal(reads))
 	f.Expect(f.bucket("app-0").QuotaUsage.ObjectCount).To(gomega.HaveValue(gomega.BeEquivalentTo(1)))
@@ -113,7 +113,7 @@ func TestLocalAliasThatOnlyTheListShows(t *testing.T) {
 	f.applyHandle()
 	f.ready(bucketKind, "photos", "localAliases: [{keyRef: app, alias: own}]")
 	f.ready(keyKind, "app", "")
-	f.awaitCondition(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
+	f.Await(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
 	f.Expect(f.garageKey(f.key("app").AccessKeyID).Buckets).To(gomega.BeEmpty())
 	f.Expect(f.admin.ListBucketsInfo(t.Context(), f.bucket("photos").BucketID, 1)).Error().
 		To(gomega.MatchError(adminapi.ErrInvalidRequest))

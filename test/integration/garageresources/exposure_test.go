@@ -41,15 +41,15 @@ spec:
 const routeKind = "HTTPRoute"
 
 func (f *fixture) installHTTPRoutes() {
-	f.must(client.IgnoreAlreadyExists(f.env.Client.Create(f.Context(), env.Decode(f.T, []byte(httpRouteCRD))[0])))
+	f.Must(client.IgnoreAlreadyExists(f.Client.Create(f.Context(), env.Decode(f.TB, []byte(httpRouteCRD))[0])))
 }
 
 // routeSpec returns the spec of an HTTPRoute as JSON, or null if it does not exist.
 func (f *fixture) routeSpec(name string) string {
-	route := f.object(routeKind, name)
-	_ = f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(route), route) // the CRD may not be served yet
+	route := f.Object(routeKind, name)
+	_ = f.Client.Get(f.Context(), client.ObjectKeyFromObject(route), route) // the CRD may not be served yet
 	spec, err := json.Marshal(route.Object["spec"])
-	f.must(err)
+	f.Must(err)
 	return string(spec)
 }
 
@@ -57,7 +57,7 @@ func (f *fixture) routeSpec(name string) string {
 func (f *fixture) reportRoute(name, condition string) {
 	f.Helper()
 	patch := `{"status":{"parents":[{"parentRef":{"name":"public"},"conditions":[` + condition + `]}]}}`
-	f.must(f.env.Client.Status().Patch(f.Context(), f.object(routeKind, name),
+	f.Must(f.Client.Status().Patch(f.Context(), f.Object(routeKind, name),
 		client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
@@ -65,12 +65,12 @@ func (f *fixture) reportRoute(name, condition string) {
 func (f *fixture) send(method, host string) (status int, header http.Header) {
 	f.Helper()
 	request, err := http.NewRequestWithContext(f.Context(), method, "http://"+f.web+"/", nil)
-	f.must(err)
+	f.Must(err)
 	request.Host = host
 	request.Header = http.Header{"Origin": {"https://app.example"}, "Access-Control-Request-Method": {"GET"}}
 	response, err := http.DefaultClient.Do(request)
-	f.must(err)
-	f.must(response.Body.Close())
+	f.Must(err)
+	f.Must(response.Body.Close())
 	return response.StatusCode, response.Header
 }
 
@@ -110,7 +110,7 @@ func TestWebsiteHostnamesOfTenants(t *testing.T) {
 			"filters": [{"type": "URLRewrite", "urlRewrite": {"hostname": "shop.web.example"}}]}]}`))
 	alice.reportRoute("shop-website", `{"type":"ResolvedRefs","status":"False","reason":"RefNotPermitted"}`)
 	alice.requestDriftCheck(bucketKind, "shop")
-	f.Eventually(func() string { return alice.condition(bucketKind, "shop", v1beta1.ConditionReady).Message }).
+	f.Eventually(func() string { return alice.Condition(bucketKind, "shop", v1beta1.ConditionReady).Message }).
 		Should(gomega.ContainSubstring("ReferenceGrant"))
 	alice.reportRoute("shop-website", `{"type":"Accepted","status":"True"}`)
 	alice.requestDriftCheck(bucketKind, "shop")
@@ -122,19 +122,19 @@ func TestWebsiteHostnamesOfTenants(t *testing.T) {
 		{"bank.test", v1beta1.ReasonReferenceNotPermitted},
 	} {
 		eve.apply(bucketKind, "bait", "globalAlias: bank.test, "+site, "eve.example, "+c.host, "")
-		f.Expect(eve.awaitCondition(bucketKind, "bait", exposed, c.reason)).To(gomega.ContainSubstring(c.host))
+		f.Expect(eve.Await(bucketKind, "bait", exposed, c.reason)).To(gomega.ContainSubstring(c.host))
 		f.Expect(eve.bucket("bait").WebsiteExposure.Hostnames).To(gomega.ConsistOf("eve.example"))
 		f.Expect(eve.routeSpec("bait-website")).To(gomega.ContainSubstring(`"hostnames":["eve.example"]`))
 	}
 
 	// A label that Kubernetes rejects does not keep a withdrawn hostname routed.
 	eve.apply(bucketKind, "bait", "globalAlias: bank.test, "+site, "eve.example, bank.test.web.example", "a: b/c")
-	eve.awaitCondition(bucketKind, "bait", exposed, v1beta2.ReasonExposureFailed)
+	eve.Await(bucketKind, "bait", exposed, v1beta2.ReasonExposureFailed)
 	f.apply(grantKind, "tenants", grant, "shop.example")
-	eve.awaitGone(routeKind, "bait-website")
-	f.Expect(alice.exists(routeKind, "shop-website")).To(gomega.BeTrue())
-	f.delete(grantKind, "tenants")
-	alice.awaitGone(routeKind, "shop-website")
+	eve.AwaitGone(routeKind, "bait-website")
+	f.Expect(alice.Exists(routeKind, "shop-website")).To(gomega.BeTrue())
+	f.Delete(grantKind, "tenants")
+	alice.AwaitGone(routeKind, "shop-website")
 }
 
 func TestIngressesOfCluster(t *testing.T) {
@@ -147,8 +147,8 @@ func TestIngressesOfCluster(t *testing.T) {
 	f.startCluster(1)
 	f.installHTTPRoutes()
 	f.apply(clusterKind, "garage", clusterSpec+s3, 1, 1, "ingress: {ingressClassName: edge, tlsSecretName: tls}")
-	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
-	ingress := read(f, "garage-s3", &networkingv1.Ingress{}).Spec
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	ingress := env.Get(f, "garage-s3", &networkingv1.Ingress{}).Spec
 	f.Expect(ingress.IngressClassName).To(gomega.HaveValue(gomega.Equal("edge")))
 	f.Expect(ingress.TLS).To(gomega.Equal([]networkingv1.IngressTLS{
 		{Hosts: []string{"s3.example", "*.s3.example"}, SecretName: "tls"},
@@ -164,39 +164,39 @@ func TestIngressesOfCluster(t *testing.T) {
 	f.await(bucketKind, "squatter", v1beta1.ReasonHostnameConflict)
 	f.ready(bucketKind, "site", site, "www.example")
 	f.ready(keyKind, "app", "bucketPermissions: [{bucketRef: {name: site}, write: true}]")
-	f.must(f.s3("app", "www.example").put("index.html", "hello"))
-	rule := read(f, "site-website", &networkingv1.Ingress{}).Spec.Rules[0]
+	f.Must(f.s3("app", "www.example").put("index.html", "hello"))
+	rule := env.Get(f, "site-website", &networkingv1.Ingress{}).Spec.Rules[0]
 	f.Expect(rule.HTTP.Paths[0].Backend.Service.Port.Number).To(gomega.BeEquivalentTo(3902))
 	status, _ := f.send(http.MethodGet, rule.Host)
 	f.Expect(status).To(gomega.Equal(http.StatusOK))
 
 	f.apply(clusterKind, "garage", clusterSpec+s3, 1, 1, "gateway: {parentRefs: [{name: public}]}")
-	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonRouteNotAccepted)
-	f.Expect(f.exists("Ingress", "garage-s3")).To(gomega.BeFalse())
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonRouteNotAccepted)
+	f.Expect(f.Exists("Ingress", "garage-s3")).To(gomega.BeFalse())
 	requests.Take()
 	f.reportRoute("garage-s3", `{"type":"Accepted","status":"True"}`)
-	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
+	f.Await(clusterKind, "garage", v1beta2.ConditionS3Exposed, v1beta2.ReasonExposed)
 	f.ready(bucketKind, "site", "quotas: {maxObjects: 5}, "+site, "www.example")
 	f.Expect(requests.Take()).NotTo(gomega.Or(gomega.HaveKey(env.Request{Verb: "patch", Resource: "httproutes"}),
 		gomega.HaveKey(env.Request{Verb: "patch", Resource: "ingresses"})))
 
 	f.apply(clusterKind, "garage", clusterSpec, 1, 1)
 	f.ready(bucketKind, "site", "globalAlias: www.example")
-	f.awaitGone(routeKind, "garage-s3")
-	f.Expect(f.exists("Ingress", "site-website")).To(gomega.BeFalse())
+	f.AwaitGone(routeKind, "garage-s3")
+	f.Expect(f.Exists("Ingress", "site-website")).To(gomega.BeFalse())
 }
 
 func TestRouteNeedsTheUsersOwnPermission(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 0)
-	env.Policy(t, f.env.Client, f.namespace, "garage.rajsingh.info_exposure.yaml")
-	user, err := client.New(f.env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
+	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_exposure.yaml")
+	user, err := client.New(f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
 		{APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"*"}, Verbs: []string{"*"}},
 		{APIGroups: []string{"gateway.networking.k8s.io"}, Resources: []string{"httproutes"}, Verbs: []string{"create"}},
 	}}), client.Options{})
-	f.must(err)
+	f.Must(err)
 	patch := func(kind, spec string) error {
-		return user.Patch(t.Context(), f.object(kind, "garage"),
+		return user.Patch(t.Context(), f.Object(kind, "garage"),
 			client.RawPatch(types.MergePatchType, []byte(`{"spec":`+spec+`}`)), client.DryRunAll)
 	}
 	rejected := failWith("requires the permission to create")
@@ -204,7 +204,7 @@ func TestRouteNeedsTheUsersOwnPermission(t *testing.T) {
 	f.apply(clusterKind, "garage", "storage: {replicas: 0}")
 	f.Eventually(patch).WithArguments(bucketKind, `{"websiteExposure":{"hostnames":["a.example"]}}`).Should(rejected)
 	f.Expect(patch(clusterKind, `{"s3Exposure":{"hostnames":["a.example"],"ingress":{}}}`)).To(rejected)
-	f.must(patch(bucketKind, `{"globalAlias":"renamed"}`))
-	f.must(patch(bucketKind, `{"websiteExposure":null}`))
-	f.must(patch(bucketKind, `{"websiteExposure":{"ingress":null,"gateway":{"parentRefs":[{"name":"public"}]}}}`))
+	f.Must(patch(bucketKind, `{"globalAlias":"renamed"}`))
+	f.Must(patch(bucketKind, `{"websiteExposure":null}`))
+	f.Must(patch(bucketKind, `{"websiteExposure":{"ingress":null,"gateway":{"parentRefs":[{"name":"public"}]}}}`))
 }

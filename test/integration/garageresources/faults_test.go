@@ -73,9 +73,9 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 		}, func(<-chan struct{}) {
 			f.Eventually(func() bool {
 				if strings.HasPrefix(change, "delete") {
-					return victim.IsDead() || !f.exists(kind, name)
+					return victim.IsDead() || !f.Exists(kind, name)
 				}
-				return victim.IsDead() || f.condition(kind, name, v1beta1.ConditionReady).Status == metav1.ConditionTrue
+				return victim.IsDead() || f.Condition(kind, name, v1beta1.ConditionReady).Status == metav1.ConditionTrue
 			}).Should(gomega.BeTrue(), change)
 		})
 		f.Expect(injector.Fired(fault)).To(gomega.BeNumerically(">", before), change)
@@ -89,7 +89,7 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	f.apply(keyKind, "app", readWrite)
 	converge("create key", keyKind, "app", 1, 1)
 	first := f.s3("app", "photos")
-	f.must(first.list())
+	f.Must(first.list())
 
 	f.apply(keyKind, "app", readOnly)
 	converge("revoke", keyKind, "app", 1, 1)
@@ -97,18 +97,18 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	f.apply(keyKind, "app", readOnly+"rotation: {revision: a, overlapSeconds: 0}")
 	converge("rotate", keyKind, "app", 1, 1)
 	f.Expect(first.list()).To(beForbidden())
-	f.must(f.s3("app", "photos").list())
+	f.Must(f.s3("app", "photos").list())
 
-	f.delete(keyKind, "app")
+	f.Delete(keyKind, "app")
 	converge("delete key", keyKind, "app", 1, 0)
-	f.delete(bucketKind, "photos")
+	f.Delete(bucketKind, "photos")
 	converge("delete bucket", bucketKind, "photos", 0, 0)
 	id, secret := "GK"+managed.RandomHex(12), managed.RandomHex(32)
 	f.apply(keyKind, "imported", inlineKey, id, secret)
 	converge("import", keyKind, "imported", 0, 1)
-	f.delete(keyKind, "imported")
+	f.Delete(keyKind, "imported")
 	converge("delete imported key", keyKind, "imported", 0, 1)
-	f.delete("Secret", "imported") // as the garbage collector does
+	f.Delete("Secret", "imported") // as the garbage collector does
 	f.apply(keyKind, "imported", inlineKey, id, secret)
 	converge("import again", keyKind, "imported", 0, 1)
 	f.Expect(f.admin.GetKey(f.Context(), id)).To(gomega.HaveField("Expiration", gomega.BeZero()))
@@ -116,10 +116,10 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	const creator = "permissions: {createBucket: true}, "
 	f.apply(keyKind, "creator", creator)
 	converge("create a key that creates buckets", keyKind, "creator", 0, 2)
-	f.must(f.s3("creator", "mine").put("", ""))
+	f.Must(f.s3("creator", "mine").put("", ""))
 	f.apply(keyKind, "creator", creator+"rotation: {revision: a, overlapSeconds: 0}")
 	converge("rotate with a bucket", keyKind, "creator", 1, 2)
-	f.must(f.s3("creator", "mine").write())
+	f.Must(f.s3("creator", "mine").write())
 	f.Expect(injector.Left()).NotTo(gomega.ContainElement(gomega.HaveField("Verb", http.MethodPost)))
 	f.Logf("%d faults injected", injector.Fired(fault))
 }
@@ -165,7 +165,7 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 		f.requestDriftCheck(kind, name)
 		f.await(kind, name, v1beta1.ReasonReconcileFailed)
 	}
-	f.must(app.write())
+	f.Must(app.write())
 	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id))
 
 	// Deleting objects whose creation never finished leaves only the imported key behind, expired.
@@ -177,12 +177,12 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 	created.Store(true)
 	for _, kind := range []string{bucketKind, keyKind} {
 		f.await(kind, "unfinished", v1beta1.ReasonReconcileFailed)
-		f.delete(kind, "unfinished")
+		f.Delete(kind, "unfinished")
 		f.await(kind, "unfinished", v1beta1.ReasonReconcileFailed)
 	}
 	broken.Store(false)
-	f.awaitGone(bucketKind, "unfinished")
-	f.awaitGone(keyKind, "unfinished")
+	f.AwaitGone(bucketKind, "unfinished")
+	f.AwaitGone(keyKind, "unfinished")
 	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.ConsistOf(id))
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(2))
 	f.Expect(f.admin.GetKey(t.Context(), imported)).To(gomega.HaveField("Expiration.Year()", 1970))
@@ -253,7 +253,7 @@ func TestBucketsAndKeysReconcileDuringDisruptions(t *testing.T) {
 	thaw()
 
 	f.apply(clusterKind, "garage", clusterSpec+", image: missing.example/garage:v2.99.0", 4, 3)
-	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut)
+	f.Await(clusterKind, "garage", v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut)
 	provision("rollout")
 	f.apply(clusterKind, "garage", clusterSpec, 4, 3)
 	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)

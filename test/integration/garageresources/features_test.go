@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
@@ -34,13 +35,13 @@ func TestFeaturesOnManagedCluster(t *testing.T) {
 	f.await(bucketKind, "early", v1beta1.ReasonClusterNotReady)
 	f.startCluster(1)
 	f.await(bucketKind, "early", v1beta1.ReasonBucketReady)
-	checkFeatures(f, "http://garage."+f.namespace+".svc:3900")
+	checkFeatures(f, "http://garage."+f.Namespace+".svc:3900")
 }
 
 func checkFeatures(f *fixture, endpoint string) {
 	f.apply(keyKind, "app", readWrite)
 	f.await(keyKind, "app", v1beta1.ReasonBucketNotReady)
-	f.Expect(f.exists("Secret", "app")).To(gomega.BeFalse())
+	f.Expect(f.Exists("Secret", "app")).To(gomega.BeFalse())
 	f.ready(bucketKind, "photos", "")
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("endpoint", endpoint))
@@ -57,23 +58,23 @@ func checkQuotas(f *fixture) {
 	f.ready(bucketKind, "photos", "quotas: {maxObjects: 0}")
 	f.Expect(app.write()).To(failWith("Object quota"))
 	f.ready(bucketKind, "photos", "quotas: {maxSize: 1Ki}")
-	f.must(app.write())
+	f.Must(app.write())
 	f.Expect(app.put("large", large)).To(failWith("size quota"))
 	f.ready(bucketKind, "photos", "")
-	f.must(app.put("large", large))
+	f.Must(app.put("large", large))
 }
 
 func checkWebsite(f *fixture) {
 	app := f.s3("app", "photos")
-	f.must(errors.Join(app.put("index.html", "welcome"), app.put("404.html", "sorry")))
+	f.Must(errors.Join(app.put("index.html", "welcome"), app.put("404.html", "sorry")))
 	f.ready(bucketKind, "photos", "website: {enabled: true, errorDocument: 404.html}")
 	host := strings.TrimPrefix(f.bucket("photos").WebsiteURL, "http://")
 	get := func(page string) *http.Response {
 		request, err := http.NewRequestWithContext(f.Context(), http.MethodGet, "http://"+f.web+page, nil)
-		f.must(err)
+		f.Must(err)
 		request.Host, request.Close = host, true
 		response, err := http.DefaultClient.Do(request)
-		f.must(err)
+		f.Must(err)
 		return response
 	}
 	expect := func(page string, matcher gomega.OmegaMatcher) {
@@ -106,7 +107,7 @@ func checkRotationAndRevocation(f *fixture) {
 	f.ready(keyKind, "app", readWrite+"rotation: {revision: a}")
 	second := f.s3("app", "photos")
 	f.Expect(second.SecretKey).NotTo(gomega.Equal(first.SecretKey))
-	f.must(errors.Join(first.write(), second.write()))
+	f.Must(errors.Join(first.write(), second.write()))
 	end := f.key("app").PreviousKey.ReplacedAt.Add(time.Hour)
 	f.Expect(f.admin.GetKey(f.Context(), first.AccessKey)).
 		To(gomega.HaveField("Expiration", gomega.BeTemporally("==", end)))
@@ -115,12 +116,12 @@ func checkRotationAndRevocation(f *fixture) {
 	f.apply(keyKind, "app", readOnly+"rotation: {revision: b}")
 	f.await(keyKind, "app", v1beta1.ReasonRotationPending)
 	f.Expect([]error{first.write(), second.write()}).To(gomega.HaveEach(beForbidden()))
-	f.must(errors.Join(first.list(), second.list()))
+	f.Must(errors.Join(first.list(), second.list()))
 
 	f.ready(keyKind, "app", readOnly+"rotation: {revision: b, overlapSeconds: 0}")
 	third := f.s3("app", "photos")
 	f.Expect([]error{first.list(), second.list()}).To(gomega.HaveEach(beForbidden()))
-	f.must(third.list())
+	f.Must(third.list())
 
 	f.deleteAndWait(keyKind, "app")
 	f.Expect(third.list()).To(beForbidden())
@@ -131,11 +132,11 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 	t.Parallel()
 	f, ctx := startHandle(t, 0), t.Context()
 	existing, err := realgarage.NewBucket(ctx, f.server, "photos")
-	f.must(err)
+	f.Must(err)
 	id, manual := f.observed("photos").ID, s3Client{existing, f}
-	f.must(manual.write())
+	f.Must(manual.write())
 	_, err = f.admin.UpdateBucket(ctx, id, adminapi.BucketUpdate{Quotas: &adminapi.Quotas{MaxObjects: new(int64(5))}})
-	f.must(err)
+	f.Must(err)
 
 	f.apply(bucketKind, "photos", "")
 	f.Expect(f.await(bucketKind, "photos", v1beta1.ReasonBucketConflict)).To(gomega.ContainSubstring(id))
@@ -151,17 +152,17 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 	f.deleteAndWait(bucketKind, "photos")
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketReady)
 
-	f.delete(bucketKind, "twin")
+	f.Delete(bucketKind, "twin")
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty)
 	f.cancelDeletion(bucketKind, "twin")
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketReady)
 
-	f.delete(bucketKind, "twin")
+	f.Delete(bucketKind, "twin")
 	f.Eventually(f.await).WithArguments(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty).
 		Should(gomega.ContainSubstring("objects: 1,"))
 	f.Expect(manual.Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
-	f.must(manual.Delete(ctx, f.server, "object"))
-	f.awaitGone(bucketKind, "twin")
+	f.Must(manual.Delete(ctx, f.server, "object"))
+	f.AwaitGone(bucketKind, "twin")
 	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.BeEmpty())
 
 	f.apply(bucketKind, "photos", "bucketId: %q", id)
@@ -181,7 +182,7 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 	f.deleteAndWait(keyKind, "late")
 	f.Eventually(func() ([]corev1.Event, error) {
 		var list corev1.EventList
-		err := f.env.Client.List(ctx, &list, client.InNamespace(f.namespace),
+		err := f.Client.List(ctx, &list, client.InNamespace(f.Namespace),
 			client.MatchingFields{"reason": "KeyNotRevoked"})
 		return list.Items, err
 	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(keyID))))
@@ -194,16 +195,16 @@ func TestCancelledDeletionKeepsABucketThatBecameEmpty(t *testing.T) {
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	existing, err := realgarage.NewBucket(ctx, f.server, "photos")
-	f.must(err)
+	f.Must(err)
 	id, manual := f.observed("photos").ID, s3Client{existing, f}
-	f.must(manual.write())
+	f.Must(manual.write())
 	f.ready(bucketKind, "photos", "bucketId: %q, deletionPolicy: Delete", id)
-	f.delete(bucketKind, "photos")
+	f.Delete(bucketKind, "photos")
 	f.await(bucketKind, "photos", v1beta1.ReasonBucketNotEmpty)
 
 	stop()
 	f.annotate(bucketKind, "photos", corev1.LastAppliedConfigAnnotation, "{}")
-	f.must(manual.Delete(ctx, f.server, "object"))
+	f.Must(manual.Delete(ctx, f.server, "object"))
 	f.startOperator(nil, nil)
 	f.await(bucketKind, "photos", v1beta1.ReasonBucketReady)
 	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.ConsistOf(id))
@@ -214,10 +215,10 @@ func TestAliasesPermissionsAndDrift(t *testing.T) {
 	f, ctx := startHandle(t, 0), t.Context()
 	f.ready(bucketKind, "photos", `keyPermissions: [{keyRef: {name: app}, read: true, write: true}],
 		localAliases: [{keyRef: app, alias: mine}]`)
-	f.awaitCondition(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyNotReady)
+	f.Await(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyNotReady)
 	f.ready(keyKind, "app", readOnly)
-	f.awaitCondition(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
-	f.must(f.s3("app", "mine").write())
+	f.Await(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
+	f.Must(f.s3("app", "mine").write())
 	id := f.bucket("photos").BucketID
 	manual := adminapi.PermissionChange{BucketID: id, KeyID: f.key("app").AccessKeyID}
 	manual.Permissions.Owner = true
@@ -238,21 +239,21 @@ func TestAliasesPermissionsAndDrift(t *testing.T) {
 	f.Eventually(app.list).Should(gomega.Succeed())
 	f.Eventually(func() *int64 { return f.observed("pictures").Quotas.MaxObjects }).ShouldNot(gomega.BeNil())
 
-	f.must(f.admin.DeleteKey(ctx, app.AccessKey))
+	f.Must(f.admin.DeleteKey(ctx, app.AccessKey))
 	f.requestDriftCheck(keyKind, "app")
 	f.Eventually(func() error { return f.s3("app", "pictures").list() }).Should(gomega.Succeed())
 
 	f.Expect(f.admin.CreateBucket(ctx, "unmanaged")).Error().To(gomega.Succeed())
 	f.ready(keyKind, "backup", "allBuckets: {read: true}")
-	f.must(f.s3("backup", "unmanaged").list())
+	f.Must(f.s3("backup", "unmanaged").list())
 	f.ready(bucketKind, "later", "")
 	f.Eventually(f.s3("backup", "later").list).Should(gomega.Succeed())
-	f.must(f.admin.DeleteBucket(ctx, f.bucket("later").BucketID))
+	f.Must(f.admin.DeleteBucket(ctx, f.bucket("later").BucketID))
 	f.requestDriftCheck(bucketKind, "later")
 	f.Eventually(f.s3("backup", "later").list).Should(gomega.Succeed(), "an empty bucket is created again")
 
 	f.ready(keyKind, "backup", "bucketPermissions: [{globalAlias: unmanaged, read: true}, {bucketId: %q, read: true}]", id)
-	f.must(errors.Join(f.s3("backup", "unmanaged").list(), f.s3("backup", "pictures").list()))
+	f.Must(errors.Join(f.s3("backup", "unmanaged").list(), f.s3("backup", "pictures").list()))
 	f.Expect(f.s3("backup", "later").list()).To(beForbidden())
 }
 
@@ -263,8 +264,8 @@ func TestKeySecretAndSettings(t *testing.T) {
 	f.ready(keyKind, "app", readWrite+"name: Photo app, permissions: {createBucket: true}")
 	app, original := f.s3("app", "photos"), f.secret("app")
 	f.Expect(f.observed("photos").Keys[0].Name).To(gomega.HavePrefix("Photo app [holdfast "))
-	f.must(f.s3("app", "created").put("", ""))
-	f.delete("Secret", "app")
+	f.Must(f.s3("app", "created").put("", ""))
+	f.Delete("Secret", "app")
 	f.Eventually(f.secret).WithArguments("app").Should(gomega.Equal(original))
 
 	f.apply(keyKind, "app", readWrite+`expiresAt: "2020-01-01T00:00:00Z"`)
@@ -272,10 +273,10 @@ func TestKeySecretAndSettings(t *testing.T) {
 	f.Expect(app.list()).To(beForbidden())
 	f.ready(keyKind, "app", readWrite+
 		"secretTemplate: {type: example.com/s3, includeRegion: false, includeEndpoint: false}")
-	f.must(app.list())
+	f.Must(app.list())
 	f.Expect(f.s3("app", "refused").put("", "")).To(beForbidden())
 	f.Expect(f.secret("app")).To(gomega.HaveLen(2))
-	f.Expect(read(f, "app", &corev1.Secret{}).Type).To(gomega.BeEquivalentTo("example.com/s3"))
+	f.Expect(env.Get(f, "app", &corev1.Secret{}).Type).To(gomega.BeEquivalentTo("example.com/s3"))
 
 	f.ready(keyKind, "app", readWrite+`secretTemplate: {name: s3, labels: {a: b}, annotations: {c: d}, accessKeyIdKey: ID,
 		secretAccessKeyKey: KEY, endpointKey: URL, hostKey: HOST, schemeKey: SCHEME, regionKey: REGION,
@@ -286,9 +287,9 @@ func TestKeySecretAndSettings(t *testing.T) {
 		"SCHEME": "http", "REGION": "garage", "BUCKET": "photos", "STYLE": "path",
 		"FILE": "[velero]\naws_access_key_id = " + app.AccessKey + "\naws_secret_access_key = " + app.SecretKey + "\n",
 	}))
-	secret := read(f, "s3", &corev1.Secret{})
+	secret := env.Get(f, "s3", &corev1.Secret{})
 	f.Expect(secret.Labels["a"] + secret.Annotations["c"]).To(gomega.Equal("bd"))
-	f.Expect(f.exists("Secret", "app")).To(gomega.BeFalse())
+	f.Expect(f.Exists("Secret", "app")).To(gomega.BeFalse())
 
 	f.apply(keyKind, "app", "secretTemplate: {regionKey: host}")
 	f.await(keyKind, "app", v1beta1.ReasonInvalidSpec)
@@ -308,7 +309,7 @@ func TestKeyImport(t *testing.T) {
 	f.apply(keyKind, "app", readWrite+`deletionPolicy: Retain,
 		importKey: {secretRef: {name: old}, accessKeyIdKey: id, secretAccessKeyKey: key}`)
 	f.Expect(f.await(keyKind, "app", v1beta1.ReasonSecretNotReady)).To(gomega.HaveSuffix("keys id and key."))
-	f.createSecret("old", map[string]string{"id": old.AccessKey, "key": old.SecretKey})
+	f.CreateSecret("old", map[string]string{"id": old.AccessKey, "key": old.SecretKey})
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 	f.deleteAndWait(keyKind, "app")
 
@@ -318,13 +319,13 @@ func TestKeyImport(t *testing.T) {
 	f.apply(keyKind, "wrong", inlineKey, old.AccessKey, managed.RandomHex(32))
 	f.await(keyKind, "wrong", v1beta1.ReasonKeyConflict)
 	f.deleteAndWait(keyKind, "wrong")
-	f.must(old.write())
+	f.Must(old.write())
 
 	f.ready(keyKind, "adopted", inlineKey, old.AccessKey, old.SecretKey)
-	f.must(f.s3("adopted", "photos").write())
+	f.Must(f.s3("adopted", "photos").write())
 	f.deleteAndWait(keyKind, "adopted")
 	f.Expect(old.write()).To(beForbidden())
-	f.must(f.admin.DeleteKey(t.Context(), old.AccessKey))
+	f.Must(f.admin.DeleteKey(t.Context(), old.AccessKey))
 	f.apply(keyKind, "again", inlineKey, old.AccessKey, old.SecretKey)
 	f.Expect(f.await(keyKind, "again", v1beta1.ReasonKeyConflict)).To(gomega.ContainSubstring("was deleted"))
 }

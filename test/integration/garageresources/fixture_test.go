@@ -5,9 +5,7 @@ package garageresources
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -16,29 +14,21 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/operator"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -55,10 +45,7 @@ const (
 
 // A fixture is a test's view of one namespace.
 type fixture struct {
-	*testing.T
-	*gomega.WithT
-	env       *env.Env
-	namespace string
+	env.Fixture
 	// watched has the operator's namespaces. The first contains the GarageCluster.
 	watched []string
 	// namespaced is nil unless the operator knows that it has only Roles.
@@ -84,8 +71,7 @@ func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) 
 // newFixture creates the namespaces and a user with the chart's RBAC permissions.
 func newFixture(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule) *fixture {
 	t.Helper()
-	f := &fixture{T: t, WithT: gomega.NewWithT(t), env: env.Start(t), clock: &shiftedClock{}}
-	f.SetDefaultEventuallyTimeout(2 * time.Minute)
+	f := &fixture{Fixture: env.NewFixture(t, 2*time.Minute), clock: &shiftedClock{}}
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
 	clusterWide = append(clusterWide, moreClusterWide...)
@@ -95,12 +81,15 @@ func newFixture(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule)
 			{APIGroups: []string{""}, Resources: []string{"configmaps"}, Verbs: []string{"create", "list", "delete"}},
 		},
 	}}
-	for i := range 1 + tenants {
-		f.watched = append(f.watched, f.env.Namespace(t))
-		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.watched[i]}, Rules: namespaced})
+	f.watched = []string{f.Namespace}
+	for range tenants {
+		f.watched = append(f.watched, f.Env.Namespace(t))
 	}
-	f.namespace, f.user = f.watched[0], f.env.UserWithRole(t, roles...)
-	f.createSecret("token", map[string]string{"admin-token": realgarage.Token + "\n"})
+	for _, namespace := range f.watched {
+		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Rules: namespaced})
+	}
+	f.user = f.Env.UserWithRole(t, roles...)
+	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token + "\n"})
 	return f
 }
 
@@ -115,41 +104,28 @@ func startHandle(t *testing.T, tenants int) *fixture {
 
 func (f *fixture) tenant(i int) *fixture {
 	other := *f
-	other.namespace = f.watched[i]
+	other.Namespace = f.watched[i]
 	return &other
-}
-
-func (f *fixture) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
 }
 
 // startOperator runs all controllers. The optional arguments intercept requests to Kubernetes and to Garage.
 func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, garage http.RoundTripper) (stop func()) {
 	config := rest.CopyConfig(f.user)
 	config.Wrap(api)
-	options := manager.Options{FieldOwner: garagecontroller.Owner, Cached: operator.Cached(), WatchNamespaces: f.watched}
-	return env.Run(f.T, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
-		clusters := &garagecontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: f.clock, Transport: garage,
-			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner), Log: f.log},
-			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+	return garageenv.Run(f.TB, config, garageenv.Operator{
+		Clusters: &garagecontroller.Reconciler{
+			Clock: f.clock, Transport: garage, Events: events.Recorder{Log: f.log},
 			DefaultImage: "dxflrs/garage:v2.5.0", ScanImage: "garage-operator", ResyncPeriod: time.Second,
-		}
-		return errors.Join(clusters.Setup(mgr, options),
-			operator.SetupResources(f.Context(), mgr, options, clusters, cmp.Or(f.driftPeriod, time.Hour), f.namespaced...))
-	})
+		},
+		DriftPeriod: cmp.Or(f.driftPeriod, time.Hour), Namespaced: f.namespaced,
+	}, f.watched...)
 }
 
 // startServer starts a Garage that the operator does not run, and waits for its management handle.
 func (f *fixture) startServer() {
 	f.Helper()
-	program, err := realgarage.ShortDelay()
-	f.must(err)
-	f.web = ports.Address(f.T)
-	f.useServer(realgarage.StartSingle(f.T, program, map[string]any{
+	f.web = ports.Address(f.TB)
+	f.useServer(garageenv.StartServer(f.Test, map[string]any{
 		"s3_web": map[string]any{"bind_addr": f.web, "root_domain": ".web.example"},
 	}))
 	f.applyHandle()
@@ -168,8 +144,8 @@ const clusterSpec = `storage: {replicas: %d, metadata: {size: 1Gi}, data: {size:
 // startCluster creates a GarageCluster with Pods, and uses its last node as the test's server.
 func (f *fixture) startCluster(nodes int) *kubelet.Kubelet {
 	f.Helper()
-	k := kubelet.Start(f.T, f.env.Config, kubelet.Options{
-		Namespace: f.namespace, Servers: kubelet.ShortDelayGarageFromEnv(f.T),
+	k := kubelet.Start(f.TB, f.Env.Config, kubelet.Options{
+		Namespace: f.Namespace, Servers: kubelet.ShortDelayGarageFromEnv(f.TB),
 	})
 	f.apply(clusterKind, "garage", clusterSpec, nodes, min(nodes, 3))
 	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
@@ -181,19 +157,8 @@ func (f *fixture) startCluster(nodes int) *kubelet.Kubelet {
 
 func (f *fixture) useServer(server *realgarage.Server) {
 	admin, err := adminapi.New(server.Admin, realgarage.Token, nil)
-	f.must(err)
+	f.Must(err)
 	f.server, f.admin = server, admin
-}
-
-func (f *fixture) object(kind, name string) *unstructured.Unstructured {
-	version := map[string]string{
-		clusterKind: v1beta2.GroupVersion.String(), "Secret": "v1", "ServiceMonitor": "monitoring.coreos.com/v1",
-		routeKind: "gateway.networking.k8s.io/v1", "Ingress": "networking.k8s.io/v1",
-	}[kind]
-	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": cmp.Or(version, v1beta1.GroupVersion.String()), "kind": kind,
-		"metadata": map[string]any{"namespace": f.namespace, "name": name},
-	}}
 }
 
 // apply creates an object or replaces its spec, which is YAML in flow style. It adds the clusterRef.
@@ -203,9 +168,8 @@ func (f *fixture) apply(kind, name, format string, args ...any) {
 	if kind != clusterKind && kind != grantKind && !strings.Contains(spec, "clusterRef") {
 		spec = fmt.Sprintf("clusterRef: {name: garage, namespace: %s}, %s", f.watched[0], spec)
 	}
-	object := f.object(kind, name)
-	maps.Copy(object.Object, env.Decode(f.T, []byte("spec: {"+strings.Join(strings.Fields(spec), " ")+"}"))[0].Object)
-	f.must(f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object), client.FieldOwner("user")))
+	object := f.Build(kind, name, strings.Join(strings.Fields(spec), " "))
+	f.Must(f.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object), client.FieldOwner("user")))
 }
 
 // ready applies a bucket or key and waits until it is Ready.
@@ -218,75 +182,26 @@ func (f *fixture) ready(kind, name, format string, args ...any) {
 // await waits for a reason of the Ready condition and returns its message.
 func (f *fixture) await(kind, name, reason string) string {
 	f.Helper()
-	return f.awaitCondition(kind, name, v1beta1.ConditionReady, reason)
-}
-
-func (f *fixture) awaitCondition(kind, name, conditionType, reason string) string {
-	f.Helper()
-	var found metav1.Condition
-	f.Eventually(func() string {
-		found = f.condition(kind, name, conditionType)
-		return found.Reason + ": " + found.Message
-	}).Should(gomega.HavePrefix(reason+": "), "%s %s", kind, name)
-	return found.Message
-}
-
-// condition returns a condition of the current generation, or the zero value. The object may be missing, as it is
-// for a moment when its deletion is cancelled.
-func (f *fixture) condition(kind, name, conditionType string) metav1.Condition {
-	var parsed struct {
-		Status v1beta1.ResourceStatus `json:"status"`
-	}
-	object := f.object(kind, name)
-	f.must(client.IgnoreNotFound(f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)))
-	f.must(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &parsed))
-	found := meta.FindStatusCondition(parsed.Status.Conditions, conditionType)
-	if found == nil || found.ObservedGeneration != object.GetGeneration() {
-		return metav1.Condition{}
-	}
-	return *found
-}
-
-func read[T client.Object](f *fixture, name string, into T) T {
-	f.Helper()
-	f.must(f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, into))
-	return into
+	return f.Await(kind, name, v1beta1.ConditionReady, reason)
 }
 
 func (f *fixture) bucket(name string) v1beta1.GarageBucketStatus {
-	return read(f, name, &v1beta1.GarageBucket{}).Status
+	return env.Get(f, name, &v1beta1.GarageBucket{}).Status
 }
 
 func (f *fixture) key(name string) v1beta1.GarageKeyStatus {
-	return read(f, name, &v1beta1.GarageKey{}).Status
-}
-
-func (f *fixture) exists(kind, name string) bool {
-	object := f.object(kind, name)
-	err := f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)
-	f.must(client.IgnoreNotFound(err))
-	return err == nil
-}
-
-func (f *fixture) delete(kind, name string) {
-	f.Helper()
-	f.must(f.env.Client.Delete(f.Context(), f.object(kind, name)))
-}
-
-func (f *fixture) awaitGone(kind, name string) {
-	f.Helper()
-	f.Eventually(f.exists).WithArguments(kind, name).Should(gomega.BeFalse(), "%s %s still exists", kind, name)
+	return env.Get(f, name, &v1beta1.GarageKey{}).Status
 }
 
 func (f *fixture) deleteAndWait(kind, name string) {
 	f.Helper()
-	f.delete(kind, name)
-	f.awaitGone(kind, name)
+	f.Delete(kind, name)
+	f.AwaitGone(kind, name)
 }
 
 func (f *fixture) annotate(kind, name, key, value string) {
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)
-	f.must(f.env.Client.Patch(f.Context(), f.object(kind, name), client.RawPatch(types.MergePatchType, patch)))
+	f.Must(f.Client.Patch(f.Context(), f.Object(kind, name), client.RawPatch(types.MergePatchType, patch)))
 }
 
 // cancelDeletion does to a waiting object what kubectl apply does, and waits for its successor.
@@ -294,25 +209,19 @@ func (f *fixture) cancelDeletion(kind, name string) {
 	f.Helper()
 	f.annotate(kind, name, corev1.LastAppliedConfigAnnotation, "{}")
 	f.Eventually(func() (*metav1.Time, error) {
-		object := f.object(kind, name)
-		err := f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)
+		object := f.Object(kind, name)
+		err := f.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)
 		return object.GetDeletionTimestamp(), err
 	}).Should(gomega.BeNil())
 }
 
 func (f *fixture) requestDriftCheck(kind, name string) { f.annotate(kind, name, "check", rand.Text()) }
 
-func (f *fixture) createSecret(name string, data map[string]string) {
-	f.must(f.env.Client.Create(f.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}, StringData: data,
-	}))
-}
-
 // secret returns a Secret's data, which is empty if it does not exist.
 func (f *fixture) secret(name string) map[string]string {
 	var secret corev1.Secret
-	err := f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, &secret)
-	f.must(client.IgnoreNotFound(err))
+	err := f.Client.Get(f.Context(), f.Key(name), &secret)
+	f.Must(client.IgnoreNotFound(err))
 	data := map[string]string{}
 	for key, value := range secret.Data {
 		data[key] = string(value)
@@ -324,7 +233,7 @@ func (f *fixture) secret(name string) map[string]string {
 func (f *fixture) observed(alias string) adminapi.Bucket {
 	f.Helper()
 	bucket, err := f.admin.GetBucketByAlias(f.Context(), alias)
-	f.must(err)
+	f.Must(err)
 	return bucket
 }
 
@@ -373,7 +282,7 @@ const (
 // unrevoked returns the IDs of the namespace's credentials that the operator reported as still valid.
 func (f *fixture) unrevoked() (ids []string) {
 	var list corev1.ConfigMapList
-	f.must(f.env.Client.List(f.Context(), &list, client.MatchingLabels{unrevoked.Label: f.namespace}))
+	f.Must(f.Client.List(f.Context(), &list, client.MatchingLabels{unrevoked.Label: f.Namespace}))
 	for _, record := range list.Items {
 		ids = append(ids, record.Data["id"])
 	}
@@ -385,7 +294,7 @@ func (f *fixture) awaitEvent(reason, text string) {
 	f.Helper()
 	f.Eventually(func() ([]corev1.Event, error) {
 		var list corev1.EventList
-		err := f.env.Client.List(f.Context(), &list, client.InNamespace(f.namespace), client.MatchingFields{"reason": reason})
+		err := f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace), client.MatchingFields{"reason": reason})
 		return list.Items, err
 	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(text))))
 }

@@ -24,26 +24,26 @@ func TestRotationKeepsBuckets(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", creator+readWrite)
 	early, late := f.s3("app", "early"), f.s3("app", "late")
-	f.must(errors.Join(early.put("", ""), early.write()))
+	f.Must(errors.Join(early.put("", ""), early.write()))
 	manual, err := f.admin.CreateBucket(ctx, "manual")
-	f.must(err)
+	f.Must(err)
 	f.Expect(f.admin.AllowBucketKey(ctx, adminapi.PermissionChange{
 		BucketID: manual.ID, KeyID: early.AccessKey, Permissions: adminapi.Permissions{Read: true},
 	})).Error().To(gomega.Succeed())
 
 	f.ready(keyKind, "app", creator+"rotation: {revision: a}")
 	f.Expect(f.s3("app", "early").Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
-	f.must(f.s3("app", "manual").list())
+	f.Must(f.s3("app", "manual").list())
 	f.Expect(f.s3("app", "photos").list()).To(beForbidden(), "what leaves the spec is not inherited")
 
-	f.must(errors.Join(late.put("", ""), late.write()))
+	f.Must(errors.Join(late.put("", ""), late.write()))
 	f.ready(keyKind, "app", creator+"rotation: {revision: a, overlapSeconds: 0}")
 	f.Expect(late.list()).To(beForbidden())
 	f.Expect(f.s3("app", "late").Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
 
 	// Deleting the key would leave its buckets without a name.
 	last, err := f.admin.GetKey(ctx, f.key("app").AccessKeyID)
-	f.must(err)
+	f.Must(err)
 	f.Expect(last.Buckets).To(gomega.HaveLen(3))
 	ids := map[string]string{}
 	for _, bucket := range last.Buckets {
@@ -65,14 +65,14 @@ func TestImportedKeySurvivesRecreation(t *testing.T) {
 		realgarage.Bucket{Name: "photos", AccessKey: "GK" + managed.RandomHex(12), SecretKey: managed.RandomHex(32)}, f,
 	}
 	for _, tenant := range []*fixture{alice, eve} {
-		tenant.createSecret("from-vault", map[string]string{
+		tenant.CreateSecret("from-vault", map[string]string{
 			"access-key-id": key.AccessKey, "secret-access-key": key.SecretKey,
 		})
 	}
 	const shared = imported + "bucketPermissions: [{globalAlias: photos, read: true}]"
 	eve.ready(keyKind, "app", shared)
 	eve.deleteAndWait(keyKind, "app")
-	eve.delete("Secret", "app") // as the garbage collector does
+	eve.Delete("Secret", "app") // as the garbage collector does
 	f.Expect(key.list()).To(beForbidden())
 
 	alice.apply(keyKind, "thief", imported)
@@ -81,19 +81,19 @@ func TestImportedKeySurvivesRecreation(t *testing.T) {
 
 	eve.ready(keyKind, "app", shared)
 	f.Expect(eve.secret("app")).To(gomega.HaveKeyWithValue("secret-access-key", key.SecretKey))
-	f.must(key.list())
+	f.Must(key.list())
 
 	eve.deleteAndWait(keyKind, "app")
-	alice.delete(grantKind, "share")
+	alice.Delete(grantKind, "share")
 	eve.ready(keyKind, "again", imported)
 	f.Expect(key.list()).To(beForbidden(), "the grant was withdrawn while the GarageKey did not exist")
 	f.Expect(f.admin.GetKey(ctx, key.AccessKey)).To(gomega.HaveField("Expiration", gomega.BeZero()))
 
 	// A grant for a bucket's ID outlasts its adoption in the cluster's namespace.
 	legacy, err := f.admin.CreateBucket(ctx, "legacy")
-	f.must(err)
+	f.Must(err)
 	f.apply(grantKind, "legacy", "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageBucket, name: %q}]",
-		eve.namespace, legacy.ID)
+		eve.Namespace, legacy.ID)
 	f.ready(bucketKind, "legacy", "bucketId: %q", legacy.ID)
 	eve.ready(keyKind, "again", imported+"bucketPermissions: [{globalAlias: legacy, read: true}]")
 
@@ -106,15 +106,15 @@ func TestAdoptionDiscardsNothing(t *testing.T) {
 	t.Parallel()
 	f, ctx := startHandle(t, 0), t.Context()
 	existing, err := realgarage.NewBucket(ctx, f.server, "photos")
-	f.must(err)
-	f.must(s3Client{existing, f}.write())
+	f.Must(err)
+	f.Must(s3Client{existing, f}.write())
 	f.Eventually(func() int64 { return f.observed("photos").Objects }).Should(gomega.BeEquivalentTo(1))
 	rule := adminapi.LifecycleRule{ID: "yearly", Status: "Enabled"}
 	rule.Expiration.Days = 365
 	before, err := f.admin.UpdateBucket(ctx, f.observed("photos").ID, adminapi.BucketUpdate{
 		Quotas: &adminapi.Quotas{MaxObjects: new(int64(5))}, Lifecycle: &[]adminapi.LifecycleRule{rule},
 	})
-	f.must(err)
+	f.Must(err)
 
 	spec := func(objects, days int) string {
 		return fmt.Sprintf("bucketId: %q, quotas: {maxObjects: %d}, lifecycle: {rules: [{id: yearly, expirationDays: %d}]}",

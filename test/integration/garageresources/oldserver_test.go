@@ -43,11 +43,11 @@ func TestMarkersThatOnlyTheListShows(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", readWrite)
 	app, id := f.s3("app", "photos"), f.bucket("photos").BucketID
-	f.must(app.write())
+	f.Must(app.write())
 	f.Expect(f.observed("photos").Markers).To(gomega.BeEmpty())
 	listed := func() adminapi.Bucket {
 		all, err := f.admin.ListBuckets(t.Context())
-		f.must(err)
+		f.Must(err)
 		f.Expect(all).To(gomega.HaveLen(1))
 		return all[0]
 	}
@@ -66,7 +66,7 @@ func TestMarkersThatOnlyTheListShows(t *testing.T) {
 	f.restore(f.lose(bucketKind, "photos"))
 	f.restore(f.lose(keyKind, "app"))
 	stop = f.startOperator(nil, transport)
-	f.Eventually(func() string { return f.condition(bucketKind, "photos", v1beta1.ConditionReady).Reason }).
+	f.Eventually(func() string { return f.Condition(bucketKind, "photos", v1beta1.ConditionReady).Reason }).
 		Should(gomega.BeElementOf(v1beta1.ReasonBucketReady, v1beta1.ReasonBucketConflict))
 	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id), "the bucket was not taken back")
 	f.awaitEvent(managed.EventReclaimed, id)
@@ -94,14 +94,14 @@ func TestMarkersThatOnlyTheListShows(t *testing.T) {
 
 	// The shared list does not have the marker of this copy.
 	addMarker("00000000")
-	f.patch(f.object(bucketKind, "photos"), `{"spec":{"deletionPolicy":"Delete","quotas":{"maxObjects":9}}}`)
+	f.Patch(f.Object(bucketKind, "photos"), `{"spec":{"deletionPolicy":"Delete","quotas":{"maxObjects":9}}}`)
 	f.await(bucketKind, "photos", v1beta1.ReasonDisplaced)
 	f.Expect(writes.Load()).To(gomega.BeZero())
 	f.annotate(bucketKind, "photos", owner.AnnotationReclaim, "00000000")
 	f.await(bucketKind, "photos", v1beta1.ReasonBucketReady)
 	f.Expect(listed().Markers).To(gomega.HaveLen(1))
 
-	f.must(app.Delete(t.Context(), f.server, "object"))
+	f.Must(app.Delete(t.Context(), f.server, "object"))
 	addMarker("00000000")
 	f.deleteAndWait(bucketKind, "photos")
 	f.Expect(listed().ID).To(gomega.Equal(id))

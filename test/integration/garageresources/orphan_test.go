@@ -49,15 +49,15 @@ func TestDeletionIsCarriedOutWhenTheClusterReturns(t *testing.T) {
 	f.applyHandle()
 	f.Eventually(clients["gone"].list).Should(beForbidden())
 	f.Eventually(clients["late"].list).Should(beForbidden())
-	f.must(clients["back"].list())
+	f.Must(clients["back"].list())
 	f.ready(keyKind, "late", readOnly)
-	f.must(clients["late"].list())
+	f.Must(clients["late"].list())
 
 	f.afterGrace(func(g gomega.Gomega) { g.Expect(f.unrevoked()).To(gomega.BeEmpty()) })
 	f.Expect(f.admin.GetKey(t.Context(), clients["gone"].AccessKey)).Error().To(gomega.MatchError(adminapi.ErrNoSuchKey))
 	// Another Kubernetes cluster could have issued a key that has no record.
 	f.awaitEvent("KeyOrphaned", "--expires-in 0s "+clients["lost"].AccessKey)
-	f.must(errors.Join(clients["lost"].list(), clients["late"].list(), clients["back"].list()))
+	f.Must(errors.Join(clients["lost"].list(), clients["late"].list(), clients["back"].list()))
 }
 
 // A cluster of the same name that lacks the key proves nothing about the original volumes, which can still return.
@@ -71,13 +71,13 @@ func TestRecordOutlastsAClusterWithoutTheKey(t *testing.T) {
 	f.deleteAndWait(clusterKind, "garage")
 	f.deleteAndWait(keyKind, "app")
 	program, err := realgarage.ShortDelay()
-	f.must(err)
+	f.Must(err)
 	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}",
 		realgarage.StartSingle(t, program, nil).Admin)
 	f.ready(keyKind, "new", "")
 	// The operator lists the keys within one poll of 15 seconds.
 	f.Consistently(f.unrevoked, 20*time.Second).Should(gomega.ConsistOf(app.AccessKey))
-	f.must(app.list())
+	f.Must(app.list())
 
 	f.deleteAndWait(keyKind, "new")
 	f.deleteAndWait(clusterKind, "garage")
@@ -99,15 +99,15 @@ func TestKeyWithoutResourceIsDisabled(t *testing.T) {
 	stop()
 	f.lose(keyKind, "app")
 	f.apply(keyKind, "kept", readOnly+"deletionPolicy: Retain")
-	f.delete(keyKind, "kept")
+	f.Delete(keyKind, "kept")
 	f.startOperator(nil, nil)
-	f.awaitGone(keyKind, "kept")
+	f.AwaitGone(keyKind, "kept")
 
 	f.afterGrace(func(g gomega.Gomega) { g.Expect(app.list()).To(beForbidden()) })
-	f.must(kept.list())
+	f.Must(kept.list())
 	f.apply(keyKind, "app", readOnly)
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
-	f.must(app.list())
+	f.Must(app.list())
 	f.Expect(f.garageKey(app.AccessKey).Expiration.Year()).To(gomega.Equal(2099))
 }
 
@@ -119,7 +119,7 @@ func TestMovedKeyIsRevokedInItsFormerCluster(t *testing.T) {
 	f.ready(keyKind, "app", readOnly)
 	app := f.s3("app", "photos")
 	program, err := realgarage.ShortDelay()
-	f.must(err)
+	f.Must(err)
 	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}",
 		realgarage.StartSingle(t, program, nil).Admin)
 	f.deleteAndWait(clusterKind, "garage")

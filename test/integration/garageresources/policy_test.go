@@ -21,13 +21,13 @@ func TestTenantCannotLeaveKeyBehind(t *testing.T) {
 	const retain, release = `{"spec":{"deletionPolicy":"Retain"}}`, `{"metadata":{"finalizers":null}}`
 	f := startHandle(t, 1)
 	eve := f.tenant(1)
-	env.Policy(t, f.env.Client, eve.namespace, "garage.rajsingh.info_garagekey-retain.yaml")
-	user, err := client.New(f.env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{{
+	env.Policy(t, f.Client, eve.Namespace, "garage.rajsingh.info_garagekey-retain.yaml")
+	user, err := client.New(f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{{
 		APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"garagekeys"}, Verbs: []string{"*"},
 	}}}), client.Options{})
-	f.must(err)
+	f.Must(err)
 	patch := func(name, body string) error {
-		return user.Patch(t.Context(), eve.object(keyKind, name), client.RawPatch(types.MergePatchType, []byte(body)),
+		return user.Patch(t.Context(), eve.Object(keyKind, name), client.RawPatch(types.MergePatchType, []byte(body)),
 			client.DryRunAll)
 	}
 	rejected := failWith("Only an administrator")
@@ -35,9 +35,9 @@ func TestTenantCannotLeaveKeyBehind(t *testing.T) {
 	eve.ready(keyKind, "app", "")
 	f.Eventually(patch).WithArguments("app", release).Should(rejected)
 	f.Expect(patch("app", retain)).To(rejected)
-	created := eve.object(keyKind, "new")
+	created := eve.Object(keyKind, "new")
 	created.Object["spec"] = map[string]any{
-		"deletionPolicy": "Retain", "clusterRef": map[string]any{"name": "garage", "namespace": f.namespace},
+		"deletionPolicy": "Retain", "clusterRef": map[string]any{"name": "garage", "namespace": f.Namespace},
 	}
 	f.Expect(user.Create(t.Context(), created)).To(rejected)
 

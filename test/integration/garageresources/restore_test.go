@@ -25,15 +25,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 // lose removes an object without running its finalizer, as a disaster does, and returns what a backup would have.
 func (f *fixture) lose(kind, name string) *unstructured.Unstructured {
 	f.Helper()
-	object := read(f, name, f.object(kind, name))
-	f.delete(kind, name)
+	object := env.Get(f, name, f.Object(kind, name))
+	f.Delete(kind, name)
 	if len(object.GetFinalizers()) > 0 {
-		f.patch(f.object(kind, name), `{"metadata":{"finalizers":null}}`)
+		f.Patch(f.Object(kind, name), `{"metadata":{"finalizers":null}}`)
 	}
 	return object
 }
@@ -45,13 +46,13 @@ func (f *fixture) restore(saved *unstructured.Unstructured) {
 	for _, field := range []string{"uid", "resourceVersion", "ownerReferences", "managedFields"} {
 		unstructured.RemoveNestedField(object.Object, "metadata", field)
 	}
-	f.must(f.env.Client.Create(f.Context(), object))
+	f.Must(f.Client.Create(f.Context(), object))
 }
 
 func (f *fixture) garageKey(id string) adminapi.Key {
 	f.Helper()
 	key, err := f.admin.GetKey(f.Context(), id)
-	f.must(err)
+	f.Must(err)
 	return key
 }
 
@@ -73,7 +74,7 @@ func (f *fixture) markBucket(alias string, identity owner.Identity, holder strin
 }
 
 func (f *fixture) identity(id owner.ID, kind, name string) owner.Identity {
-	return id.Of(kind, f.object(kind, name))
+	return id.Of(kind, f.Object(kind, name))
 }
 
 func TestTenantTakesBackItsBucket(t *testing.T) {
@@ -83,7 +84,7 @@ func TestTenantTakesBackItsBucket(t *testing.T) {
 	alice, eve := f.startTenants()
 	alice.ready(keyKind, "app", readWrite)
 	app, id := alice.s3("app", "photos"), alice.bucket("photos").BucketID
-	f.must(app.write())
+	f.Must(app.write())
 
 	alice.deleteAndWait(bucketKind, "photos")
 	eve.apply(bucketKind, "photos", "")
@@ -111,7 +112,7 @@ func TestTenantTakesBackItsBucket(t *testing.T) {
 	alice.awaitEvent(events.ReasonDiscarding, "up to 1 object")
 
 	// An administrator deletes the marker key, and with it every marker.
-	f.must(f.admin.DeleteKey(t.Context(), adminapi.MarkerKeyID(0)))
+	f.Must(f.admin.DeleteKey(t.Context(), adminapi.MarkerKeyID(0)))
 	alice.requestDriftCheck(bucketKind, "photos")
 	f.Eventually(func() []adminapi.Alias { return f.observed("pictures").Markers }).Should(gomega.HaveLen(1))
 	alice.deleteAndWait(bucketKind, "photos")
@@ -139,7 +140,7 @@ func TestKeyRecordsSurviveTheStatus(t *testing.T) {
 	f.ready(bucketKind, "videos", "keyPermissions: [{keyRef: {name: app}, read: true}]")
 	f.ready(keyKind, "app", readWrite+expiry+"permissions: {createBucket: true}")
 	first := f.s3("app", "photos")
-	staleKey := read(f, "app", f.object(keyKind, "app"))
+	staleKey := env.Get(f, "app", f.Object(keyKind, "app"))
 	f.ready(keyKind, "app", readWrite+expiry+rotation+"permissions: {createBucket: true}")
 	second, before, secret := f.s3("app", "photos"), f.key("app"), f.secret("app")
 	f.Expect(f.admin.AllowBucketKey(t.Context(), adminapi.PermissionChange{
@@ -153,7 +154,7 @@ func TestKeyRecordsSurviveTheStatus(t *testing.T) {
 	saved := []*unstructured.Unstructured{f.lose(bucketKind, "photos"), f.lose(bucketKind, "videos")}
 	f.restore(f.lose(keyKind, "app"))
 	f.lose(keyKind, "imported")
-	f.delete("Secret", "app")
+	f.Delete("Secret", "app")
 	stop = f.startOperator(nil, transport)
 	f.await(keyKind, "app", v1beta1.ReasonBucketNotReady)
 	for _, bucket := range saved {
@@ -168,25 +169,25 @@ func TestKeyRecordsSurviveTheStatus(t *testing.T) {
 	// Access is removed from the manifests during an outage, and the backup has the status from before the rotation.
 	stop()
 	f.lose(keyKind, "app")
-	f.patch(f.object(bucketKind, "photos"), `{"spec":{"localAliases":null}}`)
+	f.Patch(f.Object(bucketKind, "photos"), `{"spec":{"localAliases":null}}`)
 	f.apply(keyKind, "app", readOnly+rotation)
-	restored := read(f, "app", f.object(keyKind, "app"))
+	restored := env.Get(f, "app", f.Object(keyKind, "app"))
 	restored.Object["status"] = staleKey.Object["status"]
-	f.must(f.env.Client.Status().Update(t.Context(), restored))
+	f.Must(f.Client.Status().Update(t.Context(), restored))
 	f.apply(keyKind, "imported", inlineKey+readOnly, importedID, importedSecret)
 	f.startOperator(nil, transport)
 	f.await(keyKind, "imported", v1beta1.ReasonKeyReady)
 	f.Eventually(f.s3("app", "mine").list).Should(failWith("NoSuchBucket"))
 	f.Expect([]error{first.write(), second.write(), f.s3("imported", "photos").write(), f.s3("app", "new").put("", "")}).
 		To(gomega.HaveEach(beForbidden()))
-	f.must(errors.Join(first.list(), second.list(), f.s3("app", "videos").write()))
+	f.Must(errors.Join(first.list(), second.list(), f.s3("app", "videos").write()))
 	f.Expect(f.garageKey(second.AccessKey).Expiration.Year()).To(gomega.Equal(2099))
 	f.ready(keyKind, "app", readOnly+"rotation: {revision: a, overlapSeconds: 0}")
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.ConsistOf(
 		gomega.HaveField("ID", second.AccessKey), gomega.HaveField("ID", importedID)))
 
 	// A deletion revokes a key that the status does not name.
-	f.must(f.env.Client.Status().Patch(t.Context(), f.object(keyKind, "app"), mergePatch(`{"status":null}`)))
+	f.Must(f.Client.Status().Patch(t.Context(), f.Object(keyKind, "app"), mergePatch(`{"status":null}`)))
 	f.deleteAndWait(keyKind, "app")
 	f.Expect(second.list()).To(beForbidden())
 }
@@ -197,21 +198,21 @@ func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	for _, deletion := range []string{"Retain", "Delete"} {
 		f.ready(keyKind, "app", readWrite+"deletionPolicy: %s", deletion)
-		before, saved := f.secret("app"), read(f, "app", f.object("Secret", "app"))
+		before, saved := f.secret("app"), env.Get(f, "app", f.Object("Secret", "app"))
 		if deletion == "Delete" { // the key stays because its cluster is deleted first
 			f.deleteAndWait(bucketKind, "photos")
 			f.deleteAndWait(clusterKind, "garage")
 		}
 		f.deleteAndWait(keyKind, "app")
-		f.delete("Secret", "app") // as the garbage collector does
+		f.Delete("Secret", "app") // as the garbage collector does
 		f.restore(saved)
 		f.apply(keyKind, "app", readWrite)
 		f.applyHandle()
 		f.ready(bucketKind, "photos", "")
 		f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 		f.Expect(f.secret("app")).To(gomega.Equal(before), deletion)
-		f.must(f.s3("app", "photos").write())
-		f.Expect(metav1.IsControlledBy(read(f, "app", &corev1.Secret{}), read(f, "app", &v1beta1.GarageKey{}))).
+		f.Must(f.s3("app", "photos").write())
+		f.Expect(metav1.IsControlledBy(env.Get(f, "app", &corev1.Secret{}), env.Get(f, "app", &v1beta1.GarageKey{}))).
 			To(gomega.BeTrue())
 		f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
 	}
@@ -228,7 +229,7 @@ func TestForgeryTakesNothing(t *testing.T) {
 	alice.deleteAndWait(keyKind, "app")
 
 	// Eve's Secret has Alice's credentials, and her key's name ends like a marker of Alice's.
-	eve.createSecret("app", victim)
+	eve.CreateSecret("app", victim)
 	eve.annotate("Secret", "app", owner.AnnotationAdopt, "GarageKey/app")
 	eve.apply(keyKind, "app", "")
 	eve.await(keyKind, "app", v1beta1.ReasonKeyConflict)
@@ -248,7 +249,7 @@ func TestForgeryTakesNothing(t *testing.T) {
 	alice.deleteAndWait(bucketKind, "photos")
 	f.markBucket("photos", alice.identity("other", bucketKind, "photos"), "00000000")
 	f.editMarker(victim["access-key-id"], func(m *marker.Key) { m.Identity.ID = "other" })
-	alice.delete("Secret", "app")
+	alice.Delete("Secret", "app")
 	alice.apply(bucketKind, "photos", "")
 	alice.await(bucketKind, "photos", v1beta1.ReasonBucketConflict)
 	alice.ready(keyKind, "app", "")
@@ -278,11 +279,11 @@ func TestDisplacedCopyDeletesNothing(t *testing.T) {
 	for kind, name := range kinds {
 		f.Expect(f.await(kind, name, v1beta1.ReasonDisplaced)).To(gomega.HaveSuffix("reclaim=00000000"))
 	}
-	f.must(errors.Join(app.write(), app.Delete(t.Context(), f.server, "object")))
+	f.Must(errors.Join(app.write(), app.Delete(t.Context(), f.server, "object")))
 	for kind, name := range kinds {
 		f.annotate(kind, name, owner.AnnotationReclaim, "00000000")
 		f.await(kind, name, kind[len("Garage"):]+"Ready")
-		f.Expect(read(f, name, f.object(kind, name)).GetAnnotations()).NotTo(gomega.HaveKey(owner.AnnotationReclaim))
+		f.Expect(env.Get(f, name, f.Object(kind, name)).GetAnnotations()).NotTo(gomega.HaveKey(owner.AnnotationReclaim))
 	}
 	f.Expect(app.write()).To(beForbidden())
 
@@ -290,7 +291,7 @@ func TestDisplacedCopyDeletesNothing(t *testing.T) {
 	displace()
 	f.deleteAndWait(keyKind, "app")
 	f.deleteAndWait(bucketKind, "photos")
-	f.must(app.list())
+	f.Must(app.list())
 	f.Expect(f.unrevoked()).To(gomega.BeEmpty())
 }
 
@@ -306,9 +307,9 @@ func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
 	f.Expect(f.admin.RemoveBucketAlias(t.Context(), bucket.Markers[0])).Error().To(gomega.Succeed())
 	f.Expect(f.admin.UpdateKey(t.Context(), secret["access-key-id"], adminapi.KeyUpdate{Name: "app"})).
 		Error().To(gomega.Succeed())
-	f.patch(f.object("Secret", "app"), `{"metadata":{"annotations":{"`+owner.Annotation+`":null}}}`)
+	f.Patch(f.Object("Secret", "app"), `{"metadata":{"annotations":{"`+owner.Annotation+`":null}}}`)
 	for kind, name := range map[string]string{bucketKind: "photos", keyKind: "app"} {
-		f.must(f.env.Client.Status().Patch(t.Context(), f.object(kind, name), mergePatch(`{"status":{"holder":null}}`)))
+		f.Must(f.Client.Status().Patch(t.Context(), f.Object(kind, name), mergePatch(`{"status":{"holder":null}}`)))
 	}
 
 	f.startOperator(nil, nil)
@@ -316,7 +317,7 @@ func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
 		Should(gomega.Equal(f.identity("", bucketKind, "photos").Digest()))
 	f.Eventually(func() owner.Identity { return marker.OfKey(f.garageKey(secret["access-key-id"])).Identity }).
 		Should(gomega.Equal(f.identity("", keyKind, "app")))
-	f.Expect(read(f, "app", &corev1.Secret{}).Annotations).To(gomega.HaveKey(owner.Annotation))
+	f.Expect(env.Get(f, "app", &corev1.Secret{}).Annotations).To(gomega.HaveKey(owner.Annotation))
 	f.Expect(f.secret("app")).To(gomega.Equal(secret))
 }
 
@@ -362,7 +363,7 @@ func TestKeysReturnAfterInterruptedDeletion(t *testing.T) {
 	f.startOperator(nil, nil)
 	f.ready(keyKind, "app", readWrite)
 	f.ready(keyKind, "renamed", inlineKey+readOnly, id, secret)
-	f.must(errors.Join(f.s3("app", "photos").write(), f.s3("renamed", "photos").list()))
+	f.Must(errors.Join(f.s3("app", "photos").write(), f.s3("renamed", "photos").list()))
 	f.Expect([]error{revoked.list(), f.s3("renamed", "photos").write()}).To(gomega.HaveEach(beForbidden()))
 }
 
@@ -394,7 +395,7 @@ func TestKeyWaitsForQueuedBuckets(t *testing.T) {
 	f.clock.offset.Add(int64(time.Minute))
 	f.apply(keyKind, "app", readWrite+"name: later")
 	f.Eventually(func() string { return f.garageKey(app.AccessKey).Name }).Should(gomega.HavePrefix("later"))
-	f.must(app.write())
+	f.Must(app.write())
 	close(proceed)
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 }
@@ -420,7 +421,7 @@ func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
 			f.ready(kind, "app", "deletionPolicy: Retain")
 			f.deleteAndWait(kind, "app")
 			holder := func() string {
-				value, _, _ := unstructured.NestedString(read(f, "app", f.object(kind, "app")).Object, "status", "holder")
+				value, _, _ := unstructured.NestedString(env.Get(f, "app", f.Object(kind, "app")).Object, "status", "holder")
 				return value
 			}
 
@@ -441,7 +442,7 @@ func TestLeftoversDoNotDisplace(t *testing.T) {
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	oldKey, err := f.admin.ImportKey(t.Context(), "GK"+managed.RandomHex(12), managed.RandomHex(32), "old")
-	f.must(err)
+	f.Must(err)
 	f.Eventually(time.Since).WithArguments(oldKey.Created).Should(gomega.BeNumerically(">", time.Second))
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", "")
@@ -456,15 +457,15 @@ func TestLeftoversDoNotDisplace(t *testing.T) {
 	f.Expect(f.admin.UpdateKey(t.Context(), oldKey.ID, adminapi.KeyUpdate{
 		Name: marker.Key{Identity: f.identity("", keyKind, "app"), Holder: "00000000"}.Name("app"),
 	})).Error().To(gomega.Succeed())
-	f.must(errors.Join(f.admin.DeleteBucket(t.Context(), bucketID), f.admin.DeleteKey(t.Context(), keyID)))
+	f.Must(errors.Join(f.admin.DeleteBucket(t.Context(), bucketID), f.admin.DeleteKey(t.Context(), keyID)))
 	f.apply(bucketKind, "photos", "globalAlias: photos")
 	f.apply(keyKind, "app", "name: app")
 
 	f.startOperator(nil, nil)
 	for kind, name := range map[string]string{bucketKind: "photos", keyKind: "app"} {
-		f.Eventually(func() string { return f.condition(kind, name, v1beta1.ConditionReady).Reason }).
+		f.Eventually(func() string { return f.Condition(kind, name, v1beta1.ConditionReady).Reason }).
 			ShouldNot(gomega.BeEmpty())
-		f.Expect(f.condition(kind, name, v1beta1.ConditionReady).Reason).NotTo(gomega.Equal(v1beta1.ReasonDisplaced))
+		f.Expect(f.Condition(kind, name, v1beta1.ConditionReady).Reason).NotTo(gomega.Equal(v1beta1.ReasonDisplaced))
 		f.await(kind, name, kind[len("Garage"):]+"Ready")
 	}
 }
@@ -475,10 +476,10 @@ func TestRecreatedHandleRemembersLostNodes(t *testing.T) {
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	stop()
-	cluster := read(f, "garage", &v1beta2.GarageCluster{})
+	cluster := env.Get(f, "garage", &v1beta2.GarageCluster{})
 	lost := []v1beta2.LostNode{{NodeID: managed.RandomHex(32), GarageNodeName: "dead", Step: v1beta2.RecoveryCompleted}}
 	cluster.Status.LostNodes = lost
-	f.must(f.env.Client.Status().Update(t.Context(), cluster))
+	f.Must(f.Client.Status().Update(t.Context(), cluster))
 	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
 	f.startOperator(nil, nil)
 	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
@@ -486,7 +487,7 @@ func TestRecreatedHandleRemembersLostNodes(t *testing.T) {
 	for range 2 {
 		f.deleteAndWait(clusterKind, "garage")
 		f.applyHandle()
-		f.Expect(read(f, "garage", &v1beta2.GarageCluster{}).Status.LostNodes).To(gomega.Equal(lost))
+		f.Expect(env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.LostNodes).To(gomega.Equal(lost))
 	}
-	f.Expect(read(f, "garage-lost-nodes", &corev1.ConfigMap{}).OwnerReferences).To(gomega.BeEmpty())
+	f.Expect(env.Get(f, "garage-lost-nodes", &corev1.ConfigMap{}).OwnerReferences).To(gomega.BeEmpty())
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -36,30 +37,25 @@ const (
 func (f *fixture) startTenants() (alice, eve *fixture) {
 	alice, eve = f.tenant(1), f.tenant(2)
 	f.apply(grantKind, "tenants", allTenants+", to: [{kind: GarageCluster}]")
-	alice.apply(grantKind, "share", sharePhotos, eve.namespace)
+	alice.apply(grantKind, "share", sharePhotos, eve.Namespace)
 	alice.ready(bucketKind, "photos", "")
 	return alice, eve
 }
 
 func mergePatch(body string) client.Patch { return client.RawPatch(types.MergePatchType, []byte(body)) }
 
-func (f *fixture) patch(object client.Object, body string) {
-	f.Helper()
-	f.must(f.env.Client.Patch(f.Context(), object, mergePatch(body)))
-}
-
 // inflate gives a bucket a CORS rule that makes every reply about it too large, as its owner can through S3.
 func (f *fixture) inflate(id string) {
 	body, err := json.Marshal(map[string]any{"corsRules": []any{map[string]any{
 		"AllowedOrigin": []string{strings.Repeat("x", 11<<20)}, "AllowedMethod": []string{"GET"},
 	}}})
-	f.must(err)
+	f.Must(err)
 	request, err := http.NewRequestWithContext(f.Context(), http.MethodPost, f.server.Admin+"/v2/UpdateBucket?id="+id,
 		strings.NewReader(string(body)))
-	f.must(err)
+	f.Must(err)
 	request.Header.Set("Authorization", "Bearer "+realgarage.Token)
 	response, err := http.DefaultClient.Do(request)
-	f.must(err)
+	f.Must(err)
 	defer response.Body.Close()
 	f.Expect(response.StatusCode).To(gomega.Equal(http.StatusOK))
 }
@@ -76,47 +72,47 @@ func TestTenantCannotBlockRevocation(t *testing.T) {
 	}))
 	f.startServer()
 	alice, eve := f.startTenants()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: eve.namespace}}
-	f.patch(namespace, `{"metadata":{"labels":{"friend":"yes"}}}`)
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: eve.Namespace}}
+	f.Patch(namespace, `{"metadata":{"labels":{"friend":"yes"}}}`)
 	alice.apply(grantKind, "friends", `from: [{kind: GarageKey, namespaceSelector: {matchLabels: {friend: "yes"}}}],
 		to: [{kind: GarageBucket, name: videos}]`)
 	alice.ready(bucketKind, "videos", "")
-	alice.ready(bucketKind, "music", "keyPermissions: [{keyRef: {name: guest, namespace: %s}, read: true}]", eve.namespace)
-	eve.apply(grantKind, "keys", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageKey}]", alice.namespace)
-	eve.ready(bucketKind, "big", "keyPermissions: [{keyRef: {name: app, namespace: %s}, read: true}]", alice.namespace)
-	alice.apply(grantKind, "keys", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageKey}]", eve.namespace)
+	alice.ready(bucketKind, "music", "keyPermissions: [{keyRef: {name: guest, namespace: %s}, read: true}]", eve.Namespace)
+	eve.apply(grantKind, "keys", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageKey}]", alice.Namespace)
+	eve.ready(bucketKind, "big", "keyPermissions: [{keyRef: {name: app, namespace: %s}, read: true}]", alice.Namespace)
+	alice.apply(grantKind, "keys", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageKey}]", eve.Namespace)
 	alice.ready(keyKind, "app", "")
 	const spec = `permissions: {createBucket: true}, bucketPermissions: [%s {globalAlias: videos, read: true},
 		{bucketRef: {name: photos, namespace: %s}, read: true}], `
-	eve.ready(keyKind, "guest", spec, "", alice.namespace)
+	eve.ready(keyKind, "guest", spec, "", alice.Namespace)
 	for _, bucket := range []string{"photos", "videos", "music"} {
 		f.Eventually(eve.s3("guest", bucket).list).Should(gomega.Succeed())
 	}
 	f.Eventually(alice.s3("app", "big").list).Should(gomega.Succeed())
 
 	f.inflate(eve.bucket("big").BucketID)
-	eve.patch(eve.object("Secret", "guest"), `{"immutable":true,"metadata":{"ownerReferences":null}}`)
+	eve.Patch(eve.Object("Secret", "guest"), `{"immutable":true,"metadata":{"ownerReferences":null}}`)
 	eve.apply(keyKind, "guest", spec+"secretTemplate: {regionKey: host}",
-		"{globalAlias: big, read: true},", alice.namespace)
+		"{globalAlias: big, read: true},", alice.Namespace)
 	f.Expect(eve.await(keyKind, "guest", v1beta1.ReasonReconcileFailed)).To(gomega.ContainSubstring("larger than"))
-	alice.delete(grantKind, "share")
+	alice.Delete(grantKind, "share")
 	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
-	alice.delete(grantKind, "keys")
+	alice.Delete(grantKind, "keys")
 	f.Eventually(func() []v1beta1.BucketAccess { return alice.key("app").ManagedGrants }).Should(gomega.BeEmpty())
 
 	unreadable.Store(true)
 	alice.ready(bucketKind, "music", "")
 	f.Eventually(eve.s3("guest", "music").list).Should(beForbidden())
-	f.must(eve.s3("guest", "videos").list()) // a failed read revokes nothing that is still permitted
-	f.must(eve.s3("guest", "first").put("", ""))
-	f.patch(namespace, `{"metadata":{"labels":{"friend":null}}}`)
-	f.delete(grantKind, "tenants")
+	f.Must(eve.s3("guest", "videos").list()) // a failed read revokes nothing that is still permitted
+	f.Must(eve.s3("guest", "first").put("", ""))
+	f.Patch(namespace, `{"metadata":{"labels":{"friend":null}}}`)
+	f.Delete(grantKind, "tenants")
 	f.Eventually(eve.s3("guest", "videos").list).Should(beForbidden())
 	f.Eventually(func() bool { return eve.key("guest").ManagedCreateBucket }).Should(gomega.BeFalse())
 	f.Expect(eve.s3("guest", "second").put("", "")).To(beForbidden())
 
-	f.must(eve.s3("guest", "first").list())
-	eve.patch(eve.object(keyKind, "guest"), `{"spec":{"expiresAt":"2020-01-01T00:00:00Z"}}`)
+	f.Must(eve.s3("guest", "first").list())
+	eve.Patch(eve.Object(keyKind, "guest"), `{"spec":{"expiresAt":"2020-01-01T00:00:00Z"}}`)
 	f.Eventually(eve.s3("guest", "first").list).Should(beForbidden())
 }
 
@@ -129,10 +125,10 @@ func TestStaleStatusCannotPreventExpiry(t *testing.T) {
 	f.apply(keyKind, "app", readOnly+expired)
 	f.await(keyKind, "app", v1beta1.ReasonKeyExpired)
 	app := f.s3("app", "photos")
-	f.patch(f.object("Secret", "app"), `{"immutable":true}`)
+	f.Patch(f.Object("Secret", "app"), `{"immutable":true}`)
 	f.apply(keyKind, "app", readOnly+"neverExpires: true, secretTemplate: {regionKey: other}")
 	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
-	f.must(app.list())
+	f.Must(app.list())
 
 	f.apply(keyKind, "app", readOnly+expired+"secretTemplate: {regionKey: host}")
 	f.await(keyKind, "app", v1beta1.ReasonInvalidSpec)
@@ -152,10 +148,10 @@ func TestRetainedKeysAreNotReportedAsUnrevoked(t *testing.T) {
 	}
 	f.deleteAndWait(clusterKind, "garage")
 	stop()
-	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta1.GarageKey{}, client.InNamespace(f.namespace)))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta1.GarageKey{}, client.InNamespace(f.Namespace)))
 	f.startOperator(nil, nil)
 	for i := range keys {
-		f.awaitGone(keyKind, fmt.Sprint("app", i))
+		f.AwaitGone(keyKind, fmt.Sprint("app", i))
 	}
 	f.Expect(f.unrevoked()).To(gomega.BeEmpty())
 }
@@ -188,7 +184,7 @@ func TestOwnRevocationsComeLast(t *testing.T) {
 		slow.Store(eve.bucket(fmt.Sprint("own", i)).BucketID, true)
 	}
 	eve.ready(keyKind, "guest", "allBuckets: {read: true}, bucketPermissions: [{globalAlias: photos, read: true}]")
-	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta1.GarageBucket{}, client.InNamespace(eve.namespace)))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta1.GarageBucket{}, client.InNamespace(eve.Namespace)))
 	f.Eventually(slowDenials.Load).Should(gomega.BeNumerically(">", 0))
 
 	alice.deleteAndWait(bucketKind, "photos")
@@ -217,7 +213,7 @@ func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
 	f.startServer()
 	f.ready(keyKind, "app", "permissions: {createBucket: true}")
 	leaked := f.s3("app", "mine")
-	f.must(leaked.put("", ""))
+	f.Must(leaked.put("", ""))
 	failing.Store("AddBucketAlias")
 	f.apply(keyKind, "app", "rotation: {revision: a, overlapSeconds: 0}")
 	f.await(keyKind, "app", v1beta1.ReasonReconcileFailed)
@@ -226,7 +222,7 @@ func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 
 	current := f.s3("app", "mine")
-	f.must(current.list())
+	f.Must(current.list())
 	huge.Store(current.AccessKey)
 	f.deleteAndWait(keyKind, "app")
 	f.Expect(current.list()).To(beForbidden())
@@ -252,7 +248,7 @@ func TestBusyWorkersDelayNoRevocation(t *testing.T) {
 	f.startServer()
 	alice, eve := f.startTenants()
 	eve.ready(keyKind, "guest", "bucketPermissions: [{globalAlias: photos, read: true}]")
-	eve.createSecret("token", f.secret("token"))
+	eve.CreateSecret("token", f.secret("token"))
 	eve.apply(clusterKind, "own", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
 	occupy := func(name, cluster string, total int) {
 		for i := range workers + 2 {
@@ -265,7 +261,7 @@ func TestBusyWorkersDelayNoRevocation(t *testing.T) {
 	app := alice.s3("app", "photos")
 
 	occupy("shared", "", 2*workers)
-	alice.delete(grantKind, "share")
+	alice.Delete(grantKind, "share")
 	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
 	alice.deleteAndWait(keyKind, "app")
 	f.Expect(app.list()).To(beForbidden())
@@ -288,26 +284,26 @@ func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	f.ready(keyKind, "indirect", "clusterRef: {name: alias}")
 	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).Should(gomega.HaveLen(1))
 	for _, name := range []string{"alias", "other"} {
-		f.Eventually(func() []string { return read(f, name, &v1beta2.GarageCluster{}).Finalizers }).
+		f.Eventually(func() []string { return env.Get(f, name, &v1beta2.GarageCluster{}).Finalizers }).
 			ShouldNot(gomega.BeEmpty())
 	}
-	token := read(f, "admin", &v1beta1.GarageAdminToken{}).Status.TokenID
+	token := env.Get(f, "admin", &v1beta1.GarageAdminToken{}).Status.TokenID
 
 	stop()
-	f.must(f.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.namespace}}))
-	f.must(f.env.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(f.namespace)))
-	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(f.namespace)))
+	f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(f.Namespace)))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(f.Namespace)))
 	f.startOperator(nil, nil)
 	f.await(keyKind, "app", v1beta1.ReasonClusterNotReady)
-	f.Consistently(f.exists).WithArguments(clusterKind, "garage").Within(7 * time.Second).Should(gomega.BeTrue())
-	f.delete(tokenKind, "admin")
+	f.Consistently(f.Exists).WithArguments(clusterKind, "garage").Within(7 * time.Second).Should(gomega.BeTrue())
+	f.Delete(tokenKind, "admin")
 	f.deleteAndWait(keyKind, "app")
 	f.deleteAndWait(keyKind, "indirect")
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.BeEmpty())
 
 	for _, name := range []string{"alias", "garage", "other"} {
-		f.awaitGone(clusterKind, name)
-		f.Expect(f.exists("Secret", connect.TokenCopy(name))).To(gomega.BeFalse())
+		f.AwaitGone(clusterKind, name)
+		f.Expect(f.Exists("Secret", connect.TokenCopy(name))).To(gomega.BeFalse())
 	}
 	f.Expect(f.unrevoked()).To(gomega.ConsistOf(token))
 }

@@ -30,18 +30,18 @@ func TestSecretHasTheServersRegion(t *testing.T) {
 	f, s3 := newFixture(t, 0), ports.Address(t)
 	f.startOperator(nil, nil)
 	program, err := realgarage.ShortDelay()
-	f.must(err)
+	f.Must(err)
 	f.useServer(realgarage.StartSingle(t, program, map[string]any{
 		"s3_api": map[string]any{"api_bind_addr": s3, "s3_region": "us-east-1"},
 	}))
 	f.applyHandle()
 	f.ready(keyKind, "app", "")
 	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("region", "us-east-1"))
-	f.awaitCondition(keyKind, "app", condition, v1beta1.ReasonEndpointUnverified)
+	f.Await(keyKind, "app", condition, v1beta1.ReasonEndpointUnverified)
 
 	f.apply(clusterKind, "garage", `s3Api: {region: wrong}, webApi: {enabled: false},
 		connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}, s3Endpoint: "http://%s"}`, f.server.Admin, s3)
-	f.Expect(f.awaitCondition(keyKind, "app", condition, v1beta1.ReasonEndpointAnswers)).
+	f.Expect(f.Await(keyKind, "app", condition, v1beta1.ReasonEndpointAnswers)).
 		To(gomega.ContainSubstring(`instead of the GarageCluster's "wrong"`))
 	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("region", "us-east-1"))
 	f.apply(bucketKind, "site", "website: {enabled: true}")
@@ -76,16 +76,16 @@ func TestOneCommitExchangesNames(t *testing.T) {
 func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 0)
-	env.Policy(t, f.env.Client, f.namespace, "garage.rajsingh.info_resource-warnings.yaml")
+	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_resource-warnings.yaml")
 	var warnings bytes.Buffer
-	config := rest.CopyConfig(f.env.Config)
+	config := rest.CopyConfig(f.Env.Config)
 	config.WarningHandler = rest.NewWarningWriter(&warnings, rest.WarningWriterOptions{})
 	config.WarningHandlerWithContext = nil
 	user, err := client.New(config, client.Options{FieldValidation: "Strict"})
-	f.must(err)
+	f.Must(err)
 	create := func(kind, spec string) (string, error) {
 		warnings.Reset()
-		object := f.object(kind, "example")
+		object := f.Object(kind, "example")
 		object.Object["spec"] = env.Decode(t, []byte("spec: {"+spec+"}"))[0].Object["spec"]
 		err := user.Create(t.Context(), object, client.DryRunAll)
 		return warnings.String(), err
@@ -126,27 +126,27 @@ func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
 	f.await(tokenKind, "unused", v1beta1.ReasonTokenNotUsed)
 	tenant := f.tenant(1)
 	for _, in := range []*fixture{tenant, f} {
-		in.ready(bucketKind, in.namespace, "deletionPolicy: Delete")
+		in.ready(bucketKind, in.Namespace, "deletionPolicy: Delete")
 		in.ready(keyKind, "app", "")
 	}
 	f.Eventually(f.secret).WithArguments(connect.TokenCopy("garage")).Should(gomega.HaveLen(1))
 	operator, err := client.New(f.user, client.Options{})
-	f.must(err)
+	f.Must(err)
 
 	for _, in := range []*fixture{tenant, f} {
-		f.must(f.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: in.namespace}}))
-		f.must(f.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(in.namespace)))
+		f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: in.Namespace}}))
+		f.Must(f.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(in.Namespace)))
 		f.Eventually(operator.Get).
-			WithArguments(t.Context(), client.ObjectKey{Namespace: in.namespace, Name: "app"}, &corev1.Secret{}).
+			WithArguments(t.Context(), client.ObjectKey{Namespace: in.Namespace, Name: "app"}, &corev1.Secret{}).
 			Should(failWith("forbidden"))
-		f.must(f.env.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(in.namespace)))
-		in.deleteAndWait(bucketKind, in.namespace)
-		f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(in.namespace)))
+		f.Must(f.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(in.Namespace)))
+		in.deleteAndWait(bucketKind, in.Namespace)
+		f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta2.GarageCluster{}, client.InNamespace(in.Namespace)))
 		in.deleteAndWait(keyKind, "app")
 	}
 	f.deleteAndWait(tokenKind, "unused")
-	f.awaitGone(clusterKind, "garage")
-	f.Expect(f.exists("Secret", connect.TokenCopy("garage"))).To(gomega.BeFalse())
+	f.AwaitGone(clusterKind, "garage")
+	f.Expect(f.Exists("Secret", connect.TokenCopy("garage"))).To(gomega.BeFalse())
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.BeEmpty())
 	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
 }
@@ -163,10 +163,10 @@ func TestRestoredAdminTokenIsKept(t *testing.T) {
 	stop()
 	f.restore(f.lose("Secret", "admin"))
 	f.restore(f.lose(kind, "admin"))
-	f.delete(kind, "admin") // before it has a status
+	f.Delete(kind, "admin") // before it has a status
 	f.startOperator(nil, nil)
 	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
-	f.patch(f.object(kind, "admin"), `{"metadata":{"finalizers":null}}`)
+	f.Patch(f.Object(kind, "admin"), `{"metadata":{"finalizers":null}}`)
 	f.apply(kind, "admin", "")
 	f.await(kind, "admin", v1beta1.ReasonTokenReady)
 	f.Expect(f.secret("admin")).To(gomega.Equal(before))

@@ -26,24 +26,24 @@ func TestTenantIsolation(t *testing.T) {
 	f.apply(grantKind, "tenants",
 		"from: [{kind: GarageBucket, namespaceSelector: {}}, {kind: GarageKey, namespaceSelector: {}}]")
 	alice.await(keyKind, "app", v1beta1.ReasonKeyReady)
-	f.awaitCondition(grantKind, "tenants", v1beta1.ConditionInUse, v1beta1.ReasonReferenced)
+	f.Await(grantKind, "tenants", v1beta1.ConditionInUse, v1beta1.ReasonReferenced)
 	victim, id := alice.s3("app", "photos"), alice.bucket("photos").BucketID
 	legacy, err := realgarage.NewBucket(t.Context(), f.server, "legacy")
-	f.must(err)
+	f.Must(err)
 	legacyID := f.observed("legacy").ID
 
 	// Eve's own handle gives her a GarageBucket with Alice's bucket ID in its status, as a fake server could.
-	eve.createSecret("token", f.secret("token"))
+	eve.CreateSecret("token", f.secret("token"))
 	eve.apply(clusterKind, "own", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
 	eve.apply(bucketKind, "forged", `clusterRef: {name: own}, bucketId: %q, globalAlias: photos,
 		keyPermissions: [{keyRef: {name: all}, read: true}]`, id)
 	eve.await(bucketKind, "forged", v1beta1.ReasonBucketConflict)
-	f.must(f.env.Client.Status().Patch(t.Context(), eve.object(bucketKind, "forged"), mergePatch(
+	f.Must(f.Client.Status().Patch(t.Context(), eve.Object(bucketKind, "forged"), mergePatch(
 		`{"status":{"bucketId":"`+id+`","globalAlias":"photos","createdAt":"2020-01-01T00:00:00Z"}}`)))
 
 	reading := func(target string) string { return "bucketPermissions: [{read: true, " + target + "}]" }
 	for name, attack := range map[string]struct{ kind, spec, reason string }{
-		"by-ref":     {keyKind, reading("bucketRef: {name: photos, namespace: " + alice.namespace + "}"), denied},
+		"by-ref":     {keyKind, reading("bucketRef: {name: photos, namespace: " + alice.Namespace + "}"), denied},
 		"by-alias":   {keyKind, reading("globalAlias: photos"), denied},
 		"by-id":      {keyKind, reading("bucketId: '" + id + "'"), denied},
 		"by-forgery": {keyKind, reading("bucketRef: {name: forged}"), v1beta1.ReasonBucketNotReady},
@@ -52,7 +52,7 @@ func TestTenantIsolation(t *testing.T) {
 		"leaked-key": {keyKind, fmt.Sprintf(inlineKey, victim.AccessKey, victim.SecretKey), v1beta1.ReasonKeyConflict},
 		"legacy-key": {keyKind, fmt.Sprintf(inlineKey, legacy.AccessKey, legacy.SecretKey), denied},
 		"secret": {
-			keyKind, "importKey: {secretRef: {name: app, namespace: " + alice.namespace + "}}", v1beta1.ReasonInvalidSpec,
+			keyKind, "importKey: {secretRef: {name: app, namespace: " + alice.Namespace + "}}", v1beta1.ReasonInvalidSpec,
 		},
 		"same-name":    {bucketKind, "deletionPolicy: Delete, globalAlias: photos", v1beta1.ReasonBucketConflict},
 		"adopt":        {bucketKind, "deletionPolicy: Delete, bucketId: '" + id + "'", denied},
@@ -60,34 +60,34 @@ func TestTenantIsolation(t *testing.T) {
 	} {
 		eve.apply(attack.kind, name, "%s", attack.spec)
 		eve.await(attack.kind, name, attack.reason)
-		f.Expect(eve.exists("Secret", name)).To(gomega.BeFalse(), name)
+		f.Expect(eve.Exists("Secret", name)).To(gomega.BeFalse(), name)
 		eve.deleteAndWait(attack.kind, name)
 	}
-	eve.ready(bucketKind, "bait", "keyPermissions: [{keyRef: {name: app, namespace: %s}, read: true}]", alice.namespace)
-	eve.awaitCondition(bucketKind, "bait", v1beta1.ConditionPermissionsConfigured, denied)
+	eve.ready(bucketKind, "bait", "keyPermissions: [{keyRef: {name: app, namespace: %s}, read: true}]", alice.Namespace)
+	eve.Await(bucketKind, "bait", v1beta1.ConditionPermissionsConfigured, denied)
 	eve.ready(keyKind, "all", "allBuckets: {read: true}")
 	f.Eventually(eve.s3("all", "bait").list).Should(gomega.Succeed())
 	alice.ready(keyKind, "app", readWrite+"name: reconciled")
 	f.Expect([]error{
 		eve.s3("all", "photos").list(), eve.s3("all", "legacy").list(), alice.s3("app", "bait").list(),
 	}).To(gomega.HaveEach(beForbidden()))
-	f.must(errors.Join(victim.write(), s3Client{legacy, f}.write()))
+	f.Must(errors.Join(victim.write(), s3Client{legacy, f}.write()))
 	alice.await(bucketKind, "photos", v1beta1.ReasonBucketReady)
 
 	// Grants open these paths.
 	f.apply(grantKind, "legacy", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageBucket, name: %q}]",
-		eve.namespace, legacyID)
+		eve.Namespace, legacyID)
 	eve.ready(bucketKind, "legacy", "bucketId: %q", legacyID)
 	alice.apply(grantKind, "share", `from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}],
-		to: [{kind: GarageBucket, name: photos}, {kind: GarageKey}]`, eve.namespace)
+		to: [{kind: GarageBucket, name: photos}, {kind: GarageKey}]`, eve.Namespace)
 	eve.ready(keyKind, "guest", "%s", reading("globalAlias: photos"))
-	f.must(eve.s3("guest", "photos").list())
+	f.Must(eve.s3("guest", "photos").list())
 	f.Eventually(alice.s3("app", "bait").list).Should(gomega.Succeed())
 
 	// Deleting a grant revokes access, even from a key that may no longer use the cluster.
-	f.delete(grantKind, "tenants")
+	f.Delete(grantKind, "tenants")
 	eve.await(keyKind, "guest", denied)
-	alice.delete(grantKind, "share")
+	alice.Delete(grantKind, "share")
 	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
-	f.must(victim.write())
+	f.Must(victim.write())
 }

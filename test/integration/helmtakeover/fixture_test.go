@@ -17,28 +17,21 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmchart"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/operator"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
@@ -58,11 +51,9 @@ const (
 )
 
 type fixture struct {
-	*testing.T
-	*gomega.WithT
-	env                     *env.Env
+	env.Fixture
 	kubelet                 *kubelet.Kubelet
-	namespace, kubeconfig   string
+	kubeconfig              string
 	program, values, nodeID string
 }
 
@@ -70,23 +61,22 @@ type fixture struct {
 func install(t *testing.T) *fixture {
 	t.Helper()
 	t.Parallel()
-	f := &fixture{T: t, WithT: env.NewGomega(t, timeout), env: env.Start(t)}
-	f.namespace = f.env.Namespace(t)
-	f.kubeconfig = env.Kubeconfig(t, f.env.Config, f.namespace)
+	f := &fixture{Fixture: env.NewFixture(t, timeout)}
+	f.kubeconfig = env.Kubeconfig(t, f.Env.Config, f.Namespace)
 	program, err := realgarage.ShortDelay()
-	f.must(err)
+	f.Must(err)
 	servers := kubelet.ShortDelayGarageFromEnv(t)
 	maps.DeleteFunc(servers, func(_, path string) bool { return path != program.Path })
 	_, tag, _ := strings.Cut(slices.Max(slices.Collect(maps.Keys(servers))), ":")
-	f.program, f.kubelet = program.Path, kubelet.Start(t, f.env.Config, kubelet.Options{
-		Namespace: f.namespace, Servers: servers,
+	f.program, f.kubelet = program.Path, kubelet.Start(t, f.Env.Config, kubelet.Options{
+		Namespace: f.Namespace, Servers: servers,
 	})
 	f.values = "deployment.replicaCount=1,garage.replicationFactor=1,service.s3.api.port=80,image.tag=" + tag
 	f.mustHelm("install", release, chart, "--set", f.values)
 	f.startOperator()
 	f.Eventually(func() bool {
 		var pod corev1.Pod
-		err := f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: oldPod}, &pod)
+		err := f.Client.Get(f.Context(), f.Key(oldPod), &pod)
 		return err == nil && pods.Ready(&pod)
 	}).Should(gomega.BeTrue())
 	f.Eventually(func() error { _, err := f.garage(oldPod, "status"); return err }).Should(gomega.Succeed())
@@ -101,42 +91,20 @@ func install(t *testing.T) *fixture {
 func (f *fixture) startOperator() {
 	labels := map[string]string{"app.kubernetes.io/part-of": "holdfast", "app.kubernetes.io/name": garagecontroller.Owner}
 	deployment := &appsv1.Deployment{}
-	deployment.Namespace, deployment.Name, deployment.Labels = f.namespace, "operator", labels
+	deployment.Namespace, deployment.Name, deployment.Labels = f.Namespace, "operator", labels
 	deployment.Spec.Selector, deployment.Spec.Template.Labels = &metav1.LabelSelector{MatchLabels: labels}, labels
 	deployment.Spec.Template.Spec.Containers = []corev1.Container{{Name: "operator", Image: "operator"}}
-	f.must(f.env.Client.Create(f.Context(), deployment)) // the plugin looks for it, and it runs no Pod
-	f.must(f.env.Client.Status().Patch(f.Context(), deployment, client.RawPatch(types.MergePatchType,
+	f.Must(f.Client.Create(f.Context(), deployment)) // the plugin looks for it, and it runs no Pod
+	f.Must(f.Client.Status().Patch(f.Context(), deployment, client.RawPatch(types.MergePatchType,
 		[]byte(`{"status":{"replicas":1,"readyReplicas":1,"availableReplicas":1}}`))))
-	namespaced, clusterWide := env.ShippedRules(f.T, "holdfast-garage")
-	env.Run(f.T, f.env.UserWithRole(f.T, &rbacv1.ClusterRole{Rules: slices.Concat(namespaced, clusterWide)}),
-		manager.Options{
-			FieldOwner: garagecontroller.Owner, Cached: operator.Cached(), WatchNamespaces: []string{f.namespace},
-		},
-		func(mgr ctrlmanager.Manager, options controller.Options) error {
-			return (&garagecontroller.Reconciler{
-				Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: fastclock.Clock{},
-				Events:  events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
-				Metrics: metrics.New(prometheus.NewRegistry(), "garage"), DefaultImage: "never/used:v2.99.0", ScanImage: "a",
-			}).Setup(mgr, options)
-		})
-}
-
-func (f *fixture) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
-}
-
-func get[T client.Object](f *fixture, name string, into T) T {
-	f.Helper()
-	f.must(f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, into))
-	return into
+	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
+		Clusters: &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: "never/used:v2.99.0", ScanImage: "a"},
+	}, f.Namespace)
 }
 
 func (f *fixture) helm(args ...string) (string, error) {
 	output, err := exec.CommandContext(f.Context(), os.Getenv("HOLDFAST_HELM"),
-		append(args, "--kubeconfig", f.kubeconfig, "--namespace", f.namespace)...).CombinedOutput()
+		append(args, "--kubeconfig", f.kubeconfig, "--namespace", f.Namespace)...).CombinedOutput()
 	return string(output), err
 }
 
@@ -181,14 +149,14 @@ func (f *fixture) garage(pod string, args ...string) (string, error) {
 func (f *fixture) mustGarage(pod string, args ...string) string {
 	f.Helper()
 	output, err := f.garage(pod, args...)
-	f.must(err)
+	f.Must(err)
 	return output
 }
 
 // plan starts a new command. With a victim, that command crashes at one of its writes.
 func (f *fixture) plan(victim *crashinject.Victim) takeover.Plan {
 	f.Helper()
-	config, cli := rest.CopyConfig(f.env.Config), f.cli
+	config, cli := rest.CopyConfig(f.Env.Config), f.cli
 	if victim != nil {
 		config.Wrap(victim.Through)
 		cli = func(ctx context.Context, pod *corev1.Pod, stdin string, args ...string) (output []byte, err error) {
@@ -200,11 +168,11 @@ func (f *fixture) plan(victim *crashinject.Victim) takeover.Plan {
 			return output, err
 		}
 	}
-	session, err := kube.New(config, f.namespace)
-	f.must(err)
-	session.OperatorNamespace = f.namespace
+	session, err := kube.New(config, f.Namespace)
+	f.Must(err)
+	session.OperatorNamespace = f.Namespace
 	plan, err := helmchart.Source{Session: session, CLI: cli, Release: release}.Plan(f.Context())
-	f.must(err)
+	f.Must(err)
 	return plan
 }
 
@@ -242,7 +210,7 @@ func atEachWrite(endings ...crashinject.Ending) *crashinject.Injector {
 // state returns everything that a rollback must restore.
 func (f *fixture) state() map[string]any {
 	state := map[string]any{
-		"manifest": f.mustHelm("get", "manifest", release), "pod": get(f, oldPod, &corev1.Pod{}).UID,
+		"manifest": f.mustHelm("get", "manifest", release), "pod": env.Get(f, oldPod, &corev1.Pod{}).UID,
 		"tokens": f.mustGarage(oldPod, "json-api", "ListAdminTokens"), "layout": f.mustGarage(oldPod, "layout", "show"),
 	}
 	for _, kind := range []string{
@@ -250,8 +218,8 @@ func (f *fixture) state() map[string]any {
 		"Ingress.v1.networking.k8s.io",
 	} {
 		parsed, _ := schema.ParseKindArg(kind)
-		all, err := kube.List(f.Context(), f.env.Client, *parsed, client.InNamespace(f.namespace))
-		f.must(err)
+		all, err := kube.List(f.Context(), f.Client, *parsed, client.InNamespace(f.Namespace))
+		f.Must(err)
 		for _, object := range all {
 			state[kind+"/"+object.GetName()] = []any{
 				object.GetLabels(), object.GetAnnotations(), object.Object["spec"], len(object.GetOwnerReferences()),

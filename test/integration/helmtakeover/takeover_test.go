@@ -14,7 +14,6 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -28,11 +27,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-func (f *fixture) patch(object client.Object, patch string) {
-	f.Helper()
-	f.must(f.env.Client.Patch(f.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
-}
-
 func (f *fixture) expectState(want map[string]any) {
 	f.Helper()
 	f.Eventually(func() string { return cmp.Diff(want, f.state()) }).Should(gomega.BeEmpty())
@@ -45,7 +39,7 @@ func (f *fixture) untilDone(injector *crashinject.Injector, steps func(takeover.
 		err := f.run(steps(f.plan(victim)), victim)
 		crash, crashed := victim.Ended()
 		if !crashed {
-			f.must(err)
+			f.Must(err)
 			break
 		}
 		f.Log("crash:", crash)
@@ -57,18 +51,18 @@ func (f *fixture) untilDone(injector *crashinject.Injector, steps func(takeover.
 // Helm and other tools can remove nothing that is in use. The full tier interrupts it before and after each write.
 func TestTakeover(t *testing.T) {
 	f := install(t)
-	before, service := f.state(), get(f, name, &corev1.Service{})
-	claim := get(f, "data-"+oldPod, &corev1.PersistentVolumeClaim{})
-	f.must(f.run(reversible(f.plan(nil).Steps), nil))
-	f.must(f.run(f.plan(nil).Back, nil))
+	before, service := f.state(), env.Get(f, name, &corev1.Service{})
+	claim := env.Get(f, "data-"+oldPod, &corev1.PersistentVolumeClaim{})
+	f.Must(f.run(reversible(f.plan(nil).Steps), nil))
+	f.Must(f.run(f.plan(nil).Back, nil))
 	f.expectState(before)
 	f.awaitUnblocked()
 
-	watcher, err := client.NewWithWatch(f.env.Config, client.Options{Scheme: kube.Scheme})
-	f.must(err)
-	versions, err := watcher.Watch(f.Context(), &corev1.ServiceList{}, client.InNamespace(f.namespace),
+	watcher, err := client.NewWithWatch(f.Env.Config, client.Options{Scheme: kube.Scheme})
+	f.Must(err)
+	versions, err := watcher.Watch(f.Context(), &corev1.ServiceList{}, client.InNamespace(f.Namespace),
 		client.MatchingFields{"metadata.name": name})
-	f.must(err)
+	f.Must(err)
 	defer versions.Stop()
 	injector := atEachWrite(tier.Scale(nil, []crashinject.Ending{crashinject.Before, crashinject.After})...)
 	crashes := f.untilDone(injector, func(plan takeover.Plan) []takeover.Step {
@@ -81,25 +75,25 @@ func TestTakeover(t *testing.T) {
 	done := f.plan(nil)
 	f.Expect(done.Steps).To(gomega.BeEmpty())
 	f.Expect(done.NoReturn).NotTo(gomega.BeEmpty())
-	f.Expect(get(f, name+"-storage-0", &v1beta1.GarageNode{}).Status.NodeID).To(gomega.Equal(f.nodeID))
+	f.Expect(env.Get(f, name+"-storage-0", &v1beta1.GarageNode{}).Status.NodeID).To(gomega.Equal(f.nodeID))
 	f.Expect(f.mustGarage(newPod, "bucket", "list")).To(gomega.ContainSubstring("photos"))
 	f.Expect(f.mustGarage(newPod, "json-api", "ListAdminTokens")).NotTo(gomega.ContainSubstring("takeover"))
-	status := get(f, name, &v1beta2.GarageCluster{}).Status
+	status := env.Get(f, name, &v1beta2.GarageCluster{}).Status
 	f.Expect(status.Endpoints.S3).To(gomega.HaveSuffix(".svc:80"))
 	f.Expect(meta.IsStatusConditionTrue(status.Conditions, v1beta2.ConditionHistoryLost)).To(gomega.BeFalse())
 
 	f.expectChartCannotReturn()
 	f.mustHelm("uninstall", release)
-	config := client.ObjectKey{Namespace: f.namespace, Name: name + "-config"}
-	err = f.env.Client.Get(f.Context(), config, &corev1.ConfigMap{})
+	config := f.Key(name + "-config")
+	err = f.Client.Get(f.Context(), config, &corev1.ConfigMap{})
 	f.Expect(err).To(gomega.MatchError(apierrors.IsNotFound, "the chart's configuration is deleted"))
-	f.Expect(get(f, name, &corev1.Service{}).Spec.ClusterIP).To(gomega.Equal(service.Spec.ClusterIP))
-	f.Expect(get(f, name+"-metrics", &corev1.Service{}).Spec.Selector).To(gomega.HaveKey(v1beta2.LabelCluster))
-	f.Expect(get(f, claim.Name, &corev1.PersistentVolumeClaim{}).Finalizers).
+	f.Expect(env.Get(f, name, &corev1.Service{}).Spec.ClusterIP).To(gomega.Equal(service.Spec.ClusterIP))
+	f.Expect(env.Get(f, name+"-metrics", &corev1.Service{}).Spec.Selector).To(gomega.HaveKey(v1beta2.LabelCluster))
+	f.Expect(env.Get(f, claim.Name, &corev1.PersistentVolumeClaim{}).Finalizers).
 		To(gomega.ContainElement(v1beta2.FinalizerClaim))
-	get(f, name+"-s3-api", &networkingv1.Ingress{})
-	get(f, name+"-rpc-secret", &corev1.Secret{})
-	f.Expect(*get(f, name, &appsv1.StatefulSet{}).Spec.Replicas).To(gomega.BeZero())
+	env.Get(f, name+"-s3-api", &networkingv1.Ingress{})
+	env.Get(f, name+"-rpc-secret", &corev1.Secret{})
+	f.Expect(*env.Get(f, name, &appsv1.StatefulSet{}).Spec.Replicas).To(gomega.BeZero())
 	if tier.Full() {
 		f.expectScalesUp()
 	}
@@ -126,26 +120,26 @@ func (f *fixture) expectChartCannotReturn() {
 	f.Expect(err).To(gomega.HaveOccurred())
 	f.Expect(output).To(gomega.ContainSubstring(cannotBeImported))
 	// A GitOps controller applies what it can. The operator corrects the Service, and the StatefulSet is rejected.
-	for _, object := range env.Decode(f.T, []byte(f.mustHelm("template", release, chart, "--set", f.values))) {
+	for _, object := range env.Decode(f.TB, []byte(f.mustHelm("template", release, chart, "--set", f.values))) {
 		if object.GetName() != name {
 			continue
 		}
-		object.SetNamespace(f.namespace)
-		err := f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object),
+		object.SetNamespace(f.Namespace)
+		err := f.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object),
 			client.FieldOwner("gitops"), client.ForceOwnership)
 		f.Expect(apierrors.IsInvalid(err)).To(gomega.Equal(object.GetKind() == "StatefulSet"), "%v", err)
 	}
-	f.Eventually(func() map[string]string { return get(f, name, &corev1.Service{}).Spec.Selector }).
+	f.Eventually(func() map[string]string { return env.Get(f, name, &corev1.Service{}).Spec.Selector }).
 		Should(gomega.HaveKey(v1beta2.LabelS3Member))
 }
 
 func (f *fixture) expectScalesUp() {
-	f.patch(get(f, name, &v1beta2.GarageCluster{}), `{"spec":{"storage":{"replicas":2}}}`)
+	f.Patch(env.Get(f, name, &v1beta2.GarageCluster{}), `{"spec":{"storage":{"replicas":2}}}`)
 	f.Eventually(func(g gomega.Gomega) {
-		cluster := get(f, name, &v1beta2.GarageCluster{})
+		cluster := env.Get(f, name, &v1beta2.GarageCluster{})
 		g.Expect(steadystate.GarageReached(cluster)).To(gomega.BeTrue(), "%v", cluster.Status.Conditions)
 	}).Should(gomega.Succeed())
-	f.Expect(get(f, name+"-storage-1", &v1beta1.GarageNode{}).Status.ManagedPVCs).To(gomega.ConsistOf(
+	f.Expect(env.Get(f, name+"-storage-1", &v1beta1.GarageNode{}).Status.ManagedPVCs).To(gomega.ConsistOf(
 		gomega.HaveField("Name", "meta-"+name+"-1"), gomega.HaveField("Name", "data-"+name+"-1")))
 }
 
@@ -160,11 +154,11 @@ func TestRollbackAfterEachWrite(t *testing.T) {
 		err := f.run(reversible(f.plan(victim).Steps), victim)
 		crash, crashed := victim.Ended()
 		if !crashed {
-			f.must(err)
+			f.Must(err)
 			break
 		}
 		f.Log("crash:", crash)
-		f.must(f.run(f.plan(nil).Back, nil))
+		f.Must(f.run(f.plan(nil).Back, nil))
 		f.expectState(before)
 	}
 	f.Expect(crashes).To(gomega.BeNumerically(">=", 15))
@@ -189,12 +183,12 @@ func TestBlockers(t *testing.T) {
 	expect("staged layout changes")
 	f.mustGarage(oldPod, "layout", "revert", "--yes")
 
-	secret := get(f, name+"-rpc-secret", &corev1.Secret{})
-	f.patch(secret, `{"stringData":{"rpcSecret":"`+strings.Repeat("ab", 32)+`"}}`)
+	secret := env.Get(f, name+"-rpc-secret", &corev1.Secret{})
+	f.Patch(secret, `{"stringData":{"rpcSecret":"`+strings.Repeat("ab", 32)+`"}}`)
 	expect("is not the RPC secret that the Pods run with")
-	f.patch(secret, `{"stringData":{"rpcSecret":"`+rpcSecret+`"}}`)
+	f.Patch(secret, `{"stringData":{"rpcSecret":"`+rpcSecret+`"}}`)
 
-	config := get(f, name+"-config", &corev1.ConfigMap{})
+	config := env.Get(f, name+"-config", &corev1.ConfigMap{})
 	original := config.Data["garage.toml"]
 	for want, edit := range map[string][2]string{
 		"but Garage runs":        {`"lmdb"`, `"sqlite"`},
@@ -202,23 +196,23 @@ func TestBlockers(t *testing.T) {
 		"spec.webApi.rootDomain": {".web.example.com", "not a domain"},
 	} {
 		config.Data["garage.toml"] = strings.Replace(original, edit[0], edit[1], 1)
-		f.must(f.env.Client.Update(f.Context(), config))
+		f.Must(f.Client.Update(f.Context(), config))
 		expect(want)
 	}
 	config.Data["garage.toml"] = original
-	f.must(f.env.Client.Update(f.Context(), config))
+	f.Must(f.Client.Update(f.Context(), config))
 	f.expectState(before)
 
-	f.must(f.run(f.plan(nil).Steps[:1], nil))
+	f.Must(f.run(f.plan(nil).Steps[:1], nil))
 	f.mustGarage(oldPod, "layout", "assign", "-z", "dc2", f.nodeID)
 	f.mustGarage(oldPod, "layout", "apply", "--version", "2")
 	f.Eventually(func() []string { return f.plan(nil).Blockers }).
 		Should(gomega.ContainElement(gomega.ContainSubstring("has changed since the takeover began")))
-	f.must(f.run(f.plan(nil).Back, nil))
+	f.Must(f.run(f.plan(nil).Back, nil))
 
-	f.patch(get(f, "operator", &appsv1.Deployment{}), `{"metadata":{"labels":{"app.kubernetes.io/part-of":null}}}`)
+	f.Patch(env.Get(f, "operator", &appsv1.Deployment{}), `{"metadata":{"labels":{"app.kubernetes.io/part-of":null}}}`)
 	expect("No Holdfast Garage operator is running")
 	f.kubelet.MarkUnschedulable(oldPod)
-	f.must(f.env.Client.Delete(f.Context(), get(f, oldPod, &corev1.Pod{})))
+	f.Must(f.Client.Delete(f.Context(), env.Get(f, oldPod, &corev1.Pod{})))
 	expect("Pod " + oldPod + " is not ready")
 }

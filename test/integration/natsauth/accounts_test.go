@@ -42,7 +42,7 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 	reader := l.connect(0, l.addUser("reader", "orders", "preset: readonly"), nats.CustomInboxPrefix("_INBOX.readonly"))
 	l.awaitReply(reader, "$JS.API.INFO", `"max_storage":10737418240`)
 	l.expectPublishDenied(reader, "$JS.API.STREAM.DELETE.ORDERS")
-	l.must(l.checkRejected(l.addUser("leaf", "orders", "preset: leafnode")))
+	l.Must(l.checkRejected(l.addUser("leaf", "orders", "preset: leafnode")))
 	l.Expect(l.account("orders").JWT).To(gomega.Equal(token), "creating users must not re-sign the account")
 
 	l.edit(accountKind, "orders", "limits: {connections: 1000}")
@@ -52,7 +52,7 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 		l.Expect(claims.DecodeAccount(storedJWT(server, orders.PublicKey), orders.PublicKey).Limits.Conn).
 			To(gomega.BeEquivalentTo(1000))
 	}
-	l.must(shop.Flush())
+	l.Must(shop.Flush())
 	l.Expect(l.operator().JWT).To(gomega.Equal(operator.JWT), "a new NATS operator JWT would restart the servers")
 
 	l.addAccount("plain")
@@ -60,10 +60,10 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 
 	credentials := l.credentials("shop")
 	l.removeAndWait(userKind, "shop")
-	l.must(l.checkRejected(credentials))
+	l.Must(l.checkRejected(credentials))
 	l.Eventually(shop.IsClosed).Should(gomega.BeTrue())
-	l.Expect(l.exists("Secret", "shop-creds")).To(gomega.BeFalse())
-	l.must(reader.Flush())
+	l.Expect(l.Exists("Secret", "shop-creds")).To(gomega.BeFalse())
+	l.Must(reader.Flush())
 }
 
 func TestExportsAndImports(t *testing.T) {
@@ -80,24 +80,24 @@ func TestExportsAndImports(t *testing.T) {
 		},
 	}))
 	l.Eventually(func() bool {
-		return get(l, "core", &natsv1beta1.NatsAccountTrust{}).Status.JWT == l.account("core").JWT
+		return env.Get(l, "core", &natsv1beta1.NatsAccountTrust{}).Status.JWT == l.account("core").JWT
 	}).Should(gomega.BeTrue())
 	exporter, importer := l.connect(0, l.addUser("exporter", "monitoring")), l.connect(0, l.addUser("importer", "core"))
 	l.serve(exporter, "query")
 	l.awaitReply(importer, "monitoring.query", "served")
 	alerts, err := importer.SubscribeSync("alerts.disk")
-	l.must(errors.Join(err, importer.Flush(), exporter.Publish("alerts.disk", nil)))
+	l.Must(errors.Join(err, importer.Flush(), exporter.Publish("alerts.disk", nil)))
 	_, err = alerts.NextMsg(timeout)
-	l.must(err)
+	l.Must(err)
 
-	l.create(accountKind, "unlisted", l.operatorRef(), "imports: [{export: query, "+l.accountRef("monitoring")+"}]")
+	l.Create(accountKind, "unlisted", l.operatorRef(), "imports: [{export: query, "+l.accountRef("monitoring")+"}]")
 	l.awaitReady(accountKind, "unlisted", v1beta1.ReasonImportsUnresolved)
 	l.awaitReply(l.connect(0, l.addUser("unlisted", "unlisted")), "query", "no responders")
 
 	t.Log("Rotating the exporter's key replaces the activation token.")
 	l.addSeed("next", nkeys.PrefixByteAccount)
 	l.edit(accountKind, "monitoring", signingKeys("next", "monitoring-account-signing-1"))
-	l.await(accountKind, "monitoring", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
+	l.Await(accountKind, "monitoring", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
 	l.edit(accountKind, "monitoring", signingKeys("next"))
 	l.awaitDistributed("monitoring")
 	l.serve(l.connect(0, l.credentials("exporter")), "query")
@@ -123,9 +123,9 @@ func TestSystemPresets(t *testing.T) {
 	conn := l.connect(0, l.addUser("owner", "tiered"))
 	l.awaitReply(conn, "$JS.API.STREAM.NAMES", `"limit":1024`)
 	js, err := jetstream.New(conn)
-	l.must(err)
+	l.Must(err)
 	_, err = realnats.CreateStream(l.Context(), js, jetstream.StreamConfig{Name: "S", Replicas: 3})
-	l.must(err)
+	l.Must(err)
 	_, err = js.CreateStream(l.Context(), jetstream.StreamConfig{Name: "R1"})
 	l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("tiered limit")))
 
@@ -135,14 +135,14 @@ func TestSystemPresets(t *testing.T) {
 	l.awaitReply(l.connect(0, balancer, inbox), stepdown, `"success":true`)
 
 	t.Log("A server starts although the system account imports from an account that it does not have.")
-	l.must(errors.Join(l.servers[2].Kill(), os.RemoveAll(resolverDir(l.servers[2]))))
+	l.Must(errors.Join(l.servers[2].Kill(), os.RemoveAll(resolverDir(l.servers[2]))))
 	l.restart(l.servers[2])
 	conn = l.connect(2, balancer, inbox)
 	l.awaitReply(conn, stepdown, `"success":true`)
 
 	l.expectPublishDenied(conn, "$SYS.REQ.CLAIMS.UPDATE")
 	_, err = conn.SubscribeSync("_INBOX.auth-controller.>")
-	l.must(err)
+	l.Must(err)
 	l.Eventually(conn.LastError).Should(gomega.MatchError(gomega.ContainSubstring("Subscription to")))
 
 	t.Log("Presets restrict subjects, not servers: a cluster-controller user can remove any server.")
@@ -158,7 +158,7 @@ func TestAccountIsRenewedAndRestored(t *testing.T) {
 	l := runningLab(t, 1, 1)
 	l.Expect(claims.Header(l.operator().SystemAccount.JWT).Expires).To(gomega.BeZero())
 	families, err := l.registry.Gather()
-	l.must(err)
+	l.Must(err)
 	l.Expect(families[0].GetName()).To(gomega.Equal("nats_operator_account_jwt_expiry_seconds"))
 	l.Expect(families[0].GetMetric()[0].GetGauge().GetValue()).To(gomega.BeNumerically("~", 48*3600, 3600))
 
@@ -170,9 +170,9 @@ func TestAccountIsRenewedAndRestored(t *testing.T) {
 	l.awaitDistributed("short")
 	l.Expect(claims.Header(l.account("short").JWT).Expires).To(gomega.BeZero())
 
-	l.must(errors.Join(l.servers[0].Kill(), os.RemoveAll(resolverDir(l.servers[0]))))
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
-	l.must(l.servers[0].Start())
+	l.Must(errors.Join(l.servers[0].Kill(), os.RemoveAll(resolverDir(l.servers[0]))))
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
+	l.Must(l.servers[0].Start())
 	l.connect(0, l.credentials("shop"))
 }
 
@@ -203,7 +203,7 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	l.start()
 	l.bootstrap()
 	l.applySample("auth-exports.yaml")
-	l.create(userKind, "orphan", l.accountRef("missing"))
+	l.Create(userKind, "orphan", l.accountRef("missing"))
 	l.removeAndWait(userKind, "shop")
 	l.awaitDistributed("core")
 	pushes := l.countPushes()

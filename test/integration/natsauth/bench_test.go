@@ -76,9 +76,9 @@ func BenchmarkAuth(b *testing.B) {
 	b.ReportMetric(float64(pushes.Load()), "delete-pushes")
 
 	memory, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	l.must(err)
+	l.Must(err)
 	kibibytes, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(memory)[1]), 64)
-	l.must(err)
+	l.Must(err)
 	b.ReportMetric(kibibytes*1024/1e6, "peak-MB")
 }
 
@@ -93,10 +93,10 @@ type apiProxy struct {
 
 func (l *lab) startProxy() *apiProxy {
 	upstream, _, err := rest.DefaultServerUrlFor(l.config)
-	l.must(err)
+	l.Must(err)
 	forward, proxy := httputil.NewSingleHostReverseProxy(upstream), &apiProxy{}
 	forward.Transport, err = rest.TransportFor(l.config)
-	l.must(err)
+	l.Must(err)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		forward.ServeHTTP(w, r)
 		if r.Method != http.MethodGet {
@@ -117,16 +117,16 @@ func (l *lab) startBinary(server string) (pid int) {
 	output, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "../../../cmd/nats-auth-controller").
 		CombinedOutput()
 	l.Expect(err).NotTo(gomega.HaveOccurred(), string(output))
-	l.must(os.WriteFile(kubeconfig, fmt.Appendf(nil, `
+	l.Must(os.WriteFile(kubeconfig, fmt.Appendf(nil, `
 clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}]
 contexts: [{name: c, context: {cluster: c}}]
 current-context: c`, server), 0o600))
 	logs, err := os.Create(l.logFile)
-	l.must(err)
+	l.Must(err)
 	cmd := exec.Command(binary, "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0",
-		"--watch-namespaces="+l.namespace, "--system-connection="+l.options.SystemConnection.String())
+		"--watch-namespaces="+l.Namespace, "--system-connection="+l.options.SystemConnection.String())
 	cmd.Env, cmd.Stderr, cmd.SysProcAttr = []string{"KUBECONFIG=" + kubeconfig}, logs, process.DieWithParent()
-	l.must(errors.Join(cmd.Start(), logs.Close()))
+	l.Must(errors.Join(cmd.Start(), logs.Close()))
 	l.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	return cmd.Process.Pid
 }
@@ -134,18 +134,18 @@ current-context: c`, server), 0o600))
 func (l *lab) concurrently(count int, work func(i int) error) {
 	errs := make([]error, count)
 	workqueue.ParallelizeUntil(l.Context(), benchWorkers, count, func(i int) { errs[i] = work(i) })
-	l.must(cmp.Or(errs...))
+	l.Must(cmp.Or(errs...))
 }
 
 // populate creates the accounts and then their users.
 func (l *lab) populate(accounts int) (objects []*unstructured.Unstructured) {
 	for i := range accounts {
-		objects = append(objects, l.build(accountKind, accountName(i), l.operatorRef()))
+		objects = append(objects, l.Build(accountKind, accountName(i), l.operatorRef()))
 	}
 	for i := range accounts * usersPerAccount {
-		objects = append(objects, l.build(userKind, userName(i), l.accountRef(accountName(i/usersPerAccount))))
+		objects = append(objects, l.Build(userKind, userName(i), l.accountRef(accountName(i/usersPerAccount))))
 	}
-	l.concurrently(len(objects), func(i int) error { return l.env.Client.Create(l.Context(), objects[i]) })
+	l.concurrently(len(objects), func(i int) error { return l.Client.Create(l.Context(), objects[i]) })
 	return objects
 }
 
@@ -155,7 +155,7 @@ func (l *lab) timeBareClient(server string, accounts int) time.Duration {
 	api, err := client.New(&rest.Config{
 		Host: server, QPS: -1, TLSClientConfig: rest.TLSClientConfig{Insecure: true},
 	}, client.Options{})
-	l.must(err)
+	l.Must(err)
 	home := l.tenant(0)
 	data := map[string][]byte{"data": home.credentials("shop")}
 	statuses := map[string][]any{
@@ -169,7 +169,7 @@ func (l *lab) timeBareClient(server string, accounts int) time.Duration {
 		err := api.Patch(l.Context(), object, finalizer)
 		for n, next := range statuses[object.GetKind()] {
 			object.Object["status"] = next
-			name := metav1.ObjectMeta{Namespace: l.namespace, Name: fmt.Sprint(object.GetName(), "-", n)}
+			name := metav1.ObjectMeta{Namespace: l.Namespace, Name: fmt.Sprint(object.GetName(), "-", n)}
 			err = errors.Join(err, api.Create(l.Context(), &corev1.Secret{ObjectMeta: name, Data: data}),
 				api.Status().Update(l.Context(), object))
 		}
@@ -184,7 +184,7 @@ func (l *lab) timeDeletions() time.Duration {
 	closed := make(chan time.Duration, deletedUsers)
 	for i := range deletedUsers {
 		begun[i].Store(&time.Time{})
-		l.create(userKind, fmt.Sprint("deleted-", i), l.accountRef("orders"))
+		l.Create(userKind, fmt.Sprint("deleted-", i), l.accountRef("orders"))
 	}
 	for i := range deletedUsers {
 		l.connect(i%3, l.credentials(fmt.Sprint("deleted-", i))).
@@ -192,7 +192,7 @@ func (l *lab) timeDeletions() time.Duration {
 	}
 	l.concurrently(deletedUsers, func(i int) error {
 		begun[i].Store(new(time.Now()))
-		return l.env.Client.Delete(l.Context(), l.object(userKind, fmt.Sprint("deleted-", i)))
+		return l.Client.Delete(l.Context(), l.Object(userKind, fmt.Sprint("deleted-", i)))
 	})
 	latencies := make([]time.Duration, deletedUsers)
 	for i := range latencies {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -47,20 +48,20 @@ func TestAccountIsDisabledWhenItsNamespaceLosesTheRoleBinding(t *testing.T) {
 	team := l.tenant(1)
 	l.grant("accounts", team, accountKind, operatorKind)
 	l.grant("users", team, userKind, accountKind)
-	team.create(userKind, "guest", l.accountRef("orders"))
+	team.Create(userKind, "guest", l.accountRef("orders"))
 	team.addAccount("data", withJetStream)
 	owner, guest := team.addUser("owner", "data"), team.credentials("guest")
 	conn, guestConn := l.connect(0, owner), l.connect(0, guest)
 	l.addStream(conn, jetstream.FileStorage)
 
 	team.terminate()
-	l.must(l.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(team.namespace)))
+	l.Must(l.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(team.Namespace)))
 	controller, err := client.New(l.config, client.Options{})
-	l.must(err)
-	l.Eventually(func() error { return controller.Get(t.Context(), team.key("data"), team.object(accountKind, "data")) }).
+	l.Must(err)
+	l.Eventually(func() error { return controller.Get(t.Context(), team.Key("data"), team.Object(accountKind, "data")) }).
 		Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
-	team.remove(accountKind, "data")
-	team.remove(userKind, "guest")
+	team.Delete(accountKind, "data")
+	team.Delete(userKind, "guest")
 	l.awaitLockedOut(conn, owner)
 	l.awaitLockedOut(guestConn, guest)
 	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))
@@ -82,7 +83,7 @@ func TestWatchedNamespaceIsDeletedAcrossARestart(t *testing.T) {
 	team := l.tenant(1)
 	l.grant("accounts", team, accountKind, operatorKind)
 	l.grant("users", team, userKind, accountKind)
-	team.create(userKind, "guest", l.accountRef("orders"))
+	team.Create(userKind, "guest", l.accountRef("orders"))
 	team.addAccount("data", withJetStream)
 	team.addAccount("plain")
 	owner, member, guest := team.addUser("owner", "data"), team.addUser("member", "plain"), team.credentials("guest")
@@ -91,14 +92,14 @@ func TestWatchedNamespaceIsDeletedAcrossARestart(t *testing.T) {
 
 	l.stop()
 	team.terminate()
-	l.must(l.env.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(team.namespace)))
+	l.Must(l.Client.DeleteAllOf(t.Context(), &rbacv1.RoleBinding{}, client.InNamespace(team.Namespace)))
 	controller, err := client.New(l.config, client.Options{})
-	l.must(err)
-	l.Eventually(func() error { return controller.Get(t.Context(), team.key("x"), &corev1.Secret{}) }).
+	l.Must(err)
+	l.Eventually(func() error { return controller.Get(t.Context(), team.Key("x"), &corev1.Secret{}) }).
 		Should(gomega.MatchError(apierrors.IsForbidden, "IsForbidden"))
 	objects := team.backup().without("^Secret/")
 	for _, object := range objects {
-		team.remove(object.GetKind(), object.GetName())
+		team.Delete(object.GetKind(), object.GetName())
 	}
 	l.start()
 	l.awaitLockedOut(conn, owner)
@@ -107,7 +108,7 @@ func TestWatchedNamespaceIsDeletedAcrossARestart(t *testing.T) {
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 	team.annotate(accountKind, "data", v1beta1.AnnotationForceDelete, "true")
 	for _, object := range objects {
-		team.awaitGone(object.GetKind(), object.GetName())
+		team.AwaitGone(object.GetKind(), object.GetName())
 	}
 	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())
 }
@@ -122,21 +123,21 @@ func TestAccountIsNotEmptyWithoutASystemConnection(t *testing.T) {
 	owner := team.addUser("owner", "data")
 	conn := l.connect(0, owner)
 	l.addStream(conn, jetstream.MemoryStorage)
-	l.remove(grantKind, "accounts")
+	l.Delete(grantKind, "accounts")
 	l.awaitLockedOut(conn, owner)
 	team.awaitReady(accountKind, "data", v1beta1.ReasonReferenceNotPermitted)
 
-	connection := l.build("NatsConnection", "auth-controller")
-	connection.Object["spec"] = get(l, "auth-controller", l.object("NatsConnection", "auth-controller")).Object["spec"]
-	l.remove("NatsConnection", "auth-controller")
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	connection := l.Build("NatsConnection", "auth-controller")
+	connection.Object["spec"] = env.Get(l, "auth-controller", l.Object("NatsConnection", "auth-controller")).Object["spec"]
+	l.Delete("NatsConnection", "auth-controller")
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 	team.edit(accountKind, "data", "limits: null")
 	l.grant("accounts", team, accountKind, operatorKind)
 	team.awaitReady(accountKind, "data", v1beta1.ReasonSigned)
 	team.removeAndWait(accountKind, "data")
 	l.Expect(l.operator().DeletedAccounts).To(gomega.ConsistOf(gomega.HaveField("State", v1beta1.DeletedAccountDisabled)))
 
-	l.must(l.env.Client.Create(t.Context(), connection))
+	l.Must(l.Client.Create(t.Context(), connection))
 	team.addAccount("data", withJetStream)
 	l.awaitStream(l.connect(0, owner))
 }
@@ -149,10 +150,10 @@ func TestAccountReturnsAfterAnUnrecordedDeletion(t *testing.T) {
 	shop, key := l.credentials("shop"), l.account("orders").PublicKey
 	conn, admin := l.connect(0, shop), l.connect(0, l.addUser("admin", "sys"))
 	l.stop()
-	signer, _ := keys.Parse(get(l, "demo-operator-signing-1", &corev1.Secret{}).Data["seed"], nkeys.PrefixByteOperator)
+	signer, _ := keys.Parse(env.Get(l, "demo-operator-signing-1", &corev1.Secret{}).Data["seed"], nkeys.PrefixByteOperator)
 	deletion := jwt.NewGenericClaims(signer.Public)
 	deletion.Data["accounts"] = []string{key}
-	l.must(admin.Publish("$SYS.REQ.CLAIMS.DELETE", []byte(l.encode(deletion, signer))))
+	l.Must(admin.Publish("$SYS.REQ.CLAIMS.DELETE", []byte(l.encode(deletion, signer))))
 	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
 	l.start()
 	l.connect(0, shop)
@@ -166,5 +167,5 @@ func TestUserDeletedAfterItsAccountStaysRevoked(t *testing.T) {
 	l.removeAndWait(userKind, "shop")
 	l.addAccount("orders")
 	l.connect(0, kept)
-	l.must(l.checkRejected(deleted))
+	l.Must(l.checkRejected(deleted))
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 func TestDiscardedCredentialsArePredictedAndReported(t *testing.T) {
@@ -25,16 +26,16 @@ func TestDiscardedCredentialsArePredictedAndReported(t *testing.T) {
 	l := newLab(t, 1, 0)
 	l.options.SystemConnection = client.ObjectKey{}
 	l.start()
-	l.create(operatorKind, "demo", "systemAccountRef: {name: sys}")
-	l.create(systemKind, "sys", l.operatorRef())
-	l.create(accountKind, "orders", l.operatorRef())
+	l.Create(operatorKind, "demo", "systemAccountRef: {name: sys}")
+	l.Create(systemKind, "sys", l.operatorRef())
+	l.Create(accountKind, "orders", l.operatorRef())
 	l.addUser("shop", "orders", narrowed)
 	l.addSeed("next", nkeys.PrefixByteAccount)
 	l.addSeed("next-operator", nkeys.PrefixByteOperator)
 	predict := func(object client.Object, name, edit string) string {
-		l.must(l.env.Client.Patch(t.Context(), get(l, name, object), l.mergePatch("spec: {"+edit+"}"), client.DryRunAll))
-		steps, err := discard.Preview(t.Context(), l.env.Client, object)
-		l.must(err)
+		l.Must(l.Client.Patch(t.Context(), env.Get(l, name, object), l.mergePatch("spec: {"+edit+"}"), client.DryRunAll))
+		steps, err := discard.Preview(t.Context(), l.Client, object)
+		l.Must(err)
 		return strings.Join(steps.Loss().Phrases(), ", ")
 	}
 	user, account := l.user("shop").PublicKey, l.account("orders").SigningKeys[0]
@@ -51,10 +52,10 @@ func TestDiscardedCredentialsArePredictedAndReported(t *testing.T) {
 	l.awaitEvent("Discarding " + lost)
 
 	t.Log("A missing signing seed is not replaced, because that would invalidate every user.")
-	l.remove("Secret", "orders-account-signing-1")
+	l.Delete("Secret", "orders-account-signing-1")
 	l.resync(accountKind, "orders")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonSeedLost)
-	l.Expect(l.exists("Secret", "orders-account-signing-1")).To(gomega.BeFalse())
+	l.Expect(l.Exists("Secret", "orders-account-signing-1")).To(gomega.BeFalse())
 	lost = predict(&v1beta1.NatsAccount{}, "orders", signingKeys("next"))
 	l.Expect(lost).To(gomega.HaveSuffix(account))
 	l.edit(accountKind, "orders", signingKeys("next"))
@@ -68,30 +69,30 @@ func TestSecretValuesStayInTheirSecrets(t *testing.T) {
 	l := runningLab(t, 1, 1)
 	const canary = "CANARY"
 	seed, err := l.newKey(nkeys.PrefixByteCluster).Pair.Seed()
-	l.must(err)
+	l.Must(err)
 	valid := l.credentials("shop")
 	realSeed := seedPattern.Find(valid)
 	token, err := jwt.ParseDecoratedJWT(valid)
-	l.must(err)
+	l.Must(err)
 	values := [][]byte{
 		[]byte(canary), []byte("SA" + canary + "\x00\n"), seed, realSeed[:len(realSeed)-1],
 		bytes.Replace(valid, realSeed, []byte("SU"+canary), 1), bytes.Replace(valid, []byte(token), []byte(canary), 1),
 	}
 	store := func(name string, data map[string][]byte, generatedFor string) {
-		l.must(l.env.Client.Create(t.Context(), &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{
-			Namespace: l.namespace, Name: name, Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: generatedFor},
+		l.Must(l.Client.Create(t.Context(), &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{
+			Namespace: l.Namespace, Name: name, Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: generatedFor},
 		}}))
 	}
 	for i, value := range values {
 		name := fmt.Sprint("canary-", i)
 		store(name+"-account-identity", map[string][]byte{"seed": value}, "account/"+name)
-		l.create(accountKind, name, l.operatorRef())
-		l.create(accountKind, name+"-signer", l.operatorRef(), signingKeys(name+"-account-identity"))
-		l.create(operatorKind, name, "systemAccountRef: {name: sys}", signingKeys(name+"-account-identity"))
+		l.Create(accountKind, name, l.operatorRef())
+		l.Create(accountKind, name+"-signer", l.operatorRef(), signingKeys(name+"-account-identity"))
+		l.Create(operatorKind, name, "systemAccountRef: {name: sys}", signingKeys(name+"-account-identity"))
 		l.addUser(name, "orders")
-		secret := get(l, name+"-creds", &corev1.Secret{})
+		secret := env.Get(l, name+"-creds", &corev1.Secret{})
 		secret.Data["user.creds"] = value
-		l.must(l.env.Client.Update(t.Context(), secret))
+		l.Must(l.Client.Update(t.Context(), secret))
 		l.edit(userKind, name, narrowed)
 	}
 	for i := range values {
@@ -102,7 +103,7 @@ func TestSecretValuesStayInTheirSecrets(t *testing.T) {
 		l.credentials(name)
 	}
 	accountSeed, err := l.newKey(nkeys.PrefixByteAccount).Pair.Seed()
-	l.must(err)
+	l.Must(err)
 	archive := `[{"publicKey":"` + canary + `","at":"2020-01-01T00:00:00Z"},` +
 		`{"publicKey":"*","at":"2020-01-01T00:00:00Z","issuers":["` + canary + `"]}]`
 	store("restored-account-identity", map[string][]byte{"seed": accountSeed, "revocations": []byte(archive)},
@@ -121,16 +122,17 @@ func TestSecretValuesStayInTheirSecrets(t *testing.T) {
 		{userKind, l.accountRef("orders") + ", credentials: {secretKeyRef: {name: " + pasted + "}}", "InvalidKeys"},
 	} {
 		name := fmt.Sprint("pasted-", i)
-		if l.env.Client.Create(t.Context(), l.build(tc.kind, name, tc.spec)) != nil {
+		if l.Client.Create(t.Context(), l.Build(tc.kind, name, tc.spec)) != nil {
 			continue // the schema rejects it
 		}
 		l.awaitReady(tc.kind, name, tc.reason)
-		l.Expect(fmt.Sprint(get(l, name, l.object(tc.kind, name)).Object["status"])).NotTo(gomega.ContainSubstring(pasted))
+		l.Expect(fmt.Sprint(env.Get(l, name, l.Object(tc.kind, name)).Object["status"])).
+			NotTo(gomega.ContainSubstring(pasted))
 		l.removeAndWait(tc.kind, name)
 	}
 	for _, kind := range []string{accountKind, systemKind, userKind} {
 		ref := map[bool]string{true: l.accountRef("orders"), false: l.operatorRef() + ", " + signingKeys("x")}
-		err := l.env.Client.Create(t.Context(), l.build(kind, "key", ref[kind == userKind], "publicKey: "+pasted))
+		err := l.Client.Create(t.Context(), l.Build(kind, "key", ref[kind == userKind], "publicKey: "+pasted))
 		l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("spec.publicKey")))
 	}
 
@@ -139,7 +141,7 @@ func TestSecretValuesStayInTheirSecrets(t *testing.T) {
 	store("malformed", map[string][]byte{"user.creds": values[4]}, "")
 	l.edit("NatsConnection", "auth-controller", "credentials: {secretKeyRef: {name: malformed}}")
 	l.start()
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
 	l.Expect(os.ReadFile(l.logFile)).To(gomega.ContainSubstring("does not contain an account seed"))
 	for _, secret := range []string{canary, string(seed), pasted[:len(pasted)-1]} {
 		l.Expect(bytes.Contains(l.output(), []byte(secret))).To(gomega.BeFalse(), "%s leaked", secret)

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -36,9 +37,9 @@ func TestRevocationIgnoresBrokenSpecsAndSecrets(t *testing.T) {
 	team := l.tenant(1)
 	l.grant("users", team, userKind, accountKind)
 	editSecret := func(user string, change func(*corev1.Secret)) {
-		secret := get(team, user+"-creds", &corev1.Secret{})
+		secret := env.Get(team, user+"-creds", &corev1.Secret{})
 		change(secret)
-		l.must(l.env.Client.Update(t.Context(), secret))
+		l.Must(l.Client.Update(t.Context(), secret))
 	}
 	breakages := map[string]func(user string){
 		"invalid-subject": func(user string) { team.edit(userKind, user, "permissions: {publish: {allow: [a b]}}") },
@@ -62,13 +63,13 @@ func TestRevocationIgnoresBrokenSpecsAndSecrets(t *testing.T) {
 	}
 	old := map[string][]byte{}
 	for user := range breakages {
-		team.create(userKind, user, l.accountRef("orders"))
+		team.Create(userKind, user, l.accountRef("orders"))
 	}
 	for user := range breakages {
 		old[user] = team.credentials(user)
 		l.connect(0, old[user])
 	}
-	team.create(userKind, "swapped", l.accountRef("orders"), narrowed)
+	team.Create(userKind, "swapped", l.accountRef("orders"), narrowed)
 	decoy := team.credentials("swapped")
 	team.edit(userKind, "swapped", "permissions: null")
 	old["swapped"] = team.credentials("swapped")
@@ -88,7 +89,7 @@ func TestRevocationIgnoresBrokenSpecsAndSecrets(t *testing.T) {
 	l.edit(accountKind, "orders", "keys: null, imports: null")
 	team.awaitReady(userKind, "immutable", v1beta1.ReasonSecretConflict)
 	l.connect(0, team.credentials("corrupt"))
-	l.Expect(get(team, "corrupt-creds", &corev1.Secret{}).Data).To(gomega.HaveKey("other"))
+	l.Expect(env.Get(team, "corrupt-creds", &corev1.Secret{}).Data).To(gomega.HaveKey("other"))
 	l.awaitRevocations("orders", len(old))
 	l.awaitDistributed("orders")
 	l.Expect(l.account("orders").Revocations).To(gomega.HaveLen(len(old)), "a blocked user must not use up keys")
@@ -113,7 +114,7 @@ func TestRevocationNeedsNoWriteToTheTenantsObjects(t *testing.T) {
 	var hostile atomic.Bool
 	l.start(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			if !hostile.Load() || r.Method != http.MethodPut || !strings.Contains(r.URL.Path, "/"+team.namespace+"/") {
+			if !hostile.Load() || r.Method != http.MethodPut || !strings.Contains(r.URL.Path, "/"+team.Namespace+"/") {
 				return next.RoundTrip(r)
 			}
 			return &http.Response{StatusCode: http.StatusConflict, Body: io.NopCloser(strings.NewReader(""))}, nil
@@ -123,8 +124,8 @@ func TestRevocationNeedsNoWriteToTheTenantsObjects(t *testing.T) {
 	l.grant("users", team, userKind, accountKind)
 	l.grant("accounts", team, accountKind, operatorKind)
 	l.grant("imports", team, accountKind, accountKind)
-	team.create(userKind, "deleted", l.accountRef("orders"))
-	team.create(userKind, "denied", l.accountRef("orders"))
+	team.Create(userKind, "deleted", l.accountRef("orders"))
+	team.Create(userKind, "denied", l.accountRef("orders"))
 	l.addAccount("api", "exports: [{name: api, type: Service, subject: api}]")
 	team.addAccount("caller", "imports: [{export: api, "+l.accountRef("api")+"}]")
 	l.serve(l.connect(0, l.addUser("api", "api")), "api")
@@ -133,16 +134,16 @@ func TestRevocationNeedsNoWriteToTheTenantsObjects(t *testing.T) {
 	l.awaitReply(callerConn, "api", "served")
 
 	hostile.Store(true)
-	team.create(userKind, "unrecorded", l.accountRef("orders"))
-	team.remove(userKind, "deleted")
+	team.Create(userKind, "unrecorded", l.accountRef("orders"))
+	team.Delete(userKind, "deleted")
 	l.awaitLockedOut(deletedConn, deleted)
-	l.Expect(team.exists("Secret", "unrecorded-creds")).To(gomega.BeFalse(), "its key could not be revoked")
-	l.must(deniedConn.Flush())
-	l.remove(grantKind, "users")
+	l.Expect(team.Exists("Secret", "unrecorded-creds")).To(gomega.BeFalse(), "its key could not be revoked")
+	l.Must(deniedConn.Flush())
+	l.Delete(grantKind, "users")
 	l.awaitLockedOut(deniedConn, denied)
-	l.remove(grantKind, "imports")
+	l.Delete(grantKind, "imports")
 	l.awaitReply(callerConn, "api", "no responders")
-	l.remove(grantKind, "accounts")
+	l.Delete(grantKind, "accounts")
 	l.awaitLockedOut(callerConn, caller)
 }
 
@@ -182,13 +183,13 @@ func checkFullJWT(t *testing.T, maxPayload, revocations int) {
 		})
 	}
 	patch, err := json.Marshal(map[string]any{"status": status})
-	l.must(err)
-	l.must(l.env.Client.Status().Patch(t.Context(), l.object(accountKind, "orders"),
+	l.Must(err)
+	l.Must(l.Client.Status().Patch(t.Context(), l.Object(accountKind, "orders"),
 		client.RawPatch(types.MergePatchType, patch)))
-	l.remove(userKind, "shop")
+	l.Delete(userKind, "shop")
 	l.start()
 	l.awaitLockedOut(conn, credentials)
-	l.awaitGone(userKind, "shop")
+	l.AwaitGone(userKind, "shop")
 	l.awaitEvent("its revocation list is full")
 	l.Eventually(func() error { return l.checkRejected(l.credentials("orders-admin")) }).ShouldNot(gomega.Succeed())
 	l.connect(0, l.credentials("orders-admin"))
@@ -199,7 +200,7 @@ func (l *lab) awaitEvent(text string) {
 	l.Helper()
 	l.Eventually(func() ([]corev1.Event, error) {
 		var list corev1.EventList
-		err := l.env.Client.List(l.Context(), &list, client.InNamespace(l.namespace))
+		err := l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace))
 		return list.Items, err
 	}).Should(gomega.ContainElement(gomega.HaveField("Message", gomega.ContainSubstring(text))))
 }
@@ -208,14 +209,14 @@ func (l *lab) awaitEvent(text string) {
 // controller to delete the rest.
 func (l *lab) terminate() {
 	l.Helper()
-	l.must(l.env.Client.Delete(l.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}}))
-	l.must(l.env.Client.DeleteAllOf(l.Context(), &corev1.Secret{}, client.InNamespace(l.namespace)))
+	l.Must(l.Client.Delete(l.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}}))
+	l.Must(l.Client.DeleteAllOf(l.Context(), &corev1.Secret{}, client.InNamespace(l.Namespace)))
 }
 
 func (l *lab) unrevokedKeys() (ids []string) {
 	l.Helper()
 	var records corev1.ConfigMapList
-	l.must(l.env.Client.List(l.Context(), &records, client.InNamespace(l.home), client.HasLabels{unrevoked.Label}))
+	l.Must(l.Client.List(l.Context(), &records, client.InNamespace(l.home), client.HasLabels{unrevoked.Label}))
 	for _, record := range records.Items {
 		ids = append(ids, record.Data["id"])
 	}
@@ -228,7 +229,7 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	team := l.tenant(1)
 	l.grant("users", team, userKind, accountKind)
 	l.grant("accounts", team, accountKind, operatorKind)
-	team.create(userKind, "guest", l.accountRef("orders"))
+	team.Create(userKind, "guest", l.accountRef("orders"))
 	identity, user := team.addSeed("identity", nkeys.PrefixByteAccount), l.newKey(nkeys.PrefixByteUser)
 	team.addAccount("data", withJetStream, "keys: {identity: {secretKeyRef: {name: identity, key: seed}}}")
 	team.addAccount("plain")
@@ -238,7 +239,7 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	l.addStream(selfIssuedConn, jetstream.MemoryStorage)
 
 	team.terminate()
-	team.remove(accountKind, "data")
+	team.Delete(accountKind, "data")
 	team.removeAndWait(accountKind, "plain")
 	team.removeAndWait(userKind, "member")
 	team.removeAndWait(userKind, "guest")
@@ -247,15 +248,15 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	l.Eventually(selfIssuedConn.IsClosed).Should(gomega.BeTrue(), "a stream must not keep the account open")
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": 'true'}}")
-	l.must(l.env.Client.Patch(t.Context(), team.object(accountKind, "data"), force))
-	team.awaitGone(accountKind, "data")
+	l.Must(l.Client.Patch(t.Context(), team.Object(accountKind, "data"), force))
+	team.AwaitGone(accountKind, "data")
 	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())
 
 	t.Log("Without the NatsOperator nothing can be signed, so the keys are reported.")
 	want := []string{l.user("shop").PublicKey, l.user("cluster-controller").PublicKey, l.account("orders").PublicKey}
 	l.terminate()
-	l.remove(operatorKind, "demo")
-	l.remove(systemKind, "sys")
+	l.Delete(operatorKind, "demo")
+	l.Delete(systemKind, "sys")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
 	l.removeAndWait(userKind, "shop")
 	l.removeAndWait(userKind, "cluster-controller")
@@ -268,13 +269,13 @@ func TestLostGrantIsReportedIfNoServerCanBeTold(t *testing.T) {
 	l := runningLab(t, 2, 1)
 	team := l.tenant(1)
 	l.grant("users", team, userKind, accountKind)
-	team.create(userKind, "guest", l.accountRef("orders"))
+	team.Create(userKind, "guest", l.accountRef("orders"))
 	credentials := team.credentials("guest")
 	key := team.user("guest").PublicKey
 
-	l.remove(operatorKind, "demo")
+	l.Delete(operatorKind, "demo")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
-	l.remove(grantKind, "users")
+	l.Delete(grantKind, "users")
 	team.awaitReady(userKind, "guest", v1beta1.ReasonReferenceNotPermitted)
 	l.Eventually(func() []v1beta1.RevokedKey { return team.user("guest").ReplacedKeys }).Should(gomega.BeEmpty())
 	l.connect(0, credentials)
@@ -291,13 +292,13 @@ func TestUnloadedAccountIsNotTreatedAsEmpty(t *testing.T) {
 	l.addStream(l.connect(0, owner), jetstream.FileStorage)
 
 	l.stop()
-	l.must(errors.Join(server.Kill(), os.RemoveAll(resolverDir(server))))
-	l.remove(grantKind, "accounts")
+	l.Must(errors.Join(server.Kill(), os.RemoveAll(resolverDir(server))))
+	l.Delete(grantKind, "accounts")
 	l.restart(server)
 	l.start()
 	l.Eventually(l.operator).Should(gomega.HaveField("DeletedAccounts",
 		gomega.ConsistOf(v1beta1.DeletedAccount{
-			PublicKey: key, Namespace: team.namespace, State: v1beta1.DeletedAccountDisabled,
+			PublicKey: key, Namespace: team.Namespace, State: v1beta1.DeletedAccountDisabled,
 		})))
 	l.grant("accounts", team, accountKind, operatorKind)
 	l.awaitStream(l.connect(0, owner))
@@ -314,7 +315,7 @@ func TestExpiredAccountIsNotTreatedAsEmpty(t *testing.T) {
 
 	l.stop()
 	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
-	l.remove(accountKind, "data")
+	l.Delete(accountKind, "data")
 	l.restart(l.servers[0])
 	l.start()
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -29,8 +30,8 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 	l.options.SystemConnection = client.ObjectKey{}
 	l.start()
 	l.applySample("auth-managed.yaml")
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
-	l.await(userKind, "shop", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	l.Await(userKind, "shop", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 	l.awaitReady(userKind, "shop", v1beta1.ReasonSigned)
 
 	l.addSeed("taken-account-identity", nkeys.PrefixByteAccount)
@@ -48,27 +49,27 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 		},
 		{userKind, "subject", l.accountRef("orders") + ", permissions: {publish: {allow: [a b]}}", v1beta1.ReasonInvalidJWT},
 	} {
-		l.create(tc.kind, tc.name, tc.spec)
+		l.Create(tc.kind, tc.name, tc.spec)
 		l.awaitReady(tc.kind, tc.name, tc.reason)
-		status := get(l, tc.name, l.object(tc.kind, tc.name)).Object["status"]
+		status := env.Get(l, tc.name, l.Object(tc.kind, tc.name)).Object["status"]
 		l.Expect(status).NotTo(gomega.HaveKey("jwt"))
 		waits := slices.Contains([]string{"no-seed", "orphan", "spare"}, tc.name)
 		l.Expect(strings.Contains(fmt.Sprint(status), "type:Stalled")).To(gomega.Equal(!waits), tc.name)
 		l.removeAndWait(tc.kind, tc.name)
 	}
-	l.Expect(get(l, "taken-creds", &corev1.Secret{}).Data).To(gomega.HaveKey("seed"))
+	l.Expect(env.Get(l, "taken-creds", &corev1.Secret{}).Data).To(gomega.HaveKey("seed"))
 
 	key := l.account("orders").PublicKey
 	l.removeAndWait(accountKind, "orders")
-	l.create(accountKind, "orders", l.operatorRef())
+	l.Create(accountKind, "orders", l.operatorRef())
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonSigned)
 	l.Expect(l.account("orders").PublicKey).To(gomega.Equal(key))
 
 	t.Log("A lost identity is not replaced, and the account still revokes users.")
-	l.remove("Secret", "orders-account-identity")
+	l.Delete("Secret", "orders-account-identity")
 	l.removeAndWait(userKind, "shop")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonSeedLost)
-	l.Expect(l.exists("Secret", "orders-account-identity")).To(gomega.BeFalse())
+	l.Expect(l.Exists("Secret", "orders-account-identity")).To(gomega.BeFalse())
 	l.Expect(claims.DecodeAccount(l.account("orders").JWT, key).Revocations).To(gomega.HaveLen(1))
 }
 
@@ -92,7 +93,7 @@ func TestOfflineIdentities(t *testing.T) {
 	l.awaitReady(operatorKind, "demo", v1beta1.ReasonSigned)
 	l.restart(l.servers[0])
 	l.connect(0, l.credentials("shop"))
-	l.Expect(l.exists("Secret", "demo-operator-identity")).To(gomega.BeFalse())
+	l.Expect(l.Exists("Secret", "demo-operator-identity")).To(gomega.BeFalse())
 }
 
 func TestAdoptionDropsNoClaimsSilently(t *testing.T) {
@@ -111,7 +112,7 @@ func TestAdoptionDropsNoClaimsSilently(t *testing.T) {
 	conn := l.connect(0, valid)
 
 	const adopt = "keys: {identity: {secretKeyRef: {name: legacy, key: seed}}}"
-	l.create(accountKind, "legacy", l.operatorRef(), adopt)
+	l.Create(accountKind, "legacy", l.operatorRef(), adopt)
 	l.awaitReady(accountKind, "legacy", v1beta1.ReasonTakeoverDropsClaims)
 	l.Expect(l.account("legacy").DroppedClaims).To(gomega.ConsistOf("mappings.old"))
 	l.removeAndWait(accountKind, "legacy")
@@ -119,7 +120,7 @@ func TestAdoptionDropsNoClaimsSilently(t *testing.T) {
 	l.Expect(storedJWT(l.servers[0], identity.Public)).To(gomega.Equal(token))
 
 	l.addAccount("legacy", adopt, "takeover: {droppedClaims: Accept}")
-	l.must(errors.Join(conn.Flush(), l.checkRejected(revoked)))
+	l.Must(errors.Join(conn.Flush(), l.checkRejected(revoked)))
 	l.connect(0, valid)
 }
 
@@ -129,7 +130,7 @@ func TestAccountKeyRotationRewritesEverySecret(t *testing.T) {
 	l := runningLab(t, 1, 3)
 	const users = 100
 	for i := range users {
-		l.create(userKind, userName(i), l.accountRef("orders"))
+		l.Create(userKind, userName(i), l.accountRef("orders"))
 	}
 	var old [users][]byte
 	var conns [users]*nats.Conn
@@ -142,10 +143,10 @@ func TestAccountKeyRotationRewritesEverySecret(t *testing.T) {
 
 	l.addSeed("next", nkeys.PrefixByteAccount)
 	l.edit(accountKind, "orders", signingKeys("next", "orders-account-signing-1"))
-	l.await(accountKind, "orders", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
+	l.Await(accountKind, "orders", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
 	var renewed [users]*nats.Conn
 	for i := range users {
-		l.must(conns[i].Flush())
+		l.Must(conns[i].Flush())
 		renewed[i] = l.connect(i%3, l.credentials(userName(i)))
 	}
 
@@ -153,10 +154,10 @@ func TestAccountKeyRotationRewritesEverySecret(t *testing.T) {
 	l.awaitDistributed("orders")
 	for i := range users {
 		l.awaitLockedOut(conns[i], old[i])
-		l.must(renewed[i].Flush())
+		l.Must(renewed[i].Flush())
 	}
 	l.Expect(l.account("orders").Revocations).To(gomega.BeEmpty())
-	l.must(l.checkRejected(deleted))
+	l.Must(l.checkRejected(deleted))
 }
 
 func userName(i int) string { return fmt.Sprint("user-", i) }
@@ -172,13 +173,13 @@ func TestOperatorKeyRotationWaitsForEveryServer(t *testing.T) {
 			issuer := func() string { return claims.Header(l.account("orders").JWT).Issuer }
 			old, next := issuer(), l.addSeed("next", nkeys.PrefixByteOperator)
 			l.edit(operatorKind, "demo", spec)
-			l.await(operatorKind, "demo", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonInUse)
+			l.Await(operatorKind, "demo", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonInUse)
 			l.restart(l.servers[0])
 			l.connect(0, l.credentials("shop"))
 			l.Consistently(issuer, 3*time.Second).Should(gomega.Equal(old))
 			l.restart(l.servers[1])
 			l.Eventually(issuer).Should(gomega.Equal(next.Public))
-			l.await(operatorKind, "demo", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
+			l.Await(operatorKind, "demo", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
 
 			l.edit(operatorKind, "demo", signingKeys("next"))
 			l.Eventually(l.operator).Should(gomega.HaveField("SigningKeys", gomega.ConsistOf(next.Public)))
@@ -196,11 +197,11 @@ func TestControllerSurvivesReplacementOfItsOwnSigningKey(t *testing.T) {
 	l.addSeed("next", nkeys.PrefixByteAccount)
 	l.edit(systemKind, "sys", signingKeys("next"))
 	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
-	l.must(l.checkRejected(old))
+	l.Must(l.checkRejected(old))
 	l.addAccount("later")
 
 	t.Log("If the key is replaced during an outage, the servers learn it from their configuration.")
-	l.must(l.servers[0].Kill())
+	l.Must(l.servers[0].Kill())
 	third := l.addSeed("third", nkeys.PrefixByteAccount)
 	l.edit(systemKind, "sys", signingKeys("third"))
 	l.Eventually(l.user).WithArguments("auth-controller").Should(gomega.HaveField("Issuer", third.Public))
@@ -209,7 +210,7 @@ func TestControllerSurvivesReplacementOfItsOwnSigningKey(t *testing.T) {
 
 	t.Log("The controller's own user can be deleted and created again.")
 	l.removeAndWait(userKind, "auth-controller")
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
 	l.addUser("auth-controller", "sys", "preset: auth-controller")
 	l.awaitDistributed("orders")
 }

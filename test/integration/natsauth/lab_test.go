@@ -15,22 +15,18 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
@@ -64,10 +60,8 @@ type deployment struct {
 
 // A lab operates on one namespace of a deployment.
 type lab struct {
-	testing.TB
-	*gomega.WithT
+	env.Fixture
 	*deployment
-	namespace string
 }
 
 // newLab prepares the given number of namespaces and servers, and starts nothing. The controller also gets roles.
@@ -88,22 +82,19 @@ func newLab(tb testing.TB, namespaces, servers int, roles ...client.Object) *lab
 	d.config = d.env.UserWithRole(tb, roles...)
 	l := d.bind(tb, 0)
 	logs, err := os.Create(d.logFile)
-	l.must(err)
+	l.Must(err)
 	d.options = authcontroller.Options{
-		SystemConnection: l.key("auth-controller"), Log: logr.FromSlogHandler(slog.NewTextHandler(logs, nil)),
+		SystemConnection: l.Key("auth-controller"), Log: logr.FromSlogHandler(slog.NewTextHandler(logs, nil)),
 		ResyncPeriod: time.Hour, RetryPeriod: time.Second, PollPeriod: 300 * time.Millisecond, ServerGrace: time.Hour,
 		Namespace: d.home,
 	}
-	program, err := realnats.Program()
-	l.must(err)
-	d.servers, err = realnats.Make(program, tb.TempDir(), servers, func(dir string) map[string]any {
+	d.servers = natsenv.NewServers(l.Test, servers, func(dir string) map[string]any {
 		// Disable the servers' own sync, so that only the controller can update a server.
 		return map[string]any{
 			"resolver":      map[string]any{"type": "full", "dir": dir + "/jwt", "allow_delete": true, "interval": "1h"},
 			"authorization": map[string]any{"timeout": 60},
 		}
 	})
-	l.must(err)
 	tb.Cleanup(func() {
 		for _, server := range d.servers {
 			_ = server.Kill()
@@ -125,19 +116,12 @@ func runningLab(tb testing.TB, namespaces, servers int) *lab {
 
 func (d *deployment) bind(tb testing.TB, namespace int) *lab {
 	tb.Helper()
-	g := env.NewGomega(tb, timeout)
-	g.SetDefaultEventuallyPollingInterval(150 * time.Millisecond)
-	return &lab{TB: tb, WithT: g, deployment: d, namespace: d.namespaces[namespace]}
+	l := &lab{Fixture: env.NewFixtureIn(tb, timeout, d.namespaces[namespace]), deployment: d}
+	l.SetDefaultEventuallyPollingInterval(150 * time.Millisecond)
+	return l
 }
 
 func (l *lab) tenant(namespace int) *lab { return l.bind(l.TB, namespace) }
-
-func (l *lab) must(err error) {
-	l.Helper()
-	if err != nil {
-		l.Fatal(err)
-	}
-}
 
 // start runs the controller under the chart's RBAC rules.
 func (l *lab) start(transports ...func(http.RoundTripper) http.RoundTripper) {
@@ -148,27 +132,21 @@ func (l *lab) start(transports ...func(http.RoundTripper) http.RoundTripper) {
 	l.registry = prometheus.NewRegistry()
 	options := l.options
 	options.Registry = l.registry
-	l.stop = env.Run(l.TB, config, manager.Options{
-		FieldOwner: authcontroller.Owner, Cached: authcontroller.Cached(), WatchNamespaces: l.namespaces,
-		AccessProbe: v1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
-	}, func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		workers.LogConstructor = func(*reconcile.Request) logr.Logger { return options.Log }
-		return authcontroller.Setup(l.Context(), mgr, workers, options)
-	})
+	l.stop = natsenv.RunAuth(l.TB, config, options, l.namespaces...)
 }
 
 // applySample creates the objects in reverse order, so that each precedes its dependencies.
 func (l *lab) applySample(file string) {
 	for _, object := range slices.Backward(env.Samples(l.TB)[file]) {
-		object.SetNamespace(l.namespace)
+		object.SetNamespace(l.Namespace)
 		if object.GetKind() == "NatsConnection" {
 			var urls []string
 			for _, server := range l.servers {
 				urls = append(urls, server.Client)
 			}
-			l.must(unstructured.SetNestedStringSlice(object.Object, urls, "spec", "servers"))
+			l.Must(unstructured.SetNestedStringSlice(object.Object, urls, "spec", "servers"))
 		}
-		l.must(l.env.Client.Create(l.Context(), object))
+		l.Must(l.Client.Create(l.Context(), object))
 	}
 }
 
@@ -198,12 +176,12 @@ func (l *lab) expectNoLeakedSeed() {
 // output returns the controller's log, its events and its objects.
 func (l *lab) output() []byte {
 	text, err := os.ReadFile(l.logFile)
-	l.must(err)
+	l.Must(err)
 	kinds := []string{operatorKind, systemKind, accountKind, userKind, "NatsOperatorTrust", "NatsAccountTrust", "Event"}
 	for _, namespace := range l.namespaces {
 		for _, kind := range kinds {
-			list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion(kind), "kind": kind + "List"}}
-			l.must(l.env.Client.List(context.Background(), list, client.InNamespace(namespace)))
+			list := &unstructured.UnstructuredList{Object: l.Object(kind, "").Object}
+			l.Must(l.Client.List(context.Background(), list, client.InNamespace(namespace)))
 			text = fmt.Append(text, list.Items)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -47,7 +48,7 @@ func mqttLogin(address, password string) (byte, error) {
 	return connack[3], err
 }
 
-func (l *lab) secret(user string) *corev1.Secret { return get(l, user+"-creds", &corev1.Secret{}) }
+func (l *lab) secret(user string) *corev1.Secret { return env.Get(l, user+"-creds", &corev1.Secret{}) }
 
 // expectOnlyInSecret fails if the signature of a JWT appears in a log, event or object.
 func (l *lab) expectOnlyInSecret(token string) {
@@ -57,7 +58,7 @@ func (l *lab) expectOnlyInSecret(token string) {
 
 func (l *lab) gauge(name string) float64 {
 	families, err := l.registry.Gather()
-	l.must(err)
+	l.Must(err)
 	for _, family := range families {
 		if family.GetName() == name {
 			return family.GetMetric()[0].GetGauge().GetValue()
@@ -86,7 +87,7 @@ func TestMQTTClientLogsInWithBearerToken(t *testing.T) {
 	awaitCode(l.user("sensor").IssuedJWT, notAuthorized)
 	l.expectOnlyInSecret(token)
 
-	l.must(l.env.Client.Patch(t.Context(), l.secret("sensor"), l.mergePatch("data: {bearer.jwt: null}")))
+	l.Must(l.Client.Patch(t.Context(), l.secret("sensor"), l.mergePatch("data: {bearer.jwt: null}")))
 	l.resync(userKind, "sensor")
 	l.Eventually(bearer).WithArguments("sensor").Should(gomega.Equal(token))
 
@@ -111,17 +112,17 @@ func TestRolesConfineATenant(t *testing.T) {
 	l.addAccount("shared", roles("a.{{tag(namespace)}}.{{name()}}"))
 	l.grant("users", tenant, userKind, accountKind)
 	add := func(name string, fields ...string) {
-		tenant.create(userKind, name, append(fields, l.accountRef("shared"))...)
+		tenant.Create(userKind, name, append(fields, l.accountRef("shared"))...)
 	}
 	add("app", "role: app")
 	add("free")
 	add("a.b", "role: app")
 	app, free, admin := tenant.credentials("app"), tenant.credentials("free"), l.addUser("admin", "shared", "role: admin")
-	service, conn, own := l.connect(0, admin), l.connect(0, app), "a."+tenant.namespace+".app"
+	service, conn, own := l.connect(0, admin), l.connect(0, app), "a."+tenant.Namespace+".app"
 	l.serve(service, "a.>")
 	l.serve(service, "b")
 	l.awaitReply(conn, own, "served")
-	l.awaitReply(l.connect(0, tenant.credentials("a.b")), "a."+tenant.namespace+".a_b", "served")
+	l.awaitReply(l.connect(0, tenant.credentials("a.b")), "a."+tenant.Namespace+".a_b", "served")
 	l.expectPublishDenied(conn, "b")
 
 	t.Log("An edit of the role applies to the same credentials.")
@@ -133,29 +134,29 @@ func TestRolesConfineATenant(t *testing.T) {
 
 	t.Log("A binding revokes the namespace's other users, and admits no other role.")
 	predict := func(edit string) string {
-		account := get(l, "shared", &v1beta1.NatsAccount{})
-		l.must(l.env.Client.Patch(t.Context(), account, l.mergePatch("spec: {"+edit+"}"), client.DryRunAll))
-		steps, err := discard.Preview(t.Context(), l.env.Client, account)
-		l.must(err)
+		account := env.Get(l, "shared", &v1beta1.NatsAccount{})
+		l.Must(l.Client.Patch(t.Context(), account, l.mergePatch("spec: {"+edit+"}"), client.DryRunAll))
+		steps, err := discard.Preview(t.Context(), l.Client, account)
+		l.Must(err)
 		return strings.Join(steps.Loss().Phrases(), ", ")
 	}
-	binding, unconfined := "roleBindings: [{roles: [app], namespace: "+tenant.namespace+"}]", l.connect(0, free)
+	binding, unconfined := "roleBindings: [{roles: [app], namespace: "+tenant.Namespace+"}]", l.connect(0, free)
 	l.Expect(predict(binding)).To(gomega.HaveSuffix(tenant.user("free").PublicKey))
 	l.edit(accountKind, "shared", binding)
 	l.awaitLockedOut(unconfined, free)
 	add("climber", "role: admin")
 	for _, name := range []string{"free", "climber"} {
 		tenant.awaitReady(userKind, name, v1beta1.ReasonRoleNotPermitted)
-		tenant.awaitGone("Secret", name+"-creds")
+		tenant.AwaitGone("Secret", name+"-creds")
 	}
 	tenant.edit(userKind, "free", "role: app")
 	l.expectPublishDenied(l.connect(0, tenant.credentials("free")), own)
-	l.must(l.checkRejected(free))
+	l.Must(l.checkRejected(free))
 
 	t.Log("A role survives a rotation, and its revocations survive its removal.")
 	l.addSeed("next", nkeys.PrefixByteAccount)
 	l.edit(accountKind, "shared", signingKeys("next", "shared-account-signing-1"))
-	l.await(accountKind, "shared", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
+	l.Await(accountKind, "shared", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonNoneInUse)
 	l.edit(accountKind, "shared", signingKeys("next"))
 	l.awaitLockedOut(conn, app)
 	app, free = tenant.credentials("app"), tenant.credentials("free")
@@ -170,7 +171,7 @@ func TestRolesConfineATenant(t *testing.T) {
 	tenant.awaitReady(userKind, "app", v1beta1.ReasonRoleNotFound)
 	l.edit(accountKind, "shared", roles("b"))
 	l.connect(0, app)
-	l.must(l.checkRejected(free))
+	l.Must(l.checkRejected(free))
 }
 
 func TestExpiredRevocationsAreRemoved(t *testing.T) {
@@ -212,7 +213,7 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 	tenant := l.tenant(1)
 	l.grant("users", tenant, userKind, accountKind)
 	l.serve(l.connect(0, l.addUser("service", "orders")), "ping")
-	tenant.create(userKind, "app", l.accountRef("orders"), "jwtTTL: 2m")
+	tenant.Create(userKind, "app", l.accountRef("orders"), "jwtTTL: 2m")
 	first, key := tenant.credentials("app"), tenant.user("app").PublicKey
 	copied := l.connect(0, first)
 
@@ -220,11 +221,11 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 	var file atomic.Pointer[[]byte]
 	file.Store(&first)
 	seed, err := jwt.ParseDecoratedUserNKey(first)
-	l.must(err)
+	l.Must(err)
 	conn, err := nats.Connect(l.servers[0].Client, nats.ReconnectWait(100*time.Millisecond),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
 		nats.UserJWT(func() (string, error) { return jwt.ParseDecoratedJWT(*file.Load()) }, seed.Sign))
-	l.must(err)
+	l.Must(err)
 	defer conn.Close()
 
 	tokens, lastReply := map[string]bool{}, time.Now()
@@ -232,7 +233,7 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 		current := tenant.secret("app").Data["user.creds"]
 		file.Store(&current)
 		token, err := jwt.ParseDecoratedJWT(current)
-		l.must(err)
+		l.Must(err)
 		tokens[token] = true
 		l.Expect(time.Until(time.Unix(claims.Header(token).Expires, 0))).To(gomega.BeNumerically(">", 45*time.Second))
 		l.Expect(tenant.user("app").Conditions).To(gomega.HaveEach(gomega.HaveField("Status", gomega.BeEquivalentTo("True"))))
@@ -245,7 +246,7 @@ func TestExpiringUserKeepsWorkingAcrossRenewals(t *testing.T) {
 
 	l.Expect(conn.Stats().Reconnects).To(gomega.BeNumerically(">", 0))
 	l.Expect(copied.IsClosed()).To(gomega.BeTrue())
-	l.must(l.checkRejected(first))
+	l.Must(l.checkRejected(first))
 	l.connect(0, *file.Load())
 	l.Expect(tenant.user("app").PublicKey).To(gomega.Equal(key))
 	l.Expect(l.account("orders").Revocations).To(gomega.BeEmpty())

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -37,10 +38,10 @@ func (l *lab) backup() (saved backup) {
 	for _, kind := range []string{
 		"Secret", grantKind, operatorKind, systemKind, "NatsOperatorTrust", "NatsConnection", accountKind, userKind,
 	} {
-		list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion(kind), "kind": kind + "List"}}
-		l.must(l.env.Client.List(l.Context(), list, client.InNamespace(l.namespace)))
+		list := &unstructured.UnstructuredList{Object: l.Object(kind, "").Object}
+		l.Must(l.Client.List(l.Context(), list, client.InNamespace(l.Namespace)))
 		for _, object := range list.Items {
-			kept := l.object(kind, object.GetName())
+			kept := l.Object(kind, object.GetName())
 			kept.SetAnnotations(object.GetAnnotations())
 			for _, field := range []string{"spec", "data", "immutable"} {
 				if value, found := object.Object[field]; found {
@@ -67,9 +68,9 @@ func (b backup) without(pattern string) backup { return b.filter(pattern, false)
 func (l *lab) lose(objects backup) {
 	l.Helper()
 	for _, object := range objects {
-		target := l.object(object.GetKind(), object.GetName())
-		l.must(l.env.Client.Patch(l.Context(), target, l.mergePatch("metadata: {finalizers: null}")))
-		l.must(l.env.Client.Delete(l.Context(), target))
+		target := l.Object(object.GetKind(), object.GetName())
+		l.Must(l.Client.Patch(l.Context(), target, l.mergePatch("metadata: {finalizers: null}")))
+		l.Must(l.Client.Delete(l.Context(), target))
 	}
 }
 
@@ -77,8 +78,8 @@ func (l *lab) restore(objects backup) {
 	l.Helper()
 	for _, object := range objects {
 		restored := object.DeepCopy()
-		restored.SetNamespace(l.namespace)
-		l.must(l.env.Client.Create(l.Context(), restored))
+		restored.SetNamespace(l.Namespace)
+		l.Must(l.Client.Create(l.Context(), restored))
 	}
 }
 
@@ -95,14 +96,14 @@ func (l *lab) rebuild(objects backup) {
 func (l *lab) replaceServer() {
 	l.Helper()
 	l.awaitReady(operatorKind, "demo", v1beta1.ReasonSigned)
-	l.must(os.RemoveAll(resolverDir(l.servers[0])))
+	l.Must(os.RemoveAll(resolverDir(l.servers[0])))
 	l.restart(l.servers[0])
 }
 
 func (l *lab) stored(name string, object client.Object) record.Record {
 	l.Helper()
-	found, err := record.NewStore(keys.NewStore(l.env.Client, nil), nil).Load(l.Context(), get(l, name, object))
-	l.must(err)
+	found, err := record.NewStore(keys.NewStore(l.Client, nil), nil).Load(l.Context(), env.Get(l, name, object))
+	l.Must(err)
 	return found.Record
 }
 
@@ -127,7 +128,7 @@ func (l *lab) awaitAccountRecorded(key string, entry gomega.OmegaMatcher) {
 func (l *lab) annotate(kind, name, key, value string) {
 	l.Helper()
 	patch := l.mergePatch("metadata: {annotations: {" + key + ": '" + value + "'}}")
-	l.must(l.env.Client.Patch(l.Context(), l.object(kind, name), patch))
+	l.Must(l.Client.Patch(l.Context(), l.Object(kind, name), patch))
 }
 
 // follow sets the annotation at the end of a condition's message on an object.
@@ -159,8 +160,8 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 	t.Parallel()
 	l := graceLab(t, 1, 5*time.Second)
 	external, changed := l.newKey(nkeys.PrefixByteUser), l.newKey(nkeys.PrefixByteUser)
-	l.create(userKind, "external", l.accountRef("orders"), "publicKey: "+external.Public)
-	l.create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public)
+	l.Create(userKind, "external", l.accountRef("orders"), "publicKey: "+external.Public)
+	l.Create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public)
 	creds := map[string][]byte{"shop": l.credentials("shop")}
 	for _, user := range []string{"no-secret", "narrowed", "gone", "revoked"} {
 		creds[user] = l.addUser(user, "orders")
@@ -173,21 +174,21 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 
 	l.rebuild(saved.without("no-secret-creds|narrowed|changed|gone"))
 	returning := &v1beta1.NatsUser{}
-	l.must(runtime.DefaultUnstructuredConverter.FromUnstructured(
-		l.build(userKind, "narrowed", l.accountRef("orders"), narrowed).Object, returning))
-	steps, err := discard.Preview(t.Context(), l.env.Client, returning)
-	l.must(err)
+	l.Must(runtime.DefaultUnstructuredConverter.FromUnstructured(
+		l.Build(userKind, "narrowed", l.accountRef("orders"), narrowed).Object, returning))
+	steps, err := discard.Preview(t.Context(), l.Client, returning)
+	l.Must(err)
 	l.Expect(steps.Loss()).To(gomega.HaveLen(1), "plan must predict the revocation")
-	l.create(userKind, "narrowed", l.accountRef("orders"), narrowed)
-	l.create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public, narrowed)
+	l.Create(userKind, "narrowed", l.accountRef("orders"), narrowed)
+	l.Create(userKind, "changed", l.accountRef("orders"), "publicKey: "+changed.Public, narrowed)
 	l.awaitDistributed("orders")
 	for _, user := range []string{"narrowed", "changed", "revoked", "gone"} {
 		l.Eventually(l.checkRejected).WithArguments(creds[user]).Should(gomega.Succeed(), user)
 	}
 	l.awaitEvent("NatsUsers no longer exist")
 	l.Expect(l.credentials("shop")).To(gomega.Equal(creds["shop"]))
-	l.Expect(get(l, "shop-creds", &corev1.Secret{}).OwnerReferences).To(gomega.HaveLen(1))
-	l.must(conn.Flush())
+	l.Expect(env.Get(l, "shop-creds", &corev1.Secret{}).OwnerReferences).To(gomega.HaveLen(1))
+	l.Must(conn.Flush())
 	l.Expect(l.user("no-secret").PublicKey).To(gomega.Equal(key))
 	l.Eventually(l.credentials).WithArguments("revoked").ShouldNot(gomega.Equal(creds["revoked"]))
 	for _, valid := range [][]byte{
@@ -197,20 +198,20 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 		l.connect(0, valid)
 	}
 	// The server's JWT could be from the same backup.
-	l.await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
-	l.await(operatorKind, "demo", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
+	l.Await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
+	l.Await(operatorKind, "demo", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
 	l.expectNoCondition("orders", v1beta1.ConditionOrphanedKeys)
 
 	t.Log("A user that is deleted without its status and owner reference is revoked.")
 	l.stop()
 	l.editStatus(userKind, "shop", "null")
-	l.must(l.env.Client.Patch(t.Context(), l.object("Secret", "shop-creds"),
+	l.Must(l.Client.Patch(t.Context(), l.Object("Secret", "shop-creds"),
 		l.mergePatch("metadata: {ownerReferences: null}")))
-	l.remove(userKind, "shop")
+	l.Delete(userKind, "shop")
 	l.start()
-	l.awaitGone(userKind, "shop")
-	l.must(l.checkRejected(creds["shop"]))
-	l.Expect(l.exists("Secret", "shop-creds")).To(gomega.BeFalse())
+	l.AwaitGone(userKind, "shop")
+	l.Must(l.checkRejected(creds["shop"]))
+	l.Expect(l.Exists("Secret", "shop-creds")).To(gomega.BeFalse())
 }
 
 func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
@@ -223,7 +224,7 @@ func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
 	l.addAccount("supplied", "keys: {identity: {secretKeyRef: {name: own-identity, key: seed}}, "+
 		"signing: [{name: a, secretKeyRef: {name: own-signing, key: seed}}]}")
 	l.addAccount("immutable")
-	l.must(l.env.Client.Patch(t.Context(), l.object("Secret", "immutable-account-identity"),
+	l.Must(l.Client.Patch(t.Context(), l.Object("Secret", "immutable-account-identity"),
 		l.mergePatch("immutable: true")))
 	var revoked [][]byte
 	for _, account := range []string{"sys", "orders", "supplied", "immutable"} {
@@ -232,7 +233,7 @@ func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
 	}
 	late, saved := l.addUser("late", "orders"), l.backup().without("-creds$")
 
-	l.must(l.servers[0].Kill())
+	l.Must(l.servers[0].Kill())
 	l.rebuild(saved.without("(orders-account|sys-systemaccount)-records")) // their seed Secrets have copies
 	l.replaceServer()
 	for _, account := range []string{"orders", "supplied", "immutable"} {
@@ -240,9 +241,9 @@ func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
 		l.connect(0, l.addUser("of-"+account, account))
 	}
 	for _, credentials := range revoked {
-		l.must(l.checkRejected(credentials))
+		l.Must(l.checkRejected(credentials))
 	}
-	l.await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
+	l.Await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
 	l.follow(l.account("orders").Conditions, v1beta1.ConditionHistoryLost, accountKind, "orders")
 	l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)
 
@@ -251,11 +252,11 @@ func TestRevocationsSurviveARebuildWithoutServers(t *testing.T) {
 		unstructured.RemoveNestedField(seed.Object, "data", "records.json.gz")
 	}
 	l.rebuild(append(first, saved.without("^Secret/|supplied|immutable")...))
-	l.await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsMissing)
+	l.Await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsMissing)
 	l.credentials("late")
 	l.connect(0, late)
 	l.removeAndWait(userKind, "late")
-	l.must(errors.Join(l.checkRejected(late), l.checkRejected(revoked[1])))
+	l.Must(errors.Join(l.checkRejected(late), l.checkRejected(revoked[1])))
 }
 
 func TestPruneAndApplyLeavesNoOldCredentials(t *testing.T) {
@@ -272,10 +273,10 @@ func TestPruneAndApplyLeavesNoOldCredentials(t *testing.T) {
 			manifest := l.backup().without("^Secret/")
 			order(manifest)
 			for _, object := range manifest {
-				l.remove(object.GetKind(), object.GetName())
+				l.Delete(object.GetKind(), object.GetName())
 			}
 			for _, object := range manifest {
-				l.awaitGone(object.GetKind(), object.GetName())
+				l.AwaitGone(object.GetKind(), object.GetName())
 			}
 			l.restore(manifest)
 			l.awaitDistributed("orders")
@@ -296,7 +297,7 @@ func TestRecordsOfUnrevokedKeysEndWithTheRecovery(t *testing.T) {
 	l.awaitRecorded("orders", "shop", "orders-admin")
 	l.awaitAccountRecorded(l.account("removed").PublicKey, gomega.HaveField("Removal", gomega.BeNil()))
 	revoked, saved, lost := l.credentials("shop"), l.backup(), l.account("removed").PublicKey
-	l.remove(operatorKind, "demo")
+	l.Delete(operatorKind, "demo")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonReferenceNotFound)
 	l.removeAndWait(userKind, "shop")
 	l.removeAndWait(accountKind, "orders")
@@ -305,7 +306,7 @@ func TestRecordsOfUnrevokedKeysEndWithTheRecovery(t *testing.T) {
 
 	l.restore(saved.only("^NatsOperator/|^NatsAccount/orders"))
 	l.Eventually(l.unrevokedKeys).Should(gomega.ConsistOf(lost), "an account stays valid during its grace period")
-	l.must(l.checkRejected(revoked))
+	l.Must(l.checkRejected(revoked))
 	l.stop()
 	l.options.OrphanGrace = time.Second
 	l.start()
@@ -320,14 +321,14 @@ func TestAccountWithAStreamOutlastsTheSystemUser(t *testing.T) {
 	l.addStream(conn, jetstream.MemoryStorage)
 	saved := l.backup().only("^Nats.*/auth-controller")
 	l.removeAndWait(userKind, "auth-controller")
-	l.remove("NatsConnection", "auth-controller")
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
-	l.remove(accountKind, "orders")
+	l.Delete("NatsConnection", "auth-controller")
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	l.Delete(accountKind, "orders")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonObservationFailed)
 	l.restore(saved)
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonJetStreamDataRemains)
 	l.awaitStream(conn)
-	l.must(l.checkRejected(old))
+	l.Must(l.checkRejected(old))
 }
 
 func TestAccountsWithoutObjectsLoseAccess(t *testing.T) {
@@ -352,7 +353,7 @@ func TestAccountsWithoutObjectsLoseAccess(t *testing.T) {
 	team.lose(tenants)
 	l.rebuild(saved)
 	thief.addSeed("signer", nkeys.PrefixByteAccount)
-	thief.create(accountKind, "thief", l.operatorRef(), "publicKey: "+data, signingKeys("signer"))
+	thief.Create(accountKind, "thief", l.operatorRef(), "publicKey: "+data, signingKeys("signer"))
 	thief.awaitReady(accountKind, "thief", v1beta1.ReasonPublicKeyInUse)
 	l.Eventually(conn.IsClosed).Should(gomega.BeTrue())
 	l.Eventually(l.operator).Should(gomega.HaveField("DeletedAccounts", gomega.ConsistOf(
@@ -376,9 +377,9 @@ func TestLostSeedsAreNotReplaced(t *testing.T) {
 	expectLost := func(kind, name, secret string) {
 		l.Helper()
 		l.awaitReady(kind, name, v1beta1.ReasonSeedLost)
-		l.Expect(l.exists("Secret", secret)).To(gomega.BeFalse())
+		l.Expect(l.Exists("Secret", secret)).To(gomega.BeFalse())
 	}
-	l.remove("Secret", "demo-operator-signing-1")
+	l.Delete("Secret", "demo-operator-signing-1")
 	l.resync(operatorKind, "demo")
 	expectLost(operatorKind, "demo", "demo-operator-signing-1")
 
@@ -412,14 +413,14 @@ func TestForgedSecretTakesNoKey(t *testing.T) {
 	l.stop()
 	l.lose(victim)
 	l.start()
-	l.await(accountKind, "orders", v1beta1.ConditionOrphanedKeys, v1beta1.ReasonAwaitingOwners)
+	l.Await(accountKind, "orders", v1beta1.ConditionOrphanedKeys, v1beta1.ReasonAwaitingOwners)
 
 	team.restore(victim.only("^Secret/"))
-	team.create(userKind, "shop", l.accountRef("orders"))
+	team.Create(userKind, "shop", l.accountRef("orders"))
 	team.awaitReady(userKind, "shop", v1beta1.ReasonSecretConflict)
-	team.annotate("Secret", "shop-creds", owner.Annotation, "default/NatsUser/"+team.namespace+"/shop")
+	team.annotate("Secret", "shop-creds", owner.Annotation, "default/NatsUser/"+team.Namespace+"/shop")
 	team.resync(userKind, "shop")
-	team.create(userKind, "claimant", l.accountRef("orders"), "publicKey: "+key)
+	team.Create(userKind, "claimant", l.accountRef("orders"), "publicKey: "+key)
 	for _, user := range []string{"shop", "claimant"} {
 		team.awaitReady(userKind, user, v1beta1.ReasonPublicKeyInUse)
 		team.removeAndWait(userKind, user)
@@ -429,7 +430,7 @@ func TestForgedSecretTakesNoKey(t *testing.T) {
 	l.Expect(l.account("orders").Revocations).To(gomega.BeEmpty())
 
 	t.Log("A user that is restored before its grant, with its finalizer, keeps its credentials.")
-	team.create(userKind, "guest", l.accountRef("orders"))
+	team.Create(userKind, "guest", l.accountRef("orders"))
 	guest, grant, tenant := team.credentials("guest"), l.backup().only(grantKind), team.backup().only("/guest")
 	tenant.only("^NatsUser")[0].SetFinalizers([]string{v1beta1.FinalizerRevoke})
 	l.stop()
@@ -452,7 +453,7 @@ func (l *lab) second(id owner.ID, objects backup) *lab {
 		object, annotations := object.DeepCopy(), object.GetAnnotations()
 		// Both installations share an API server here, so they cannot share the name of the namespace.
 		if marker, marked := annotations[owner.Annotation]; marked {
-			annotations[owner.Annotation] = strings.Replace(marker, l.namespace, other.namespace, 1)
+			annotations[owner.Annotation] = strings.Replace(marker, l.Namespace, other.Namespace, 1)
 			object.SetAnnotations(annotations)
 		}
 		other.restore(backup{object})
@@ -489,20 +490,20 @@ func TestDisplacedOperatorLeavesAccountsToTheCopy(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	for _, name := range []string{"data", "extra"} {
-		l.create(accountKind, name, "operatorRef: {name: demo}") // without a namespace, so that it can be copied
+		l.Create(accountKind, name, "operatorRef: {name: demo}") // without a namespace, so that it can be copied
 		l.awaitDistributed(name)
 	}
 	data, extra, saved := l.account("data").PublicKey, l.account("extra"), l.backup()
 	l.removeAndWait(accountKind, "data")
 	l.stop()
 	clone := l.second(owner.DefaultID, saved.without("/extra"))
-	clone.await(systemKind, "sys", v1beta1.ConditionDistributed, v1beta1.ReasonAllServersCurrent)
+	clone.Await(systemKind, "sys", v1beta1.ConditionDistributed, v1beta1.ReasonAllServersCurrent)
 	clone.awaitDistributed("data")
 	clone.editStatus(operatorKind, "demo", "{deletedAccounts: [{publicKey: "+extra.PublicKey+", state: Disabled}]}")
 	l.Eventually(func() string { return storedJWT(l.servers[0], extra.PublicKey) }).ShouldNot(gomega.Equal(extra.JWT))
 	clone.stop()
 
-	l.remove(systemKind, "sys")
+	l.Delete(systemKind, "sys")
 	l.start()
 	l.awaitReady(accountKind, "extra", v1beta1.ReasonDisplaced)
 	l.Expect(l.account("extra").JWT).To(gomega.Equal(extra.JWT))
@@ -542,13 +543,13 @@ func TestSecretsOfEarlierVersionsAreMarked(t *testing.T) {
 	strip := l.mergePatch("{metadata: {annotations: {" + owner.Annotation + ": null, " + v1beta1.AnnotationGeneratedBy +
 		": null}}, data: {records.json.gz: null}}")
 	for _, secret := range l.backup().only("^Secret/") {
-		l.must(l.env.Client.Patch(t.Context(), secret, strip))
+		l.Must(l.Client.Patch(t.Context(), secret, strip))
 	}
 	unmarked := l.backup().only("/shop")
 	l.start()
 	l.awaitRecorded("orders", "shop")
 	for _, name := range []string{"shop-creds", "orders-account-identity", "demo-operator-signing-1"} {
-		l.Eventually(func() map[string]string { return get(l, name, &corev1.Secret{}).Annotations }).
+		l.Eventually(func() map[string]string { return env.Get(l, name, &corev1.Secret{}).Annotations }).
 			Should(gomega.HaveKey(owner.Annotation))
 	}
 	l.expectNoCondition("orders", v1beta1.ConditionHistoryLost)

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -29,12 +30,12 @@ func TestReplacedKeysAreRevoked(t *testing.T) {
 		l.awaitReady(userKind, "batch", v1beta1.ReasonSigned)
 		return l.credentialsFile(l.user("batch").JWT, key)
 	}
-	l.create(userKind, "batch", l.accountRef("orders"), "publicKey: "+first.Public)
+	l.Create(userKind, "batch", l.accountRef("orders"), "publicKey: "+first.Public)
 	old := signed(first)
 	conn := l.connect(0, old)
-	l.Expect(l.exists("Secret", "batch-creds")).To(gomega.BeFalse())
+	l.Expect(l.Exists("Secret", "batch-creds")).To(gomega.BeFalse())
 
-	l.create(userKind, "a-duplicate", l.accountRef("orders"), "publicKey: "+first.Public)
+	l.Create(userKind, "a-duplicate", l.accountRef("orders"), "publicKey: "+first.Public)
 	l.awaitReady(userKind, "a-duplicate", v1beta1.ReasonPublicKeyInUse)
 	l.removeAndWait(userKind, "a-duplicate")
 	l.Expect(l.account("orders").Revocations).To(gomega.BeEmpty())
@@ -48,7 +49,7 @@ func TestReplacedKeysAreRevoked(t *testing.T) {
 
 	old = l.credentials("shop")
 	conn = l.connect(0, old)
-	l.remove("Secret", "shop-creds")
+	l.Delete("Secret", "shop-creds")
 	l.resync(userKind, "shop")
 	l.awaitLockedOut(conn, old)
 	l.connect(0, l.credentials("shop"))
@@ -58,7 +59,7 @@ func TestNarrowingPermissionsRevokesEarlierJWTs(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	key := l.newKey(nkeys.PrefixByteUser)
-	l.create(userKind, "batch", l.accountRef("orders"), "publicKey: "+key.Public, "permissions: {publish: {allow: [a]}}")
+	l.Create(userKind, "batch", l.accountRef("orders"), "publicKey: "+key.Public, "permissions: {publish: {allow: [a]}}")
 	for user, read := range map[string]func(string) []byte{
 		"shop": l.credentials,
 		"batch": func(name string) []byte {
@@ -92,14 +93,14 @@ func TestRevocationsSurviveLossOfStatus(t *testing.T) {
 	} {
 		l.editStatus(kind, name, "null")
 	}
-	l.remove(userKind, "orders-admin")
+	l.Delete(userKind, "orders-admin")
 	l.start()
-	l.awaitGone(userKind, "orders-admin")
+	l.AwaitGone(userKind, "orders-admin")
 	l.awaitDistributed("orders")
 	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
 	l.Expect(l.account("orders").Revocations).To(gomega.HaveLen(2))
 	for _, credentials := range revoked {
-		l.must(l.checkRejected(credentials))
+		l.Must(l.checkRejected(credentials))
 	}
 }
 
@@ -112,7 +113,7 @@ func TestRecreatedAccountKeepsItsRevocations(t *testing.T) {
 	l.Eventually(storedJWT).WithArguments(l.servers[0], key).Should(gomega.BeEmpty())
 	l.addAccount("orders")
 	l.connect(0, kept)
-	l.must(l.checkRejected(deleted))
+	l.Must(l.checkRejected(deleted))
 }
 
 func TestDeletionWaitsForAnAbsentServer(t *testing.T) {
@@ -121,23 +122,23 @@ func TestDeletionWaitsForAnAbsentServer(t *testing.T) {
 	l := runningLab(t, 1, 3)
 	credentials := l.credentials("shop")
 	conn := l.connect(1, credentials)
-	l.must(l.servers[2].Kill())
-	l.remove(userKind, "shop")
+	l.Must(l.servers[2].Kill())
+	l.Delete(userKind, "shop")
 	l.awaitLockedOut(conn, credentials)
-	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonServersBehind)
+	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonServersBehind)
 	l.awaitReady(userKind, "shop", v1beta1.ReasonDistributing)
 	l.Expect(l.account("orders").Distribution.Behind).To(gomega.ContainElement("demo/demo-2"))
-	l.Expect(l.exists("Secret", "shop-creds")).To(gomega.BeTrue())
+	l.Expect(l.Exists("Secret", "shop-creds")).To(gomega.BeTrue())
 
 	l.editStatus(accountKind, "orders", "{jwt: null, revocations: null}")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonRecoveringRevocations)
-	l.create(accountKind, "new", l.operatorRef())
-	l.await(accountKind, "new", v1beta1.ConditionRevocationsUnrecovered, v1beta1.ReasonUnreachable)
+	l.Create(accountKind, "new", l.operatorRef())
+	l.Await(accountKind, "new", v1beta1.ConditionRevocationsUnrecovered, v1beta1.ReasonUnreachable)
 
-	l.must(l.servers[2].Start())
-	l.awaitGone(userKind, "shop")
+	l.Must(l.servers[2].Start())
+	l.AwaitGone(userKind, "shop")
 	l.connect(2, l.credentials("orders-admin"))
-	l.must(l.checkRejected(credentials))
+	l.Must(l.checkRejected(credentials))
 	l.awaitDistributed("new")
 }
 
@@ -151,13 +152,13 @@ func TestReturningServerReceivesRevocationsAndDeletes(t *testing.T) {
 	l.addAccount("retired")
 	key, member, shop := l.account("retired").PublicKey, l.addUser("member", "retired"), l.credentials("shop")
 	memberConn, shopConn := l.connect(0, member), l.connect(0, shop)
-	l.must(l.servers[2].Kill())
+	l.Must(l.servers[2].Kill())
 	l.removeAndWait(accountKind, "retired")
 	l.removeAndWait(userKind, "shop")
 	l.awaitLockedOut(memberConn, member)
 	l.Expect(storedJWT(l.servers[2], key)).NotTo(gomega.BeEmpty())
 
-	l.must(l.servers[2].Start())
+	l.Must(l.servers[2].Start())
 	l.Eventually(storedJWT).WithArguments(l.servers[2], key).Should(gomega.BeEmpty())
 	l.awaitLockedOut(shopConn, shop)
 	l.awaitLockedOut(memberConn, member)
@@ -169,7 +170,7 @@ func TestRevocationSurvivesACrashAtEachWrite(t *testing.T) {
 	l := runningLab(t, 2, 1)
 	team := l.tenant(1)
 	l.grant("team", team, userKind, accountKind)
-	team.create(userKind, "guest", l.accountRef("orders"))
+	team.Create(userKind, "guest", l.accountRef("orders"))
 	l.addUser("admin", "sys")
 	team.credentials("guest")
 	l.credentials("shop")
@@ -179,37 +180,37 @@ func TestRevocationSurvivesACrashAtEachWrite(t *testing.T) {
 	for user, account := range map[string]string{"shop": "an account", "admin": "the system account"} {
 		credentials := l.credentials(user)
 		conn := l.connect(0, credentials)
-		l.remove(userKind, user)
+		l.Delete(userKind, user)
 		l.crashUntil("deleting a user of "+account, 8, func() bool {
-			gone := !l.exists(userKind, user)
-			if gone || !l.exists("Secret", user+"-creds") {
-				l.must(l.checkRejected(credentials))
+			gone := !l.Exists(userKind, user)
+			if gone || !l.Exists("Secret", user+"-creds") {
+				l.Must(l.checkRejected(credentials))
 			}
 			return gone
 		})
 		l.awaitLockedOut(conn, credentials)
-		l.Expect(l.exists("Secret", user+"-creds")).To(gomega.BeFalse())
+		l.Expect(l.Exists("Secret", user+"-creds")).To(gomega.BeFalse())
 	}
 
 	credentials := team.credentials("guest")
-	l.remove(grantKind, "team")
+	l.Delete(grantKind, "team")
 	l.crashUntil("withdrawing a grant", 6, func() bool {
-		return !team.exists("Secret", "guest-creds") && l.checkRejected(credentials) == nil
+		return !team.Exists("Secret", "guest-creds") && l.checkRejected(credentials) == nil
 	})
 
 	credentials = l.credentials("orders-admin")
 	l.edit(userKind, "orders-admin", "permissions: {publish: {deny: [a]}}")
 	l.crashUntil("narrowing permissions", 4, func() bool {
-		user := get(l, "orders-admin", &v1beta1.NatsUser{})
+		user := env.Get(l, "orders-admin", &v1beta1.NatsUser{})
 		reissued := user.Status.ObservedGeneration == user.Generation && len(user.Status.ReplacedKeys) == 0
 		return reissued && l.checkRejected(credentials) == nil
 	})
 
 	credentials = l.credentials("orders-admin")
 	l.connect(0, credentials)
-	l.remove(accountKind, "orders")
+	l.Delete(accountKind, "orders")
 	l.crashUntil("deleting an account", 4, func() bool {
-		return !l.exists(accountKind, "orders") && l.checkRejected(credentials) == nil
+		return !l.Exists(accountKind, "orders") && l.checkRejected(credentials) == nil
 	})
 }
 
@@ -264,13 +265,13 @@ func TestKickAndCacheResolver(t *testing.T) {
 	})
 	go func() { _ = roster.Start(t.Context()) }()
 	servers, err := roster.Servers(t.Context())
-	l.must(err)
+	l.Must(err)
 	l.Eventually(servers.Kick).WithArguments(t.Context(), l.account("orders").PublicKey, l.user("shop").PublicKey).
 		Should(gomega.BeZero())
 	l.Eventually(kicked.IsClosed).Should(gomega.BeTrue())
-	l.must(other.Flush())
+	l.Must(other.Flush())
 
 	l.addAccount("later")
 	l.removeAndWait(userKind, "shop")
-	l.must(l.checkRejected(credentials))
+	l.Must(l.checkRejected(credentials))
 }

@@ -20,6 +20,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
@@ -29,14 +30,14 @@ func (l *lab) restart(server *realnats.Server) {
 	l.Helper()
 	var trust natsv1beta1.NatsOperatorTrustStatus
 	l.Eventually(func() bool {
-		trust = get(l, "demo", &natsv1beta1.NatsOperatorTrust{}).Status
+		trust = env.Get(l, "demo", &natsv1beta1.NatsOperatorTrust{}).Status
 		signed := l.operator()
 		return trust.OperatorJWT == signed.JWT && trust.SystemAccountJWT == signed.SystemAccount.JWT
 	}).Should(gomega.BeTrue())
 	system := claims.Header(trust.SystemAccountJWT).Subject
 	server.Config["operator"], server.Config["system_account"] = trust.OperatorJWT, system
 	server.Config["resolver_preload"] = map[string]string{system: trust.SystemAccountJWT}
-	l.must(errors.Join(server.Kill(), server.Write(server.Config), server.Start()))
+	l.Must(errors.Join(server.Kill(), server.Write(server.Config), server.Start()))
 }
 
 func resolverDir(server *realnats.Server) string {
@@ -100,7 +101,7 @@ func (l *lab) countPushes() *atomic.Int64 {
 			pushes.Add(1)
 		}
 	})
-	l.must(errors.Join(err, conn.Flush()))
+	l.Must(errors.Join(err, conn.Flush()))
 	return &pushes
 }
 
@@ -120,20 +121,20 @@ func (l *lab) awaitReply(conn *nats.Conn, subject, text string) {
 
 func (l *lab) serve(conn *nats.Conn, subject string) {
 	_, err := conn.Subscribe(subject, func(message *nats.Msg) { _ = message.Respond([]byte("served")) })
-	l.must(errors.Join(err, conn.Flush()))
+	l.Must(errors.Join(err, conn.Flush()))
 }
 
 func (l *lab) expectPublishDenied(conn *nats.Conn, subject string) {
 	l.Helper()
-	l.must(conn.Publish(subject, nil))
+	l.Must(conn.Publish(subject, nil))
 	l.Eventually(conn.LastError).Should(gomega.MatchError(gomega.ContainSubstring("Publish to %q", subject)))
 }
 
 // pushExternally signs an account with the NATS operator's key and pushes it, as nsc would.
 func (l *lab) pushExternally(admin *nats.Conn, account *jwt.AccountClaims) string {
 	l.Helper()
-	signer, _ := keys.Parse(get(l, "demo-operator-signing-1", &corev1.Secret{}).Data["seed"], nkeys.PrefixByteOperator)
+	signer, _ := keys.Parse(env.Get(l, "demo-operator-signing-1", &corev1.Secret{}).Data["seed"], nkeys.PrefixByteOperator)
 	token := l.encode(account, signer)
-	l.must(testjwt.Push(l.Context(), admin, len(l.servers), testjwt.Account{JWT: token}))
+	l.Must(testjwt.Push(l.Context(), admin, len(l.servers), testjwt.Account{JWT: token}))
 	return token
 }

@@ -36,14 +36,14 @@ func TestStreamsBlockAccountDeletion(t *testing.T) {
 
 	l.edit(accountKind, "data", "limits: null")
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
-	l.remove(accountKind, "data")
+	l.Delete(accountKind, "data")
 	l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 	l.removeAndWait(userKind, "guest")
-	l.must(l.checkRejected(guest))
+	l.Must(l.checkRejected(guest))
 	l.awaitStream(conn)
 
-	l.must(conn.PublishRequest("$JS.API.STREAM.DELETE.S", conn.NewInbox(), nil))
-	l.awaitGone(accountKind, "data")
+	l.Must(conn.PublishRequest("$JS.API.STREAM.DELETE.S", conn.NewInbox(), nil))
+	l.AwaitGone(accountKind, "data")
 	l.Eventually(storedJWT).WithArguments(l.servers[0], key).Should(gomega.BeEmpty())
 	l.restartUntilHealthy(l.servers[0])
 }
@@ -68,7 +68,7 @@ func TestWithdrawnAccountKeepsItsStreams(t *testing.T) {
 	}).Should(gomega.BeTrue())
 	l.addStream(conn, jetstream.FileStorage)
 
-	l.remove(grantKind, "accounts")
+	l.Delete(grantKind, "accounts")
 	l.awaitLockedOut(conn, managed)
 	l.Eventually(selfIssuedConn.IsClosed).Should(gomega.BeTrue())
 	l.restartUntilHealthy(l.servers[2])
@@ -80,12 +80,12 @@ func TestWithdrawnAccountKeepsItsStreams(t *testing.T) {
 	l.Expect(l.operator().DeletedAccounts).To(gomega.BeEmpty())
 
 	t.Log("An absent server may have streams, even after it has left the roster.")
-	l.must(l.servers[2].Kill())
+	l.Must(l.servers[2].Kill())
 	l.Eventually(func() int32 { return *l.account("orders").Distribution.Servers }).Should(gomega.BeEquivalentTo(2))
-	l.remove(accountKind, "orders")
+	l.Delete(accountKind, "orders")
 	l.awaitReady(accountKind, "orders", v1beta1.ReasonObservationFailed)
 	l.restart(l.servers[2])
-	l.awaitGone(accountKind, "orders")
+	l.AwaitGone(accountKind, "orders")
 }
 
 func TestForcedDeletionInATerminatingNamespace(t *testing.T) {
@@ -99,22 +99,22 @@ func TestForcedDeletionInATerminatingNamespace(t *testing.T) {
 	l.addStream(l.connect(0, team.addUser("owner", "data")), jetstream.FileStorage)
 
 	// The test API server has no namespace controller to delete the content.
-	l.must(l.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: team.namespace}}))
-	l.must(l.env.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(team.namespace)))
-	team.remove(accountKind, "data")
+	l.Must(l.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: team.Namespace}}))
+	l.Must(l.Client.DeleteAllOf(t.Context(), &corev1.Secret{}, client.InNamespace(team.Namespace)))
+	team.Delete(accountKind, "data")
 	team.removeAndWait(userKind, "owner")
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": 'true'}}")
-	l.must(l.env.Client.Patch(t.Context(), team.object(accountKind, "data"), force))
-	team.awaitGone(accountKind, "data")
+	l.Must(l.Client.Patch(t.Context(), team.Object(accountKind, "data"), force))
+	team.AwaitGone(accountKind, "data")
 
 	t.Log("The disabled account survives the loss of resolver storage and a key rotation.")
 	stored := func() jwt.ClaimsData { return claims.Header(storedJWT(server, key)) }
-	l.must(errors.Join(server.Kill(), os.RemoveAll(resolverDir(server))))
+	l.Must(errors.Join(server.Kill(), os.RemoveAll(resolverDir(server))))
 	l.restartUntilHealthy(server)
 	next := l.addSeed("next", nkeys.PrefixByteOperator)
 	l.edit(operatorKind, "demo", signingKeys("next", "demo-operator-signing-1"))
-	l.await(operatorKind, "demo", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonInUse)
+	l.Await(operatorKind, "demo", v1beta1.ConditionRetiringKeysInUse, v1beta1.ReasonInUse)
 	l.restartUntilHealthy(server)
 	l.Eventually(stored).Should(gomega.And(
 		gomega.HaveField("Issuer", next.Public), gomega.HaveField("Expires", gomega.BeZero())))
@@ -134,9 +134,9 @@ func TestLimitsThatRejectAStreamAreNotApplied(t *testing.T) {
 	conn := l.connect(0, owner)
 	l.addStream(conn, jetstream.FileStorage)
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(timeout))
-	l.must(err)
+	l.Must(err)
 	_, err = js.CreateConsumer(t.Context(), "S", jetstream.ConsumerConfig{Durable: "C"})
-	l.must(err)
+	l.Must(err)
 
 	for _, tiers := range []string{
 		"[{name: R3}]", "null", "[{name: R1, maxAckPending: 1}]", "[{name: R1, maxBytesRequired: true}]",
@@ -144,7 +144,7 @@ func TestLimitsThatRejectAStreamAreNotApplied(t *testing.T) {
 		l.edit(accountKind, "data", "limits: {jetstream: {tiers: "+tiers+"}}")
 		l.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
 		_, err = js.Publish(t.Context(), "S", nil)
-		l.must(err)
+		l.Must(err)
 	}
 	l.restartUntilHealthy(l.servers[0])
 	l.awaitReply(l.connect(0, owner), "$JS.API.CONSUMER.INFO.S.C", `"num_pending":5`)
@@ -163,8 +163,8 @@ func TestAccountDeletionWaitsForAServerThatLostTheAccount(t *testing.T) {
 	l.awaitDistributed("data")
 
 	l.stop()
-	l.must(errors.Join(server.Kill(), os.RemoveAll(resolverDir(server))))
-	l.remove(accountKind, "data")
+	l.Must(errors.Join(server.Kill(), os.RemoveAll(resolverDir(server))))
+	l.Delete(accountKind, "data")
 	l.restart(server)
 	l.start()
 	l.awaitStream(l.connect(0, owner))
@@ -176,12 +176,12 @@ func (l *lab) addStream(conn *nats.Conn, storage jetstream.StorageType) {
 	l.Helper()
 	l.awaitReply(conn, "$JS.API.STREAM.NAMES", `"limit":1024`)
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(timeout))
-	l.must(err)
+	l.Must(err)
 	config := jetstream.StreamConfig{Name: "S", Storage: storage, Replicas: len(l.servers)}
 	_, err = realnats.CreateStream(l.Context(), js, config)
-	l.must(err)
+	l.Must(err)
 	_, err = js.Publish(l.Context(), "S", nil)
-	l.must(err)
+	l.Must(err)
 }
 
 func (l *lab) awaitStream(conn *nats.Conn) {
@@ -194,7 +194,7 @@ func (l *lab) restartUntilHealthy(server *realnats.Server) {
 	l.Helper()
 	l.restart(server)
 	probe, err := http.NewRequestWithContext(l.Context(), http.MethodGet, server.URL+"/healthz", http.NoBody)
-	l.must(err)
+	l.Must(err)
 	l.Eventually(func(g gomega.Gomega) {
 		response, err := http.DefaultClient.Do(probe)
 		g.Expect(err).NotTo(gomega.HaveOccurred())
@@ -218,7 +218,7 @@ func TestLimitsBeyondTheServerAreRefused(t *testing.T) {
 		l.edit(accountKind, "orders", "limits: {jetstream: {"+limits+"}}")
 		l.awaitReady(accountKind, "orders", v1beta1.ReasonLimitsExceedServer)
 	}
-	l.create(accountKind, "tiered", l.operatorRef(),
+	l.Create(accountKind, "tiered", l.operatorRef(),
 		"limits: {jetstream: {tiers: [{name: R1, diskStorage: 4Gi}, {name: R3, diskStorage: 4Gi}]}}")
 	l.awaitReady(accountKind, "tiered", v1beta1.ReasonLimitsExceedServer)
 	l.restartUntilHealthy(server)

@@ -26,48 +26,48 @@ func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
 	t.Run("user", func(t *testing.T) {
 		l, team, stranger := shared.bind(t, 0), shared.bind(t, 1), shared.bind(t, 2)
 		l.grant("users", team, userKind, accountKind)
-		team.create(userKind, "app", l.accountRef("orders"))
+		team.Create(userKind, "app", l.accountRef("orders"))
 		credentials := team.credentials("app")
 		key, conn := team.user("app").PublicKey, l.connect(0, credentials)
 
-		stranger.create(userKind, "app", l.accountRef("orders"), "publicKey: "+key)
+		stranger.Create(userKind, "app", l.accountRef("orders"), "publicKey: "+key)
 		stranger.awaitReady(userKind, "app", v1beta1.ReasonReferenceNotPermitted)
-		stranger.await(userKind, "app", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
+		stranger.Await(userKind, "app", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
 		l.Expect(stranger.user("app").JWT).To(gomega.BeEmpty())
 		stranger.removeAndWait(userKind, "app")
-		l.must(conn.Flush())
+		l.Must(conn.Flush())
 
 		// The invalid subject keeps the controller from restoring the finalizer.
 		evade := l.mergePatch("{metadata: {finalizers: null}, spec: {permissions: {publish: {allow: [a b]}}}}")
-		l.must(l.env.Client.Patch(t.Context(), team.object(userKind, "app"), evade))
+		l.Must(l.Client.Patch(t.Context(), team.Object(userKind, "app"), evade))
 		team.awaitReady(userKind, "app", v1beta1.ReasonInvalidJWT)
 		team.forgeTimeOfIssue("app-creds")
-		l.remove(grantKind, "users")
+		l.Delete(grantKind, "users")
 		l.awaitLockedOut(conn, credentials)
-		team.awaitGone("Secret", "app-creds")
+		team.AwaitGone("Secret", "app-creds")
 		team.edit(userKind, "app", "permissions: null")
 		l.grant("users", team, userKind, accountKind)
 		l.connect(0, team.credentials("app"))
 		l.Expect(team.user("app").PublicKey).NotTo(gomega.Equal(key))
-		l.must(l.checkRejected(credentials))
+		l.Must(l.checkRejected(credentials))
 	})
 	t.Run("account", func(t *testing.T) {
 		l, team := shared.bind(t, 0), shared.bind(t, 1)
-		team.create(accountKind, "team", l.operatorRef())
+		team.Create(accountKind, "team", l.operatorRef())
 		team.awaitReady(accountKind, "team", v1beta1.ReasonReferenceNotPermitted)
 		l.Expect(team.account("team").PublicKey).To(gomega.BeEmpty())
 		l.grant("accounts", team, accountKind, operatorKind)
 		kept, deleted := team.addUser("kept", "team"), team.addUser("deleted", "team")
 		conn := l.connect(0, kept)
 
-		l.remove(grantKind, "accounts")
+		l.Delete(grantKind, "accounts")
 		l.awaitLockedOut(conn, kept)
 		team.awaitReady(userKind, "kept", v1beta1.ReasonAccountNotAdmitted)
 		team.removeAndWait(userKind, "deleted")
 		l.Expect(team.account("team").JWT).To(gomega.BeEmpty())
 		l.grant("accounts", team, accountKind, operatorKind)
 		l.connect(0, kept)
-		l.must(l.checkRejected(deleted))
+		l.Must(l.checkRejected(deleted))
 		l.Expect(l.operator().DeletedAccounts).To(gomega.BeEmpty())
 	})
 	t.Run("import", func(t *testing.T) {
@@ -79,18 +79,18 @@ func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
 		l.serve(l.connect(0, l.addUser("api", "api")), "api")
 		conn := l.connect(0, team.addUser("caller", "caller"))
 		l.awaitReply(conn, "api", "served")
-		l.remove(grantKind, "imports")
-		team.await(accountKind, "caller", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
+		l.Delete(grantKind, "imports")
+		team.Await(accountKind, "caller", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
 		l.awaitReply(conn, "api", "no responders")
 	})
 	t.Run("trust", func(t *testing.T) {
 		l, team := shared.bind(t, 0), shared.bind(t, 1)
 		l.grant("trusts", team, "NatsOperatorTrust", operatorKind)
-		team.create("NatsOperatorTrust", "demo", l.operatorRef())
+		team.Create("NatsOperatorTrust", "demo", l.operatorRef())
 		team.awaitReady("NatsOperatorTrust", "demo", v1beta1.ReasonMirrored)
-		l.remove(grantKind, "trusts")
+		l.Delete(grantKind, "trusts")
 		team.awaitReady("NatsOperatorTrust", "demo", v1beta1.ReasonReferenceNotPermitted)
-		l.Expect(get(team, "demo", &natsv1beta1.NatsOperatorTrust{}).Status.OperatorJWT).To(gomega.BeEmpty())
+		l.Expect(env.Get(team, "demo", &natsv1beta1.NatsOperatorTrust{}).Status.OperatorJWT).To(gomega.BeEmpty())
 	})
 }
 
@@ -102,34 +102,34 @@ func (l *lab) forgeTimeOfIssue(name string) {
 	token := encode([]byte(`{"typ":"JWT","alg":"ed25519-nkey"}`)) + "." + encode(fmt.Appendf(nil,
 		`{"iat":999999999999,"iss":%q,"sub":%q,"nats":{"type":"user","version":2}}`, signer.Public, user.Public))
 	signature, err := signer.Pair.Sign([]byte(token))
-	l.must(err)
-	secret := get(l, name, &corev1.Secret{})
+	l.Must(err)
+	secret := env.Get(l, name, &corev1.Secret{})
 	secret.Data["user.creds"] = l.credentialsFile(token+"."+encode(signature), user)
-	l.must(l.env.Client.Update(l.Context(), secret))
+	l.Must(l.Client.Update(l.Context(), secret))
 }
 
 func TestTenantCannotRemoveFinalizers(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
-	env.Policy(t, l.env.Client, l.namespace, "auth.nats.mikluko.io_finalizers.yaml")
-	tenant, err := client.New(l.env.UserWithRole(t, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace},
+	env.Policy(t, l.Client, l.Namespace, "auth.nats.mikluko.io_finalizers.yaml")
+	tenant, err := client.New(l.Env.UserWithRole(t, &rbacv1.Role{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace},
 		Rules: []rbacv1.PolicyRule{{
 			APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"natsaccounts", "natsusers"},
 			Verbs: []string{"*"},
 		}},
 	}), client.Options{})
-	l.must(err)
+	l.Must(err)
 	credentials, strip := l.credentials("shop"), l.mergePatch("metadata: {finalizers: null}")
 	for kind, name := range map[string]string{userKind: "shop", accountKind: "orders"} {
-		l.Eventually(func() error { return tenant.Patch(t.Context(), l.object(kind, name), strip, client.DryRunAll) }).
+		l.Eventually(func() error { return tenant.Patch(t.Context(), l.Object(kind, name), strip, client.DryRunAll) }).
 			Should(gomega.MatchError(gomega.ContainSubstring("would skip the revocation")))
-		l.must(tenant.Patch(t.Context(), l.object(kind, name), l.mergePatch("metadata: {labels: {a: b}}")))
-		l.must(l.env.Client.Patch(t.Context(), l.object(kind, name), strip, client.DryRunAll))
+		l.Must(tenant.Patch(t.Context(), l.Object(kind, name), l.mergePatch("metadata: {labels: {a: b}}")))
+		l.Must(l.Client.Patch(t.Context(), l.Object(kind, name), strip, client.DryRunAll))
 	}
 	l.removeAndWait(userKind, "shop")
-	l.must(l.checkRejected(credentials))
+	l.Must(l.checkRejected(credentials))
 	l.removeAndWait(accountKind, "orders")
 }
 
@@ -140,39 +140,39 @@ func TestTenantCannotTakeAnotherAccount(t *testing.T) {
 	l.grant("accounts", team, accountKind, operatorKind)
 	team.addSeed("signer", nkeys.PrefixByteAccount)
 	for _, key := range []string{orders.PublicKey, l.operator().SystemAccount.PublicKey} {
-		team.create(accountKind, "thief", l.operatorRef(), "publicKey: "+key, signingKeys("signer"))
+		team.Create(accountKind, "thief", l.operatorRef(), "publicKey: "+key, signingKeys("signer"))
 		team.awaitReady(accountKind, "thief", v1beta1.ReasonPublicKeyInUse)
 		team.removeAndWait(accountKind, "thief")
 	}
 	l.Expect(l.operator().DeletedAccounts).To(gomega.BeEmpty())
 
 	t.Log("The JWTs of a tenant's own NatsOperator never reach the servers.")
-	team.create(operatorKind, "own", "systemAccountRef: {name: sys}")
-	team.create(systemKind, "sys", "operatorRef: {name: own}")
-	team.create(accountKind, "thief", "operatorRef: {name: own}", "publicKey: "+orders.PublicKey, signingKeys("signer"),
+	team.Create(operatorKind, "own", "systemAccountRef: {name: sys}")
+	team.Create(systemKind, "sys", "operatorRef: {name: own}")
+	team.Create(accountKind, "thief", "operatorRef: {name: own}", "publicKey: "+orders.PublicKey, signingKeys("signer"),
 		"exports: [{name: e, type: Stream, subject: e}]")
-	team.await(accountKind, "thief", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	team.Await(accountKind, "thief", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 	l.Expect(storedJWT(l.servers[0], orders.PublicKey)).To(gomega.Equal(orders.JWT))
-	team.create(accountKind, "importer", l.operatorRef(), "imports: [{export: e, "+team.accountRef("thief")+"}]")
+	team.Create(accountKind, "importer", l.operatorRef(), "imports: [{export: e, "+team.accountRef("thief")+"}]")
 	team.awaitReady(accountKind, "importer", v1beta1.ReasonImportsUnresolved)
 
 	t.Log("A tenant can take an unrecorded key, and sign with a seed in its namespace that it cannot read.")
-	writer, err := client.New(l.env.UserWithRole(t, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: team.namespace},
+	writer, err := client.New(l.Env.UserWithRole(t, &rbacv1.Role{
+		ObjectMeta: metav1.ObjectMeta{Namespace: team.Namespace},
 		Rules: []rbacv1.PolicyRule{
 			{APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"natsaccounts"}, Verbs: []string{"create"}},
 		},
 	}), client.Options{})
-	l.must(err)
+	l.Must(err)
 	unrecorded := "publicKey: " + l.newKey(nkeys.PrefixByteAccount).Public
 	l.Eventually(func() error {
 		return writer.Create(t.Context(),
-			team.build(accountKind, "first", l.operatorRef(), unrecorded, signingKeys("signer")))
+			team.Build(accountKind, "first", l.operatorRef(), unrecorded, signingKeys("signer")))
 	}).Should(gomega.Succeed())
 	team.awaitDistributed("first")
 
 	t.Log("Seeds in other namespaces are out of reach.")
-	team.create(accountKind, "borrower", l.operatorRef(), signingKeys("orders-account-signing-1"))
+	team.Create(accountKind, "borrower", l.operatorRef(), signingKeys("orders-account-signing-1"))
 	team.awaitReady(accountKind, "borrower", v1beta1.ReasonKeysPending)
 }
 
@@ -213,13 +213,13 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 		{"NatsAccountTrust", "publicKey: " + account, "either accountRef or publicKey"},
 		{"NatsAccountTrust", "jwt: x", "requires publicKey"},
 	} {
-		err := l.env.Client.Create(t.Context(), l.build(tc.kind, "invalid", base[tc.kind], tc.spec))
+		err := l.Client.Create(t.Context(), l.Build(tc.kind, "invalid", base[tc.kind], tc.spec))
 		l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring(tc.message)), tc.spec)
 	}
-	l.create("NatsAccountTrust", "literal", "publicKey: "+account, "jwt: x")
+	l.Create("NatsAccountTrust", "literal", "publicKey: "+account, "jwt: x")
 	for kind, field := range map[string]string{accountKind: "operatorRef", userKind: "accountRef"} {
-		l.create(kind, "valid", base[kind])
-		err := l.env.Client.Patch(t.Context(), l.object(kind, "valid"), l.mergePatch("spec: {"+field+": {name: other}}"))
+		l.Create(kind, "valid", base[kind])
+		err := l.Client.Patch(t.Context(), l.Object(kind, "valid"), l.mergePatch("spec: {"+field+": {name: other}}"))
 		l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("immutable")))
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -70,7 +71,7 @@ func startTrusting(t *testing.T) (*lab, *testjwt.Operator) {
 	l.startKubelet()
 	l.stopControllers = l.startController(controllerOptions{monitor: closed{}})
 	operator := testjwt.NewOperator("main")
-	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
+	l.Add(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	return l, operator
@@ -80,7 +81,8 @@ func startTrusting(t *testing.T) (*lab, *testjwt.Operator) {
 func (l *lab) config(server string) map[string]any {
 	l.Helper()
 	var out map[string]any
-	if err := json.Unmarshal([]byte(get(l, server+"-config", &corev1.ConfigMap{}).Data["nats.conf"]), &out); err != nil {
+	text := env.Get(l, server+"-config", &corev1.ConfigMap{}).Data["nats.conf"]
+	if err := json.Unmarshal([]byte(text), &out); err != nil {
 		l.Fatal(err)
 	}
 	return out
@@ -97,7 +99,7 @@ func (l *lab) editAs(tool string, object client.Object, how func(client.Object))
 	l.Helper()
 	before := object.DeepCopyObject().(client.Object)
 	how(object)
-	if err := l.client.Patch(l.Context(), object, client.MergeFrom(before), client.FieldOwner(tool)); err != nil {
+	if err := l.Client.Patch(l.Context(), object, client.MergeFrom(before), client.FieldOwner(tool)); err != nil {
 		l.Fatal(err)
 	}
 }
@@ -185,7 +187,7 @@ func TestScaleUpFromOne(t *testing.T) {
 	l.startKubelet()
 	l.stopControllers = l.startController(controllerOptions{monitor: closed{}})
 	operator := testjwt.NewOperator("main")
-	l.create(trust(operator), credentials(operator), trusting(plain("relay", 1)))
+	l.Add(trust(operator), credentials(operator), trusting(plain("relay", 1)))
 	l.untilSteady("relay")
 	from := l.mark()
 	l.change("relay", func(s *v1beta1.NatsClusterSpec) { s.Replicas = 3 })
@@ -214,7 +216,7 @@ func TestTrustChanges(t *testing.T) {
 
 	// A new JWT of the system account.
 	operator.System = operator.Resign(operator.System, nil)
-	l.edit(get(l, "main", &natsv1beta1.NatsOperatorTrust{}), func(o client.Object) {
+	l.edit(env.Get(l, "main", &natsv1beta1.NatsOperatorTrust{}), func(o client.Object) {
 		o.(*natsv1beta1.NatsOperatorTrust).Spec.SystemAccountJWT = operator.System.JWT
 	})
 	l.Eventually(func() any {
@@ -228,7 +230,7 @@ func TestTrustChanges(t *testing.T) {
 	// Another signing key of the operator.
 	from := l.mark()
 	operator.Sign("main", testjwt.NewOperator("signer").Key)
-	l.edit(get(l, "main", &natsv1beta1.NatsOperatorTrust{}), func(o client.Object) {
+	l.edit(env.Get(l, "main", &natsv1beta1.NatsOperatorTrust{}), func(o client.Object) {
 		o.(*natsv1beta1.NatsOperatorTrust).Spec.OperatorJWT = operator.JWT
 	})
 	l.Eventually(func() any { return l.config("demo-0")["operator"] }).Should(gomega.Equal(operator.JWT))
@@ -261,7 +263,7 @@ func TestAccountsOutliveRestarts(t *testing.T) {
 	operator := testjwt.NewOperator("main")
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.JetStream = nil
-	l.create(trust(operator), credentials(operator), cluster)
+	l.Add(trust(operator), credentials(operator), cluster)
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	account := operator.Account("orders", nil)
@@ -298,18 +300,18 @@ func TestInvalidTrustBlocks(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
-	elsewhere := l.env.Namespace(t)
+	elsewhere := l.Env.Namespace(t)
 	l.startController(controllerOptions{also: elsewhere, monitor: closed{}})
 	operator, other := testjwt.NewOperator("main"), testjwt.NewOperator("other")
 
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.Auth.TrustRef.Namespace = elsewhere
-	l.create(credentials(operator), cluster)
+	l.Add(credentials(operator), cluster)
 	blocked := func(why string) {
 		t.Helper()
 		l.until("demo", why, reason(v1beta1.ConditionProgressing, why))
 		var configs corev1.ConfigMapList
-		if err := l.client.List(t.Context(), &configs, client.InNamespace(l.namespace),
+		if err := l.Client.List(t.Context(), &configs, client.InNamespace(l.Namespace),
 			client.MatchingLabels{v1beta1.LabelCluster: "demo"}); err != nil {
 			t.Fatal(err)
 		}
@@ -320,7 +322,7 @@ func TestInvalidTrustBlocks(t *testing.T) {
 	put := func(object client.Object) {
 		t.Helper()
 		object.SetNamespace(elsewhere)
-		if err := l.client.Create(t.Context(), object); err != nil {
+		if err := l.Client.Create(t.Context(), object); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -328,7 +330,7 @@ func TestInvalidTrustBlocks(t *testing.T) {
 	grant := &natsv1beta1.NatsReferenceGrant{
 		ObjectMeta: metav1.ObjectMeta{Name: "apps"}, Spec: natsv1beta1.NatsReferenceGrantSpec{
 			From: []natsv1beta1.ReferenceGrantFrom{
-				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.namespace},
+				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.Namespace},
 			},
 			To: []natsv1beta1.ReferenceGrantTo{
 				{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust, Name: "main"},
@@ -375,7 +377,7 @@ func TestMissingCredentialsBlockRollout(t *testing.T) {
 	t.Parallel()
 	l, operator := startTrusting(t)
 	before := l.processes()
-	l.delete(get(l, "system", &corev1.Secret{}))
+	l.delete(env.Get(l, "system", &corev1.Secret{}))
 	l.change("demo", moreMemory)
 	l.until("demo", "unknown", func(c *v1beta1.NatsCluster) bool {
 		return condition(c, v1beta1.ConditionSettled).Status == metav1.ConditionUnknown && c.Status.Rollout != nil &&
@@ -389,7 +391,7 @@ func TestMissingCredentialsBlockRollout(t *testing.T) {
 		t.Fatalf("servers were restarted: %v before, %v after", before, got)
 	}
 	from := l.mark()
-	l.create(credentials(operator))
+	l.Add(credentials(operator))
 	l.untilSteady("demo")
 	l.oneAtATime(from)
 	l.checkAllRestarted(before)
@@ -402,18 +404,18 @@ func TestRecreateWithOtherSystemAccountIsBlocked(t *testing.T) {
 	l.startKubelet()
 	l.startController(controllerOptions{monitor: closed{}})
 	operator := testjwt.NewOperator("main")
-	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
+	l.Add(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.delete(l.cluster("demo"))
 	var claim corev1.PersistentVolumeClaim // a StatefulSet reuses it by name, even without labels
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "data-demo-0-0"}, &claim)).
+	l.Expect(l.Client.Get(t.Context(), l.Key("data-demo-0-0"), &claim)).
 		To(gomega.Succeed())
 	claim.Labels = nil
-	l.Expect(l.client.Update(t.Context(), &claim)).To(gomega.Succeed())
+	l.Expect(l.Client.Update(t.Context(), &claim)).To(gomega.Succeed())
 
 	other, again := trust(testjwt.NewOperator("other")), trusting(withJetStream("demo", 3))
 	other.Name, again.Spec.Auth.TrustRef.Name = "other", "other"
-	l.create(other, again)
+	l.Add(other, again)
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	want := "Retained PVC data-demo-0-0 was written under system account " + operator.System.Key
 	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.HasPrefix(message, want) {

@@ -35,7 +35,7 @@ var trio = []string{"demo-0", "demo-1", "demo-2"}
 // recommended to clients. It fails where an acknowledged message is lost.
 func BenchmarkUnderLoad(b *testing.B) {
 	l := start(b)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	program := ledgerproc.Build(l.TB)
@@ -68,7 +68,7 @@ func BenchmarkManyClients(b *testing.B) {
 			l.SetDefaultEventuallyTimeout(rolloutTimeout)
 			cluster := withJetStream("demo", 3)
 			cluster.Spec.LameDuck = times
-			l.create(cluster)
+			l.Add(cluster)
 			l.untilSteady("demo")
 			l.untilMeshed(trio...)
 			clients := l.connectClients(200)
@@ -224,7 +224,7 @@ func BenchmarkCreate(b *testing.B) {
 		name := fmt.Sprintf("n%d", round)
 		begin := time.Now()
 		count.Take()
-		l.create(withJetStream(name, 3))
+		l.Add(withJetStream(name, 3))
 		l.until(name, "Ready", reason(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady))
 		requests, verbs := count.Take(), map[string]float64{}
 		took = append(took, time.Since(begin).Seconds())

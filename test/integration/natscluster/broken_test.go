@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
@@ -44,13 +45,13 @@ func startWithCrasher(t *testing.T) *lab {
 	}
 	programs := maps.Clone(kubelet.ServersFromEnv(t))
 	programs["nats:"+crasher] = program
-	l.kubelet = kubelet.Start(t, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: programs})
+	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{Namespace: l.Namespace, Servers: programs})
 	l.startController(controllerOptions{})
 	return l
 }
 
 func (l *lab) image(server string) string {
-	return get(l, server, &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image
+	return env.Get(l, server, &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image
 }
 
 // untilProgress waits until the Progressing message contains the text.
@@ -77,7 +78,7 @@ func ofVersion(version string) func(*v1beta1.NatsClusterSpec) {
 func TestBadRevisionReachesOneServer(t *testing.T) {
 	t.Parallel()
 	l := startWithCrasher(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.change("demo", ofVersion(crasher))
 	first := l.untilJournalled()
@@ -87,7 +88,7 @@ func TestBadRevisionReachesOneServer(t *testing.T) {
 		return s == first || s == leader
 	})[0]
 	before := l.processes()[victim]
-	if err := l.client.Delete(t.Context(), get(l, victim+"-0", &corev1.Pod{})); err != nil {
+	if err := l.Client.Delete(t.Context(), env.Get(l, victim+"-0", &corev1.Pod{})); err != nil {
 		t.Fatal(err)
 	}
 	l.Eventually(func() int { return l.processes()[victim] }).ShouldNot(gomega.Or(gomega.Equal(before), gomega.BeZero()))
@@ -103,7 +104,7 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := startWithCrasher(t)
-			l.create(withJetStream("demo", replicas))
+			l.Add(withJetStream("demo", replicas))
 			l.untilSteady("demo")
 			l.change("demo", ofVersion(crasher))
 			l.untilProgress("CrashLoopBackOff")
@@ -116,7 +117,7 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 		l := startWithCrasher(t)
 		cluster := withJetStream("demo", 3)
 		cluster.Spec.Version = crasher
-		l.create(cluster)
+		l.Add(cluster)
 		l.untilProgress("CrashLoopBackOff")
 		l.change("demo", ofVersion(version))
 		l.untilSteady("demo")
@@ -126,15 +127,15 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 func TestScaledToZeroIsRestored(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.stopControllers() // let the server stop before the controller reacts
-	l.editAs("kubectl-scale", get(l, "demo-2", &appsv1.StatefulSet{}), func(o client.Object) {
+	l.editAs("kubectl-scale", env.Get(l, "demo-2", &appsv1.StatefulSet{}), func(o client.Object) {
 		o.(*appsv1.StatefulSet).Spec.Replicas = new(int32(0))
 	})
 	l.Eventually(func() map[string]int { return l.processes() }).Should(gomega.HaveLen(2))
 	l.startController(controllerOptions{})
-	l.Eventually(func() int32 { return *get(l, "demo-2", &appsv1.StatefulSet{}).Spec.Replicas }).
+	l.Eventually(func() int32 { return *env.Get(l, "demo-2", &appsv1.StatefulSet{}).Spec.Replicas }).
 		Should(gomega.Equal(int32(1)))
 	l.untilSteady("demo")
 	if got := l.processes(); len(got) != 3 {
@@ -146,14 +147,14 @@ func TestScaledToZeroIsRestored(t *testing.T) {
 func TestLostLabelsAreRestored(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.change("demo", ofVersion(absent))
 	first := l.untilJournalled()
 	l.untilProgress("ImagePullBackOff")
 	victim := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(s string) bool { return s == first })[0]
-	l.editAs("kubectl-label", get(l, victim, &appsv1.StatefulSet{}), func(o client.Object) { o.SetLabels(nil) })
-	l.Eventually(func() string { return get(l, victim, &appsv1.StatefulSet{}).Labels[v1beta1.LabelCluster] }).
+	l.editAs("kubectl-label", env.Get(l, victim, &appsv1.StatefulSet{}), func(o client.Object) { o.SetLabels(nil) })
+	l.Eventually(func() string { return env.Get(l, victim, &appsv1.StatefulSet{}).Labels[v1beta1.LabelCluster] }).
 		Should(gomega.Equal("demo"))
 	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).
 		Should(gomega.Equal("nats:" + version))
@@ -165,7 +166,7 @@ func TestLostLabelsAreRestored(t *testing.T) {
 func TestTwoRemovals(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(plain("demo", 5))
+	l.Add(plain("demo", 5))
 	l.untilSteady("demo")
 	from := l.mark()
 	thaw := l.kubelet.Freeze("demo-4-0")
@@ -183,13 +184,13 @@ func TestTwoRemovals(t *testing.T) {
 func TestEditedConfigurations(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	for name, how := range edits() {
-		config := get(l, "demo-1-config", &corev1.ConfigMap{})
+		config := env.Get(l, "demo-1-config", &corev1.ConfigMap{})
 		was := config.Data["nats.conf"]
 		l.editAs("kubectl-edit", config, func(o client.Object) { o.(*corev1.ConfigMap).Data["nats.conf"] = how(was) })
-		l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).
+		l.Eventually(func() string { return env.Get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).
 			Should(gomega.Equal(was), name)
 		l.untilSteady("demo")
 	}
@@ -200,10 +201,10 @@ func TestEditedConfigurations(t *testing.T) {
 func TestAServerStartedWithAnEdit(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withoutSystemUser(withJetStream("demo", 3)))
+	l.Add(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(true) })
-	config := get(l, "demo-1-config", &corev1.ConfigMap{})
+	config := env.Get(l, "demo-1-config", &corev1.ConfigMap{})
 	was, digest := config.Data["nats.conf"], l.varz("demo-1").ConfigDigest
 	l.editAs("kubectl-edit", config, func(o client.Object) {
 		o.(*corev1.ConfigMap).Data["nats.conf"] = edits()["a smaller limit"](was)
@@ -217,7 +218,7 @@ func TestAServerStartedWithAnEdit(t *testing.T) {
 		return varz.ConfigDigest
 	}).ShouldNot(gomega.Equal(digest))
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = nil })
-	l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).
+	l.Eventually(func() string { return env.Get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).
 		Should(gomega.Equal(was))
 	l.untilSteady("demo")
 	if now := l.varz("demo-1").ConfigDigest; now != digest {

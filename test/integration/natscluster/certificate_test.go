@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -80,8 +81,8 @@ func (l *lab) serves(pool *x509.CertPool, host string, servers ...string) {
 func (l *lab) poke(service string) {
 	l.Helper()
 	body := []byte(`{"metadata":{"annotations":{"poked":"` + time.Now().Format(time.RFC3339Nano) + `"}}}`)
-	object := get(l, service, &corev1.Service{})
-	if err := l.client.Patch(l.Context(), object, client.RawPatch("application/merge-patch+json", body),
+	object := env.Get(l, service, &corev1.Service{})
+	if err := l.Client.Patch(l.Context(), object, client.RawPatch("application/merge-patch+json", body),
 		client.FieldOwner("kubectl-annotate")); err != nil {
 		l.Fatal(err)
 	}
@@ -92,10 +93,10 @@ func TestClientCertificate(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	host := "relay." + l.namespace + ".svc"
+	host := "relay." + l.Namespace + ".svc"
 	cluster := withoutSystemUser(plain("relay", 3))
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "relay-client"}}
-	l.create(cluster)
+	l.Add(cluster)
 	missing := func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonClientCertificateNotReady && strings.Contains(c.Message, "relay-client")
@@ -107,7 +108,7 @@ func TestClientCertificate(t *testing.T) {
 	}
 
 	secret, pool := selfSigned(t, "relay-client", host)
-	l.create(secret.DeepCopy())
+	l.Add(secret.DeepCopy())
 	running := l.untilSteady("relay")
 	if running.Status.Endpoints.Client != "tls://"+host+":4222" {
 		t.Error(running.Status.Endpoints.Client)
@@ -115,13 +116,13 @@ func TestClientCertificate(t *testing.T) {
 	l.serves(pool, host, "relay-0", "relay-1", "relay-2")
 	from := l.mark()
 
-	l.delete(get(l, "relay-client", &corev1.Secret{}))
+	l.delete(env.Get(l, "relay-client", &corev1.Secret{}))
 	l.poke("relay")
 	waiting = l.until("relay", "waiting", missing)
 	if diff := cmp.Diff(running.Status.Config, waiting.Status.Config); diff != "" || *waiting.Status.ReadyReplicas != 3 {
 		t.Errorf("while it is missing: %s, %d ready", diff, *waiting.Status.ReadyReplicas)
 	}
-	l.create(secret.DeepCopy())
+	l.Add(secret.DeepCopy())
 	l.untilSteady("relay")
 	if stops := l.stops(from); len(stops) > 0 {
 		t.Errorf("the same certificate restarted %v", stops)
@@ -129,9 +130,9 @@ func TestClientCertificate(t *testing.T) {
 
 	before := l.processes()
 	renewed, pool := selfSigned(t, "relay-client", host)
-	live := get(l, "relay-client", &corev1.Secret{})
+	live := env.Get(l, "relay-client", &corev1.Secret{})
 	live.Data = renewed.Data
-	if err := l.client.Update(t.Context(), live); err != nil {
+	if err := l.Client.Update(t.Context(), live); err != nil {
 		t.Fatal(err)
 	}
 	// Secrets are not watched, so this relies on the periodic resync.
@@ -155,9 +156,9 @@ func TestRouteCertificate(t *testing.T) {
 	now := time.Now()
 	clock := clocktesting.NewFakePassiveClock(now.Add(-244 * day))
 	l.startController(controllerOptions{clock: clock})
-	l.create(withoutSystemUser(withJetStream("demo", 3)))
+	l.Add(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
-	leaf, authority := get(l, "demo-routes-tls", &corev1.Secret{}), get(l, "demo-routes-ca", &corev1.Secret{})
+	leaf, authority := env.Get(l, "demo-routes-tls", &corev1.Secret{}), env.Get(l, "demo-routes-ca", &corev1.Secret{})
 	from, before := l.mark(), l.processes()
 
 	clock.SetTime(now.Add(-2 * day)) // day 242; renewal is due on day 243.3
@@ -178,11 +179,11 @@ func TestRouteCertificate(t *testing.T) {
 	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
 	l.checkAllRestarted(before)
-	renewed := get(l, "demo-routes-tls", &corev1.Secret{})
+	renewed := env.Get(l, "demo-routes-tls", &corev1.Secret{})
 	if string(renewed.Data[corev1.TLSCertKey]) == string(leaf.Data[corev1.TLSCertKey]) {
 		t.Error("the certificate is the old one")
 	}
-	if now := get(l, "demo-routes-ca", &corev1.Secret{}); now.ResourceVersion != authority.ResourceVersion {
+	if now := env.Get(l, "demo-routes-ca", &corev1.Secret{}); now.ResourceVersion != authority.ResourceVersion {
 		t.Error("the CA was written")
 	}
 	if cluster.Status.Config.RestartReason != "a certificate is restart-only without a system user" {
@@ -220,9 +221,9 @@ func tlsSecret(name string, data map[string][]byte) *corev1.Secret {
 
 func (l *lab) replaceSecret(name string, data map[string][]byte) {
 	l.Helper()
-	live := get(l, name, &corev1.Secret{})
+	live := env.Get(l, name, &corev1.Secret{})
 	live.Data = data
-	if err := l.client.Update(l.Context(), live); err != nil {
+	if err := l.Client.Update(l.Context(), live); err != nil {
 		l.Fatal(err)
 	}
 }
@@ -239,7 +240,7 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	operator, ca, host := testjwt.NewOperator("main"), newAuthority(t), "nats.example.com"
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}
-	l.create(trust(operator), credentials(operator), tlsSecret("demo-client", pair(t, ca, host, time.Hour)), cluster)
+	l.Add(trust(operator), credentials(operator), tlsSecret("demo-client", pair(t, ca, host, time.Hour)), cluster)
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	before, routes := l.processes(), l.varz("demo-0").Cluster.CertificateNotAfter
@@ -286,7 +287,7 @@ func TestNewCAKeepsTheClusterConnected(t *testing.T) {
 	issue := func() map[string][]byte {
 		ca, err := testca.New("ca", now.Add(-time.Hour), now.Add(time.Hour))
 		l.Expect(err).NotTo(gomega.HaveOccurred())
-		data, err := ca.Issue(now.Add(-time.Hour), now.Add(time.Hour), "*.demo-headless."+l.namespace+".svc")
+		data, err := ca.Issue(now.Add(-time.Hour), now.Add(time.Hour), "*.demo-headless."+l.Namespace+".svc")
 		l.Expect(err).NotTo(gomega.HaveOccurred())
 		return data
 	}
@@ -294,14 +295,14 @@ func TestNewCAKeepsTheClusterConnected(t *testing.T) {
 	cluster.Spec.Routes.TLS.SecretRef.Name = "both"
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "both"}}
 	cluster.Spec.Rollout.Paused = new(true)
-	l.create(tlsSecret("both", issue()), cluster)
+	l.Add(tlsSecret("both", issue()), cluster)
 	l.untilSteady("demo")
 
 	renewed := issue()
 	l.replaceSecret("both", renewed)
 	l.untilPolled("demo", "rotating", reason(v1beta1.ConditionCARotation, v1beta1.ReasonTrustingNewCA))
 	old := l.processes()["demo-1"]
-	l.delete(get(l.lab, "demo-1-0", &corev1.Pod{}))
+	l.delete(env.Get(l.lab, "demo-1-0", &corev1.Pod{}))
 	l.Eventually(func() int { return l.processes()["demo-1"] }).ShouldNot(gomega.BeElementOf(0, old))
 	l.untilMeshed(trio...)
 	l.untilPolled("demo", "whole", reason(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady))
@@ -313,25 +314,25 @@ func TestNewCAKeepsTheClusterConnected(t *testing.T) {
 	l.untilMeshed(trio...)
 	l.oneAtATime(from)
 	l.Expect(condition(done, v1beta1.ConditionCARotation).Type).To(gomega.BeEmpty())
-	l.Expect(get(l.lab, "demo-routes-mounted", &corev1.Secret{}).Data).To(gomega.Equal(renewed))
-	l.Expect(get(l.lab, "demo-client-cas", &corev1.Secret{}).Data["ca.crt"]).To(gomega.Equal(renewed["ca.crt"]))
+	l.Expect(env.Get(l.lab, "demo-routes-mounted", &corev1.Secret{}).Data).To(gomega.Equal(renewed))
+	l.Expect(env.Get(l.lab, "demo-client-cas", &corev1.Secret{}).Data["ca.crt"]).To(gomega.Equal(renewed["ca.crt"]))
 }
 
 // unrelatedRoutes returns a route certificate from a new CA.
 func (l *lab) unrelatedRoutes(t *testing.T) map[string][]byte {
 	t.Helper()
-	return pair(t, newAuthority(t), "*.demo-headless."+l.namespace+".svc", time.Hour)
+	return pair(t, newAuthority(t), "*.demo-headless."+l.Namespace+".svc", time.Hour)
 }
 
 // forceRoutes replaces the Secret "routes" and deletes its copy, so that the controller cannot stage the change.
 func (l *lab) forceRoutes(data map[string][]byte) {
 	l.Helper()
 	l.replaceSecret("routes", data)
-	l.delete(get(l, "demo-routes-mounted", &corev1.Secret{}))
+	l.delete(env.Get(l, "demo-routes-mounted", &corev1.Secret{}))
 	l.poke("demo")
 	l.Eventually(func() (map[string][]byte, error) {
 		var mounted corev1.Secret
-		err := l.client.Get(l.Context(), key(l, "demo-routes-mounted"), &mounted)
+		err := l.Client.Get(l.Context(), l.Key("demo-routes-mounted"), &mounted)
 		return mounted.Data, err
 	}).Should(gomega.Equal(data))
 }
@@ -342,7 +343,7 @@ func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
 	l, cluster := start(t), plain("demo", 3)
 	cluster.Spec.Routes.TLS.SecretRef.Name = "routes"
 	good := l.unrelatedRoutes(t)
-	l.create(tlsSecret("routes", good), cluster)
+	l.Add(tlsSecret("routes", good), cluster)
 	l.untilSteady("demo")
 	from := l.mark()
 	l.forceRoutes(l.unrelatedRoutes(t))
@@ -358,14 +359,14 @@ func TestPartitionedRoutesAreNotReady(t *testing.T) {
 	t.Parallel()
 	l, cluster := start(t), plain("demo", 2)
 	cluster.Spec.Routes.TLS.SecretRef.Name, cluster.Spec.Rollout.Paused = "routes", new(true)
-	l.create(tlsSecret("routes", l.unrelatedRoutes(t)), cluster)
+	l.Add(tlsSecret("routes", l.unrelatedRoutes(t)), cluster)
 	l.untilSteady("demo")
 	l.forceRoutes(l.unrelatedRoutes(t))
-	l.delete(get(l, "demo-1-0", &corev1.Pod{}))
+	l.delete(env.Get(l, "demo-1-0", &corev1.Pod{}))
 	lost := l.until("demo", "without quorum", func(c *v1beta1.NatsCluster) bool {
 		return *c.Status.ReadyReplicas == 2 && reason(v1beta1.ConditionReady, v1beta1.ReasonQuorumUnavailable)(c)
 	})
 	l.Expect(condition(lost, v1beta1.ConditionReady).Message).To(gomega.ContainSubstring("routes to a majority"))
-	l.delete(get(l, "demo-0-0", &corev1.Pod{}))
+	l.delete(env.Get(l, "demo-0-0", &corev1.Pod{}))
 	l.until("demo", "ready", reason(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady))
 }

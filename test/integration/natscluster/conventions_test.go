@@ -36,7 +36,7 @@ func (l *lab) record() *versions {
 	l.Helper()
 	v := &versions{}
 	ctx, cancel := context.WithCancel(context.Background())
-	stream, err := l.client.Watch(ctx, &v1beta1.NatsClusterList{}, client.InNamespace(l.namespace))
+	stream, err := l.Client.Watch(ctx, &v1beta1.NatsClusterList{}, client.InNamespace(l.Namespace))
 	if err != nil {
 		l.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 // withJetStream returns the quickstart NatsCluster.
@@ -51,22 +52,22 @@ func TestCreate(t *testing.T) {
 	l := newLab(t)
 	l.startKubelet()
 	stop := l.startController(controllerOptions{everywhere: true})
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	cluster := l.untilSteady("demo")
 
 	var entries []v1beta1.ServerStatus
 	for i := range 3 {
 		entries = append(entries, v1beta1.ServerStatus{
 			Name: fmt.Sprintf("demo-%d", i), Version: version, Ready: new(true), ConfigRevision: cluster.Status.Config.Revision,
-			VolumeUID: string(get(l, fmt.Sprintf("data-demo-%d-0", i), &corev1.PersistentVolumeClaim{}).UID),
+			VolumeUID: string(env.Get(l, fmt.Sprintf("data-demo-%d-0", i), &corev1.PersistentVolumeClaim{}).UID),
 		})
 	}
 	want := v1beta1.NatsClusterStatus{
 		ObservedGeneration: 1, Version: version, Replicas: ptr.To[int32](3), ReadyReplicas: ptr.To[int32](3),
 		Servers: entries,
 		Endpoints: v1beta1.Endpoints{
-			Client:  fmt.Sprintf("nats://demo.%s.svc:4222", l.namespace),
-			Monitor: fmt.Sprintf("http://demo-headless.%s.svc:8222", l.namespace),
+			Client:  fmt.Sprintf("nats://demo.%s.svc:4222", l.Namespace),
+			Monitor: fmt.Sprintf("http://demo-headless.%s.svc:8222", l.Namespace),
 		},
 		Config: v1beta1.ConfigStatus{Revision: cluster.Status.Config.Revision, AppliedBy: v1beta1.ApplyRestart},
 		JetStream: &v1beta1.JetStreamStatus{

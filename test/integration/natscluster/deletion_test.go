@@ -21,7 +21,7 @@ import (
 // gone returns a check that the named NatsCluster no longer exists.
 func (l *lab) gone(name string) func() bool {
 	return func() bool {
-		err := l.client.Get(l.Context(), key(l, name), &v1beta1.NatsCluster{})
+		err := l.Client.Get(l.Context(), l.Key(name), &v1beta1.NatsCluster{})
 		return err != nil && client.IgnoreNotFound(err) == nil
 	}
 }
@@ -39,19 +39,19 @@ func (l *lab) forceDelete(name string) {
 func TestDeletionGuard(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0"), 1)
 	before := l.processes()
-	if err := l.client.Delete(t.Context(), l.cluster("demo")); err != nil {
+	if err := l.Client.Delete(t.Context(), l.cluster("demo")); err != nil {
 		t.Fatal(err)
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To keep the cluster, apply its " +
 		"manifest again; with a tool other than Flux or kubectl, first run kubectl delete natscluster demo -n " +
-		l.namespace + " --cascade=orphan. To delete the cluster anyway, " +
-		"run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
+		l.Namespace + " --cascade=orphan. To delete the cluster anyway, " +
+		"run: kubectl annotate natscluster demo -n " + l.Namespace + " cluster.nats.mikluko.io/force-delete="
 	if diff := cmp.Diff(want, condition(blocked, v1beta1.ConditionDeleting).Message); diff != "" {
 		t.Error(diff)
 	}
@@ -88,7 +88,7 @@ func TestDeletionWithoutData(t *testing.T) {
 	l := start(t)
 	never := withJetStream("never", 3)
 	never.Spec.Version = absent
-	l.create(withJetStream("empty", 1), withJetStream("full", 1), never, plain("relay", 3))
+	l.Add(withJetStream("empty", 1), withJetStream("full", 1), never, plain("relay", 3))
 	for _, name := range []string{"empty", "full", "relay"} {
 		l.untilSteady(name)
 	}
@@ -109,14 +109,14 @@ func TestDeletionWithoutData(t *testing.T) {
 func TestDeletionInTheForeground(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.untilSteady("demo")
-	env.Policy(t, l.client, l.namespace, "cluster.nats.mikluko.io_natscluster-delete.yaml")
+	env.Policy(t, l.Client, l.Namespace, "cluster.nats.mikluko.io_natscluster-delete.yaml")
 	foreground := client.PropagationPolicy(metav1.DeletePropagationForeground)
 	l.Eventually(func() error {
-		return l.client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)
+		return l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)
 	}).Should(gomega.Satisfy(apierrors.IsForbidden))
-	if err := l.client.Delete(t.Context(), l.cluster("demo"), foreground); err == nil ||
+	if err := l.Client.Delete(t.Context(), l.cluster("demo"), foreground); err == nil ||
 		!strings.Contains(err.Error(), "kubectl delete --cascade=background") {
 		t.Errorf("the refusal says nothing: %v", err)
 	}
@@ -124,17 +124,17 @@ func TestDeletionInTheForeground(t *testing.T) {
 		{PropagationPolicy: new(metav1.DeletePropagationOrphan)},
 		{OrphanDependents: new(true)}, // deprecated, but the API server still accepts it
 	} {
-		l.Expect(l.client.Delete(t.Context(), l.cluster("demo"), &client.DeleteOptions{
+		l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"), &client.DeleteOptions{
 			Raw: orphan, PropagationPolicy: orphan.PropagationPolicy, DryRun: []string{metav1.DryRunAll},
 		})).To(gomega.Succeed())
 	}
-	if err := l.client.Delete(t.Context(), l.cluster("demo"), client.DryRunAll); err != nil {
+	if err := l.Client.Delete(t.Context(), l.cluster("demo"), client.DryRunAll); err != nil {
 		t.Errorf("in the background: %v", err)
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) {
 		metav1.SetMetaDataAnnotation(&o.(*v1beta1.NatsCluster).ObjectMeta, v1beta1.AnnotationForceDelete, "")
 	})
-	if err := l.client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll); err != nil {
+	if err := l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll); err != nil {
 		t.Errorf("with force-delete: %v", err)
 	}
 }
@@ -143,10 +143,10 @@ func TestDeletionInTheForeground(t *testing.T) {
 func TestSpecAppliesWhileDeletionIsBlocked(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
-	if err := l.client.Delete(t.Context(), l.cluster("demo")); err != nil {
+	if err := l.Client.Delete(t.Context(), l.cluster("demo")); err != nil {
 		t.Fatal(err)
 	}
 	l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
@@ -24,11 +25,11 @@ import (
 func TestRolloutRestartIsGated(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	names := servers(l.untilSteady("demo"))
 	from, before := l.mark(), l.processes()
 	for _, name := range names {
-		l.editAs("kubectl-rollout", get(l, name, &appsv1.StatefulSet{}), func(o client.Object) {
+		l.editAs("kubectl-rollout", env.Get(l, name, &appsv1.StatefulSet{}), func(o client.Object) {
 			o.(*appsv1.StatefulSet).Spec.Template.Annotations["kubectl.kubernetes.io/restartedAt"] = "now"
 		})
 	}
@@ -40,7 +41,7 @@ func TestRolloutRestartIsGated(t *testing.T) {
 
 	// While a server hangs in a Ready Pod, only that server can be evicted.
 	budget := func() string {
-		spec := get(l, "demo", &policyv1.PodDisruptionBudget{}).Spec
+		spec := env.Get(l, "demo", &policyv1.PodDisruptionBudget{}).Spec
 		return spec.MaxUnavailable.String() + " " + metav1.FormatLabelSelector(spec.Selector)
 	}
 	thaw := l.kubelet.Halt("demo-1-0")
@@ -60,11 +61,11 @@ func withStorage(size string) func(*v1beta1.NatsClusterSpec) {
 func TestStorageChanges(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}, Provisioner: "example.com/disk"}
-	l.Expect(l.client.Create(t.Context(), class)).To(gomega.Succeed())
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}, Provisioner: "example.com/disk"}
+	l.Expect(l.Client.Create(t.Context(), class)).To(gomega.Succeed())
 	cluster := withJetStream("demo", 1)
 	cluster.Spec.JetStream.VolumeClaimTemplate.Spec.StorageClassName = &class.Name
-	l.create(cluster)
+	l.Add(cluster)
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
 
@@ -73,23 +74,23 @@ func TestStorageChanges(t *testing.T) {
 			spec.JetStream.Limits.MaxFileStore = new(resource.MustParse("1Ki"))
 		})
 
-	pvc := get(l, "data-demo-0-0", &corev1.PersistentVolumeClaim{})
+	pvc := env.Get(l, "data-demo-0-0", &corev1.PersistentVolumeClaim{})
 	l.change("demo", withStorage("40Gi"))
 	cluster = l.until("demo", "refused", reason(v1beta1.ConditionProgressing, v1beta1.ReasonExpansionBlocked))
 	l.Expect(conditionsOf(cluster)).To(gomega.ContainSubstring("must support resize"))
 	l.Expect(cluster.Status.JetStream.Limits.MaxFileStore.String()).To(gomega.Equal("19Gi"))
 	l.edit(class, func(client.Object) { class.AllowVolumeExpansion = new(true) })
 	l.Expect(l.untilSteady("demo").Status.JetStream.Limits.MaxFileStore.String()).To(gomega.Equal("38Gi"))
-	grown := get(l, pvc.Name, &corev1.PersistentVolumeClaim{})
+	grown := env.Get(l, pvc.Name, &corev1.PersistentVolumeClaim{})
 	l.Expect(grown.UID).To(gomega.Equal(pvc.UID))
 	l.Expect(grown.Status.Capacity.Storage().String()).To(gomega.Equal("40Gi"))
 	checkMessages(t, l.clientURL("demo-0"))
 
 	// The StatefulSet creates the next PVC with the original size.
-	l.Expect(l.client.Delete(t.Context(), grown)).To(gomega.Succeed())
-	l.delete(get(l, "demo-0-0", &corev1.Pod{}))
+	l.Expect(l.Client.Delete(t.Context(), grown)).To(gomega.Succeed())
+	l.delete(env.Get(l, "demo-0-0", &corev1.Pod{}))
 	l.Eventually(l.log.summary).Should(gomega.ContainElement(gomega.HavePrefix("demo-0 started on a new volume")))
-	l.Eventually(func() string { return get(l, pvc.Name, grown).Status.Capacity.Storage().String() }).
+	l.Eventually(func() string { return env.Get(l, pvc.Name, grown).Status.Capacity.Storage().String() }).
 		Should(gomega.Equal("40Gi"))
 }
 
@@ -99,7 +100,7 @@ func TestNewClusterIsCorrectedByEditing(t *testing.T) {
 	l := start(t)
 	operator, cluster := testjwt.NewOperator("main"), trusting(plain("demo", 3))
 	cluster.Spec.Version = absent
-	l.create(trust(operator), credentials(operator), cluster)
+	l.Add(trust(operator), credentials(operator), cluster)
 	l.untilProgress("ImagePullBackOff")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) {
 		*spec = withJetStream("demo", 1).Spec
@@ -125,7 +126,7 @@ func TestTLSServerName(t *testing.T) {
 	operator, cluster := testjwt.NewOperator("main"), trusting(withJetStream("demo", 1))
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "crt"}, ServerName: "example.org"}
 	secret := tlsSecret("crt", pair(t, newAuthority(t), "nats.example.com", time.Hour))
-	l.create(trust(operator), credentials(operator), secret, cluster)
+	l.Add(trust(operator), credentials(operator), secret, cluster)
 	l.untilProgress("valid for nats.example.com, not example.org")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.TLS.ServerName = "nats.example.com" })
 	if conditions := conditionsOf(l.untilSteady("demo")); strings.Contains(conditions, "HEALTHZ") {

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
@@ -32,7 +33,7 @@ func withMemory(limit string) func(*v1beta1.NatsClusterSpec) {
 func TestServersThatFail(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from := l.mark()
 	leader := l.failInSteadyState(from)
@@ -113,14 +114,14 @@ func (l *lab) readySince(m mark, server string) bool {
 func TestLostDiskIsResynced(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0", "demo-1", "demo-2"), 3)
 	l.untilSteady("demo")
 	l.kubelet.EmptyClaim("data-demo-1-0")
-	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "demo-1-0"},
+	l.Expect(l.Client.Delete(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "demo-1-0"},
 	})).To(gomega.Succeed())
 	l.Eventually(func() metav1.ConditionStatus {
 		return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status
@@ -134,7 +135,7 @@ func TestTwoControllers(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.startController(controllerOptions{})
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from, before := l.mark(), l.processes()
 	l.change("demo", moreMemory)
@@ -155,28 +156,28 @@ func TestTwoControllers(t *testing.T) {
 func TestEdits(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	user := client.FieldOwner("kubectl-edit")
 
-	service := get(l, "demo", &corev1.Service{})
+	service := env.Get(l, "demo", &corev1.Service{})
 	original := *service.Spec.DeepCopy()
 	service.Spec.Ports[0].TargetPort, service.Spec.Selector["app"] = intstr.FromInt32(80), "other"
-	if err := l.client.Update(t.Context(), service, user); err != nil {
+	if err := l.Client.Update(t.Context(), service, user); err != nil {
 		t.Fatal(err)
 	}
-	l.Eventually(func() corev1.ServiceSpec { return get(l, "demo", &corev1.Service{}).Spec }).
+	l.Eventually(func() corev1.ServiceSpec { return env.Get(l, "demo", &corev1.Service{}).Spec }).
 		Should(gomega.Equal(original))
 
 	from := l.mark()
-	set := get(l, "demo-0", &appsv1.StatefulSet{})
+	set := env.Get(l, "demo-0", &appsv1.StatefulSet{})
 	before := set.DeepCopy()
 	set.Spec.Template.Spec.Containers[0].Image = "nats:2.15.2"
-	if err := l.client.Patch(t.Context(), set, client.MergeFrom(before), user); err != nil {
+	if err := l.Client.Patch(t.Context(), set, client.MergeFrom(before), user); err != nil {
 		t.Fatal(err)
 	}
 	l.Eventually(func() string {
-		return get(l, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image
+		return env.Get(l, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image
 	}).Should(gomega.Equal("nats:" + version))
 	l.untilSteady("demo")
 	l.oneAtATime(from)
@@ -192,7 +193,7 @@ func TestEdits(t *testing.T) {
 	l.Eventually(func() error {
 		cluster := l.cluster("demo")
 		cluster.Status = v1beta1.NatsClusterStatus{}
-		return l.client.Status().Update(t.Context(), cluster, user) // retried on conflict
+		return l.Client.Status().Update(t.Context(), cluster, user) // retried on conflict
 	}).Should(gomega.Succeed())
 	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 // foreignObjects returns objects whose names collide with those of the NatsCluster demo, keyed by "Kind name". Some
@@ -61,10 +62,10 @@ func TestForeignObjects(t *testing.T) {
 	l := start(t)
 	objects := foreignObjects()
 	for _, object := range objects {
-		l.create(object)
+		l.Add(object)
 	}
 	created := versionsOf(l, objects)
-	l.create(plain("demo", 3))
+	l.Add(plain("demo", 3))
 	cluster := l.until("demo", "refused", reason(v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed))
 	for _, kind := range []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing} {
 		message := condition(cluster, kind).Message
@@ -79,7 +80,7 @@ func TestForeignObjects(t *testing.T) {
 		t.Errorf("foreign objects were modified:\n%s", diff)
 	}
 	var sets appsv1.StatefulSetList
-	if err := l.client.List(t.Context(), &sets, client.InNamespace(l.namespace)); err != nil || len(sets.Items) != 1 {
+	if err := l.Client.List(t.Context(), &sets, client.InNamespace(l.Namespace)); err != nil || len(sets.Items) != 1 {
 		t.Errorf("%d StatefulSets beside foreign objects, %v", len(sets.Items)-1, err)
 	}
 
@@ -94,7 +95,7 @@ func versionsOf(l *lab, objects map[string]client.Object) map[string]string {
 	l.Helper()
 	found := map[string]string{}
 	for called, object := range objects {
-		live := get(l, object.GetName(), object.DeepCopyObject().(client.Object))
+		live := env.Get(l, object.GetName(), object.DeepCopyObject().(client.Object))
 		found[called] = string(live.GetUID())
 		for _, entry := range live.GetManagedFields() {
 			if entry.Subresource == "" {

@@ -11,9 +11,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/specfuzz"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -30,12 +30,12 @@ func TestRandomSpecs(t *testing.T) {
 	l := newLab(t)
 	l.startController(controllerOptions{})
 	secret, _ := selfSigned(t, "there", "f.svc")
-	l.create(secret)
-	accepted := specfuzz.Create(t, l.client, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster), l.namespace,
+	l.Add(secret)
+	accepted := specfuzz.Create(t, l.Client, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster), l.Namespace,
 		specGenerator{specfuzz.Generator{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
-	l.create(plain("good", 1))
+	l.Add(plain("good", 1))
 	l.Eventually(func() error {
-		return l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "good-0"}, &appsv1.StatefulSet{})
+		return l.Client.Get(t.Context(), l.Key("good-0"), &appsv1.StatefulSet{})
 	}).Should(gomega.Succeed(), "an invalid cluster blocks a valid one")
 	count := map[string]int{}
 	for name, sent := range accepted {
@@ -44,7 +44,7 @@ func TestRandomSpecs(t *testing.T) {
 		count[c.Reason]++
 		if c.Reason == v1beta1.ReasonCreating {
 			for _, server := range servers(cluster) {
-				get(l, server, &appsv1.StatefulSet{})
+				env.Get(l, server, &appsv1.StatefulSet{})
 			}
 			continue
 		}
@@ -68,12 +68,12 @@ func TestUnreadableQuantity(t *testing.T) {
 	for _, quantity := range []string{"1e1.5", "1e.5", "1e99999999999999999999"} {
 		cluster := &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": v1beta1.GroupVersion.String(), "kind": v1beta1.KindNatsCluster,
-			"metadata": map[string]any{"name": "odd", "namespace": l.namespace},
+			"metadata": map[string]any{"name": "odd", "namespace": l.Namespace},
 			"spec": map[string]any{
 				"version": version, "replicas": int64(1), "resources": map[string]any{"limits": map[string]any{"memory": quantity}},
 			},
 		}}
-		if err := l.client.Create(t.Context(), cluster); !apierrors.IsInvalid(err) ||
+		if err := l.Client.Create(t.Context(), cluster); !apierrors.IsInvalid(err) ||
 			!strings.Contains(err.Error(), "spec.resources.limits.memory") {
 			t.Errorf("%s: %v", quantity, err)
 		}

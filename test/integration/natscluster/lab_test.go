@@ -55,14 +55,10 @@ var exporter = render.ExporterDefaults{Repository: "natsio/prometheus-nats-expor
 
 // lab is a test's own namespace with its controller and simulated kubelet.
 type lab struct {
-	testing.TB
-	*gomega.WithT
-	env       *env.Env
-	client    client.WithWatch // as administrator, uncached
-	namespace string
-	kubelet   *kubelet.Kubelet
-	versions  *versions
-	log       eventLog
+	env.Fixture
+	kubelet  *kubelet.Kubelet
+	versions *versions
+	log      eventLog
 	// stopControllers stops the controller that start launched.
 	stopControllers func()
 }
@@ -70,13 +66,7 @@ type lab struct {
 // newLab returns a lab without a controller.
 func newLab(tb testing.TB) *lab {
 	tb.Helper()
-	l := &lab{TB: tb, WithT: env.NewGomega(tb, wait), env: env.Start(tb)}
-	l.namespace = l.env.Namespace(tb)
-	var err error
-	if l.client, err = client.NewWithWatch(l.env.Config, client.Options{Scheme: l.env.Scheme}); err != nil {
-		tb.Fatal(err)
-	}
-	return l
+	return &lab{Fixture: env.NewFixture(tb, wait)}
 }
 
 // start returns a lab with real servers and a controller that watches only the lab's namespace.
@@ -89,8 +79,8 @@ func start(tb testing.TB) *lab {
 }
 
 func (l *lab) startKubelet() {
-	l.kubelet = kubelet.Start(l.TB, l.env.Config, kubelet.Options{
-		Namespace: l.namespace, Servers: kubelet.ServersFromEnv(l.TB),
+	l.kubelet = kubelet.Start(l.TB, l.Env.Config, kubelet.Options{
+		Namespace: l.Namespace, Servers: kubelet.ServersFromEnv(l.TB),
 	})
 }
 
@@ -180,7 +170,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 func (l *lab) checkObservedGeneration() {
 	l.Eventually(func(g gomega.Gomega) {
 		var list v1beta1.NatsClusterList
-		g.Expect(l.client.List(context.Background(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+		g.Expect(l.Client.List(context.Background(), &list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 		for _, cluster := range list.Items {
 			g.Expect(cluster.Status.ObservedGeneration).To(gomega.Equal(cluster.Generation), cluster.Name)
 		}
@@ -192,37 +182,20 @@ func (l *lab) shippedUser(o controllerOptions) (config *rest.Config, namespaces 
 	l.Helper()
 	rules, _ := env.ControllerRules(l.TB, "holdfast-nats", "cluster")
 	if o.everywhere {
-		return l.env.UserWithRole(l.TB, &rbacv1.ClusterRole{Rules: rules}), nil
+		return l.Env.UserWithRole(l.TB, &rbacv1.ClusterRole{Rules: rules}), nil
 	}
 	var roles []client.Object
-	for _, namespace := range []string{l.namespace, o.also} {
+	for _, namespace := range []string{l.Namespace, o.also} {
 		if namespace != "" {
 			namespaces = append(namespaces, namespace)
 			roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Rules: rules})
 		}
 	}
-	return l.env.UserWithRole(l.TB, roles...), namespaces
+	return l.Env.UserWithRole(l.TB, roles...), namespaces
 }
 
-// get reads an object of the lab's namespace into into.
-func get[T client.Object](l *lab, name string, into T) T {
-	l.Helper()
-	if err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, into); err != nil {
-		l.Fatal(err)
-	}
-	return into
-}
-
-func (l *lab) cluster(name string) *v1beta1.NatsCluster { return get(l, name, &v1beta1.NatsCluster{}) }
-
-func (l *lab) create(objects ...client.Object) {
-	l.Helper()
-	for _, object := range objects {
-		object.SetNamespace(l.namespace)
-		if err := l.client.Create(l.Context(), object); err != nil {
-			l.Fatal(err)
-		}
-	}
+func (l *lab) cluster(name string) *v1beta1.NatsCluster {
+	return env.Get(l, name, &v1beta1.NatsCluster{})
 }
 
 // change changes a NatsCluster's spec, as a user would.
@@ -231,7 +204,7 @@ func (l *lab) change(name string, how func(*v1beta1.NatsClusterSpec)) {
 	cluster := l.cluster(name)
 	before := cluster.DeepCopy()
 	how(&cluster.Spec)
-	if err := l.client.Patch(l.Context(), cluster, client.MergeFrom(before)); err != nil {
+	if err := l.Client.Patch(l.Context(), cluster, client.MergeFrom(before)); err != nil {
 		l.Fatal(err)
 	}
 }
@@ -240,11 +213,11 @@ func (l *lab) change(name string, how func(*v1beta1.NatsClusterSpec)) {
 func (l *lab) delete(object client.Object) {
 	l.Helper()
 	uid := object.GetUID()
-	if err := l.client.Delete(l.Context(), object); err != nil {
+	if err := l.Client.Delete(l.Context(), object); err != nil {
 		l.Fatal(err)
 	}
 	l.Eventually(func() bool {
-		err := l.client.Get(l.Context(), client.ObjectKeyFromObject(object), object)
+		err := l.Client.Get(l.Context(), client.ObjectKeyFromObject(object), object)
 		return apierrors.IsNotFound(err) || err == nil && uid != "" && object.GetUID() != uid
 	}).Should(gomega.BeTrue(), object.GetName()+" is deleted")
 }
@@ -320,8 +293,4 @@ func (l *lab) clientURL(servers ...string) string {
 
 func secretNamed(name string) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
-}
-
-func key(l *lab, name string) client.ObjectKey {
-	return client.ObjectKey{Namespace: l.namespace, Name: name}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
@@ -42,7 +43,7 @@ type rebound struct {
 func (r rebound) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	varz, err := r.Client.Varz(ctx, server)
 	var config corev1.ConfigMap
-	if r.l.client.Get(ctx, key(r.l, server+"-config"), &config) == nil {
+	if r.l.Client.Get(ctx, r.l.Key(server+"-config"), &config) == nil {
 		text := config.Data[render.ConfigKey]
 		mounted := kubelet.BindNATSListeners([]byte(text), r.l.kubelet.Addr(server+"-0"))
 		if varz.ConfigDigest == reload.Digest(string(mounted)) {
@@ -79,10 +80,10 @@ type linked struct {
 func startLinked(t *testing.T) *linked {
 	t.Helper()
 	l := &linked{lab: newLab(t), operator: testjwt.NewOperator("main")}
-	l.app, l.other = l.operator.Account("APP", testjwt.WithJetStream()), l.env.Namespace(t)
+	l.app, l.other = l.operator.Account("APP", testjwt.WithJetStream()), l.Env.Namespace(t)
 	l.startKubelet()
 	l.startController(controllerOptions{also: l.other})
-	l.create(trust(l.operator), credentials(l.operator), &natsv1beta1.NatsAccountTrust{
+	l.Add(trust(l.operator), credentials(l.operator), &natsv1beta1.NatsAccountTrust{
 		ObjectMeta: metav1.ObjectMeta{Name: "app"},
 		Spec:       natsv1beta1.NatsAccountTrustSpec{PublicKey: l.app.Key, JWT: l.app.JWT},
 	})
@@ -95,7 +96,7 @@ func preloading(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
 	return cluster
 }
 
-func (l *lab) serviceHost(service string) string { return service + "." + l.namespace + ".svc" }
+func (l *lab) serviceHost(service string) string { return service + "." + l.Namespace + ".svc" }
 
 func fromSecret(name string) v1beta1.CertificateSource {
 	return v1beta1.CertificateSource{SecretRef: v1beta1.SecretReference{Name: name}}
@@ -171,7 +172,7 @@ func startSupercluster(t *testing.T) *linked {
 	for _, name := range []string{"demo", "west"} {
 		cluster := preloading(withJetStream(name, 3))
 		cluster.Spec.Gateway = l.gateway(name, v1beta1.DiscoveryExplicit)
-		l.create(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)), cluster)
+		l.Add(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)), cluster)
 	}
 	for _, name := range []string{"demo", "west"} {
 		l.untilSteady(name)
@@ -246,7 +247,7 @@ func TestRemoveSuperclusterMember(t *testing.T) {
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Gateway = nil })
 	l.untilProgress("no other member left")
 
-	l.Expect(l.client.Delete(t.Context(), l.cluster("west"))).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), l.cluster("west"))).To(gomega.Succeed())
 	l.until("west", "guarded", reason(v1beta1.ConditionDeleting, v1beta1.ReasonNeededForQuorum))
 	l.change("west", func(s *v1beta1.NatsClusterSpec) { s.Replicas = 2 })
 	l.Eventually(l.processes).Should(gomega.HaveLen(3))
@@ -275,7 +276,7 @@ func TestGatewayGossip(t *testing.T) {
 			data = pair(t, newAuthority(t), l.serviceHost(name+"-gateway"), time.Hour)
 			data[render.KeyCA] = trusted
 		}
-		l.create(tlsSecret(name+"-gateway", data), cluster)
+		l.Add(tlsSecret(name+"-gateway", data), cluster)
 	}
 	l.untilSteady("stranger")
 	l.untilPolled("demo", "connected to both", func(c *v1beta1.NatsCluster) bool {
@@ -293,7 +294,7 @@ func TestGatewayRefusals(t *testing.T) {
 	cluster.Spec.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit)
 	cluster.Spec.Gateway.TLS = v1beta1.CertificateSource{}
 	withoutCA, _ := selfSigned(t, "public", "nats.example.com")
-	l.create(withoutCA, cluster)
+	l.Add(withoutCA, cluster)
 	l.until("demo", "refused", reason(v1beta1.ConditionReady, v1beta1.ReasonGatewayWithoutTLS))
 	l.Expect(l.labelled(&corev1.ServiceList{})).To(gomega.BeEmpty())
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Gateway.TLS = fromSecret("public") })
@@ -305,7 +306,7 @@ func TestGatewayRefusals(t *testing.T) {
 	})
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Gateway = nil })
 	l.Eventually(func() bool {
-		return apierrors.IsNotFound(l.client.Get(t.Context(), key(l, "demo-gateway"), &corev1.Service{}))
+		return apierrors.IsNotFound(l.Client.Get(t.Context(), l.Key("demo-gateway"), &corev1.Service{}))
 	}).Should(gomega.BeTrue())
 }
 
@@ -313,7 +314,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.checkBlocked("demo", v1beta1.ReasonOwnMetaGroup, []string{v1beta1.AnnotationAllowMetaGroupChange},
 		func(s *v1beta1.NatsClusterSpec) { s.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit) })
@@ -323,7 +324,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 	fill(t, l.clientURL(trio...), 3)
 	ca := newAuthority(t)
 	for _, name := range []string{"demo", "west"} {
-		l.create(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
+		l.Add(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) {
 		o.SetAnnotations(map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "join:west"})
@@ -332,7 +333,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 	l.untilSteady("demo")
 	west := withJetStream("west", 3)
 	west.Spec.Gateway = l.gateway("west", v1beta1.DiscoveryExplicit)
-	l.create(west)
+	l.Add(west)
 	l.untilSteady("west")
 	l.untilOneMetaGroup()
 	checkMessages(t, l.clientURL("west-0"))
@@ -346,7 +347,7 @@ func (l *linked) hubConnection(namespace, name string, account testjwt.Account, 
 	connection.Spec.Servers = []string{"tls://" + l.serviceHost("hub-leafnodes") + ":7422"}
 	connection.Spec.TLS.CA.SecretKeyRef.Name, connection.Spec.Credentials.SecretKeyRef.Name = name, name
 	secret := &corev1.Secret{ObjectMeta: id, Data: map[string][]byte{"ca.crt": ca, "user.creds": account.User(name)}}
-	l.Expect(errors.Join(l.client.Create(l.Context(), secret), l.client.Create(l.Context(), connection))).
+	l.Expect(errors.Join(l.Client.Create(l.Context(), secret), l.Client.Create(l.Context(), connection))).
 		To(gomega.Succeed())
 	return natsv1beta1.ObjectReference{Namespace: namespace, Name: name}
 }
@@ -358,12 +359,12 @@ func (l *linked) grant(kind string) *natsv1beta1.NatsReferenceGrant {
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.other, Name: strings.ToLower(kind)},
 		Spec: natsv1beta1.NatsReferenceGrantSpec{
 			From: []natsv1beta1.ReferenceGrantFrom{
-				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.namespace},
+				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.Namespace},
 			},
 			To: []natsv1beta1.ReferenceGrantTo{{Group: natsv1beta1.GroupVersion.Group, Kind: kind}},
 		},
 	}
-	l.Expect(l.client.Create(l.Context(), grant)).To(gomega.Succeed())
+	l.Expect(l.Client.Create(l.Context(), grant)).To(gomega.Succeed())
 	return grant
 }
 
@@ -374,7 +375,7 @@ func TestLeafRemoteGrants(t *testing.T) {
 	t.Parallel()
 	l, edge := startLinked(t), trusting(withJetStream("edge", 1))
 	ca := pair(t, newAuthority(t), "hub", time.Hour)[render.KeyCA]
-	l.Expect(l.client.Create(t.Context(), &natsv1beta1.NatsAccountTrust{
+	l.Expect(l.Client.Create(t.Context(), &natsv1beta1.NatsAccountTrust{
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.other, Name: "app"},
 		Spec:       natsv1beta1.NatsAccountTrustSpec{PublicKey: l.app.Key, JWT: l.app.JWT},
 	})).To(gomega.Succeed())
@@ -383,8 +384,8 @@ func TestLeafRemoteGrants(t *testing.T) {
 		LocalAccountTrustRef: natsv1beta1.ObjectReference{Namespace: l.other, Name: "app"},
 	}}
 	forTrust, denied := l.grant("NatsAccountTrust"), reason(v1beta1.ConditionLeafnodesConnected, v1beta1.ReasonNoGrant)
-	copied := func() []byte { return get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data[l.other+"_hub.creds"] }
-	l.create(edge)
+	copied := func() []byte { return env.Get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data[l.other+"_hub.creds"] }
+	l.Add(edge)
 	l.Expect(l.untilSteady("edge")).To(gomega.Satisfy(denied))
 	l.Expect(copied()).To(gomega.BeEmpty())
 
@@ -405,7 +406,7 @@ func TestLeafRemoteGrants(t *testing.T) {
 	l.Expect(l.processes()).To(gomega.Equal(before))
 
 	// The server can still start, and serves its preloaded account without the hub.
-	l.delete(get(l.lab, "edge-0-0", &corev1.Pod{}))
+	l.delete(env.Get(l.lab, "edge-0-0", &corev1.Pod{}))
 	l.Eventually(func() int { return l.processes()["edge-0"] }).ShouldNot(gomega.BeElementOf(0, before["edge-0"]))
 	l.expectEcho(l.as(l.app, "edge-0"), l.as(l.app, "edge-0"), 10)
 }
@@ -419,15 +420,15 @@ func TestLeafNodes(t *testing.T) {
 	hub, open, edge := preloading(plain("hub", 2)), withJetStream("open", 1), trusting(withJetStream("edge", 3))
 	hub.Spec.Leafnodes = &v1beta1.AdvertisedListener{Listener: v1beta1.Listener{TLS: fromSecret("hub-tls")}}
 	open.Spec.JetStream.Domain, edge.Spec.JetStream.Domain = "open", "edge"
-	open.Spec.LeafRemotes = []v1beta1.LeafRemote{{ConnectionRef: l.hubConnection(l.namespace, "hub-open", l.app, ca)}}
+	open.Spec.LeafRemotes = []v1beta1.LeafRemote{{ConnectionRef: l.hubConnection(l.Namespace, "hub-open", l.app, ca)}}
 	edge.Spec.LeafRemotes = []v1beta1.LeafRemote{
-		{ConnectionRef: l.hubConnection(l.namespace, "hub-sys", l.operator.System, ca), LocalSystemAccount: new(true)},
+		{ConnectionRef: l.hubConnection(l.Namespace, "hub-sys", l.operator.System, ca), LocalSystemAccount: new(true)},
 		{
 			ConnectionRef:        l.hubConnection(l.other, "hub-app", l.app, ca),
 			LocalAccountTrustRef: natsv1beta1.ObjectReference{Name: "app"},
 		},
 	}
-	l.create(tlsSecret("hub-tls", certificate), hub, open, edge)
+	l.Add(tlsSecret("hub-tls", certificate), hub, open, edge)
 	for _, name := range []string{"hub", "open", "edge"} {
 		l.untilSteady(name)
 	}
@@ -445,7 +446,7 @@ func TestLeafNodes(t *testing.T) {
 	l.Expect(testjwt.Push(t.Context(), system, 2, late)).To(gomega.Succeed())
 	l.expectEcho(l.as(late, "edge-0"), l.as(late, "edge-1"), 10)
 	copied := gomega.HaveKey(l.other + "_hub-app.creds")
-	l.Expect(get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data).To(copied)
+	l.Expect(env.Get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data).To(copied)
 
 	l.delete(grant)
 	l.until("edge", "denied", reason(v1beta1.ConditionLeafnodesConnected, v1beta1.ReasonNoGrant))
@@ -455,6 +456,6 @@ func TestLeafNodes(t *testing.T) {
 			return reply.Leafs, err
 		}).Should(gomega.ConsistOf(monitorapi.Leaf{IsSpoke: true, Account: l.operator.System.Key}))
 	}
-	l.Expect(get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data).NotTo(copied)
+	l.Expect(env.Get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data).NotTo(copied)
 	l.Expect(l.processes()).To(gomega.Equal(before))
 }

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -20,7 +21,7 @@ func TestToggleClientTLS(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
-	l.create(tlsSecret("demo-client", pair(t, newAuthority(t), "demo."+l.namespace+".svc", time.Hour)))
+	l.Add(tlsSecret("demo-client", pair(t, newAuthority(t), "demo."+l.Namespace+".svc", time.Hour)))
 	for _, listener := range []*v1beta1.ListenerTLS{{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}, nil} {
 		from := l.mark()
 		l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.TLS = listener })
@@ -41,27 +42,27 @@ func TestOldCertificateSecretDeleted(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
-	host := "demo." + l.namespace + ".svc"
+	host := "demo." + l.Namespace + ".svc"
 	named := func(name string) func(*v1beta1.NatsClusterSpec) {
 		return func(spec *v1beta1.NatsClusterSpec) {
 			spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: name}}
 		}
 	}
-	l.create(tlsSecret("first", pair(t, newAuthority(t), host, time.Hour)))
+	l.Add(tlsSecret("first", pair(t, newAuthority(t), host, time.Hour)))
 	l.change("demo", named("first"))
 	l.untilSteady("demo")
 
 	from := l.mark()
-	l.create(tlsSecret("second", pair(t, newAuthority(t), host, time.Hour)))
+	l.Add(tlsSecret("second", pair(t, newAuthority(t), host, time.Hour)))
 	l.change("demo", named("second"))
-	l.delete(get(l, "first", &corev1.Secret{}))
+	l.delete(env.Get(l, "first", &corev1.Secret{}))
 	l.untilSteady("demo")
 	l.oneAtATime(from)
 
 	from = l.mark()
-	l.create(tlsSecret("third", pair(t, newAuthority(t), host, time.Hour)))
-	l.delete(get(l, "second", &corev1.Secret{})) // first, or the rollout could start before it is gone
-	l.delete(get(l, "demo-client-cas", &corev1.Secret{}))
+	l.Add(tlsSecret("third", pair(t, newAuthority(t), host, time.Hour)))
+	l.delete(env.Get(l, "second", &corev1.Secret{})) // first, or the rollout could start before it is gone
+	l.delete(env.Get(l, "demo-client-cas", &corev1.Secret{}))
 	l.change("demo", named("third"))
 	l.until("demo", "unreachable with the new CA", func(c *v1beta1.NatsCluster) bool {
 		settled := condition(c, v1beta1.ConditionSettled)

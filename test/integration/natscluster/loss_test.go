@@ -16,25 +16,26 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func (l *lab) annotate(key, value string) {
 	l.Helper()
-	l.Expect(l.client.Patch(l.Context(), l.cluster("demo"), client.RawPatch(types.MergePatchType,
+	l.Expect(l.Client.Patch(l.Context(), l.cluster("demo"), client.RawPatch(types.MergePatchType,
 		fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)))).To(gomega.Succeed())
 }
 
 // strand deletes the server's Pod and leaves the next one Pending, as on a cordoned Node.
 func (l *lab) strand(server string) {
 	l.Helper()
-	pod := get(l, server+"-0", &corev1.Pod{})
+	pod := env.Get(l, server+"-0", &corev1.Pod{})
 	l.kubelet.MarkUnschedulable(pod.Name)
 	l.kubelet.Freeze(pod.Name)
-	l.Expect(l.client.Delete(l.Context(), pod, client.GracePeriodSeconds(0))).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(l.Context(), pod, client.GracePeriodSeconds(0))).To(gomega.Succeed())
 	l.Eventually(func() error { // report the next Pod as the scheduler would
-		return l.client.Status().Patch(l.Context(), pod, client.RawPatch(types.MergePatchType,
+		return l.Client.Status().Patch(l.Context(), pod, client.RawPatch(types.MergePatchType,
 			[]byte(`{"status":{"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable"}]}}`)))
 	}).Should(gomega.Succeed())
 }
@@ -56,7 +57,7 @@ func (l *lab) untilRecorded(server string) (stream string) {
 func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 	t.Parallel()
 	p := startPopulated(t, 4)
-	stream, pvc := p.untilRecorded("demo-3"), get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{})
+	stream, pvc := p.untilRecorded("demo-3"), env.Get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{})
 	p.strand("demo-3")
 	p.annotate(v1beta1.AnnotationReplaceServer, "demo-3")
 	p.annotate(v1beta1.AnnotationAcceptDataLoss, "demo-3:an-earlier-volume")
@@ -104,7 +105,7 @@ func TestUnloadedAccountBlocksRemovalAndDeletion(t *testing.T) {
 			unload(p)
 			p.change("demo", toThreeServers)
 			p.untilProgress("demo-3 may store streams that it has not loaded")
-			p.Expect(p.client.Delete(t.Context(), p.cluster("demo"))).To(gomega.Succeed())
+			p.Expect(p.Client.Delete(t.Context(), p.cluster("demo"))).To(gomega.Succeed())
 			blocked := p.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonObservationFailed))
 			p.Expect(blocked.Status.Removals).To(gomega.BeEmpty())
 			p.Expect(p.labelled(&corev1.PersistentVolumeClaimList{})).To(gomega.HaveLen(4))
@@ -132,7 +133,7 @@ func TestRestartAndForcedDeletionNameWhatTheyDiscard(t *testing.T) {
 	l := start(t)
 	cluster := withJetStream("demo", 1)
 	cluster.Spec.JetStream.VolumeClaimTemplate = nil
-	l.create(cluster)
+	l.Add(cluster)
 	l.untilSteady("demo")
 	js, end := connect(t, l.clientURL("demo-0"))
 	l.Expect(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "cache", Storage: jetstream.MemoryStorage})).

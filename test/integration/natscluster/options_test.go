@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -57,9 +58,9 @@ func TestWebSocketMQTTAndStaticUsers(t *testing.T) {
 	cluster.Spec.MaxPayload = new(resource.MustParse("4Mi"))
 	cluster.Spec.Service = &v1beta1.ServiceTemplate{Type: corev1.ServiceTypeLoadBalancer}
 	cluster.Spec.ExtraConfig.Inline = &runtime.RawExtension{Raw: []byte(`{"mappings": {"sensors.a": "mapped"}}`)}
-	l.create(extraConfigSecret(cluster, staticUser), cluster)
+	l.Add(extraConfigSecret(cluster, staticUser), cluster)
 	l.untilSteady("demo")
-	l.Expect(get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeLoadBalancer))
+	l.Expect(env.Get(l, "demo", &corev1.Service{}).Spec.Type).To(gomega.Equal(corev1.ServiceTypeLoadBalancer))
 	l.Expect(l.config("demo-0")).NotTo(gomega.HaveKey("authorization"))
 	ip, app := l.kubelet.Addr("demo-0-0"), endpoint{l.clientURL("demo-0"), nats.UserInfo("app", "$s3cret")}
 	_, err := nats.Connect(app.url, nats.Timeout(time.Minute))
@@ -86,7 +87,7 @@ func TestAuthCallout(t *testing.T) {
 	signer, err := nkeys.CreateAccount()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	issuer, _ := signer.PublicKey()
-	l.create(extraConfigSecret(cluster, `authorization: {timeout: 60, users: [{user: auth, password: auth}],
+	l.Add(extraConfigSecret(cluster, `authorization: {timeout: 60, users: [{user: auth, password: auth}],
   auth_callout: {issuer: `+issuer+`, auth_users: [auth]}}`), cluster)
 	l.untilSteady("demo")
 	service := l.dial(endpoint{l.clientURL("demo-0"), nats.UserInfo("auth", "auth")})
@@ -128,7 +129,7 @@ func TestBadExtraConfigStopsOneServer(t *testing.T) {
 	l, cluster := startLinked(t), preloading(plain("relay", 3))
 	cluster.Spec.Auth.Resolver = v1beta1.ResolverCache
 	secret := extraConfigSecret(cluster, "max_connections: 100")
-	l.create(secret, cluster)
+	l.Add(secret, cluster)
 	l.untilSteady("relay")
 	from := l.mark()
 	l.change("relay", func(s *v1beta1.NatsClusterSpec) { s.MaxPayload = new(resource.MustParse("4Mi")) })
@@ -148,7 +149,7 @@ func TestBadExtraConfigStopsOneServer(t *testing.T) {
 
 	// A server that loses its Pod meanwhile starts with the previous settings.
 	old := l.processes()["relay-0"]
-	l.delete(get(l.lab, "relay-0-0", &corev1.Pod{}))
+	l.delete(env.Get(l.lab, "relay-0-0", &corev1.Pod{}))
 	l.Eventually(func() int { return l.processes()["relay-0"] }).ShouldNot(gomega.BeElementOf(0, old))
 	l.expectEcho(l.as(l.app, "relay-0"), l.as(l.app, "relay-1"), 10)
 
@@ -168,7 +169,7 @@ func (l *lab) startCertManager() {
 	l.Expect(errors.Join(err, json.Unmarshal(text, &module))).To(gomega.Succeed())
 	l.installCRDs(filepath.Join(module.Dir, "deploy", "crds"))
 
-	dir, api := l.TempDir(), l.env.Config
+	dir, api := l.TempDir(), l.Env.Config
 	l.Expect(clientcmd.WriteToFile(clientcmdapi.Config{
 		Clusters: map[string]*clientcmdapi.Cluster{"test": {Server: api.Host, CertificateAuthorityData: api.CAData}},
 		AuthInfos: map[string]*clientcmdapi.AuthInfo{
@@ -177,7 +178,7 @@ func (l *lab) startCertManager() {
 		Contexts: map[string]*clientcmdapi.Context{"test": {Cluster: "test", AuthInfo: "test"}}, CurrentContext: "test",
 	}, dir+"/kubeconfig")).To(gomega.Succeed())
 	var manager process.Process
-	l.Expect(manager.Start("cert-manager", dir+"/log", program, dir+"/kubeconfig", l.namespace)).To(gomega.Succeed())
+	l.Expect(manager.Start("cert-manager", dir+"/log", program, dir+"/kubeconfig", l.Namespace)).To(gomega.Succeed())
 	l.Cleanup(func() {
 		_ = manager.Kill()
 		if output, _ := os.ReadFile(dir + "/log"); l.Failed() {
@@ -193,13 +194,13 @@ func (l *lab) startCertManager() {
 		object := &unstructured.Unstructured{}
 		l.Expect(yaml.Unmarshal([]byte(manifest), &object.Object)).To(gomega.Succeed())
 		object.SetAPIVersion("cert-manager.io/v1")
-		l.create(object)
+		l.Add(object)
 	}
 }
 
 func (l *lab) installCRDs(path string) {
 	l.Helper()
-	_, err := envtest.InstallCRDs(l.env.Config, envtest.CRDInstallOptions{
+	_, err := envtest.InstallCRDs(l.Env.Config, envtest.CRDInstallOptions{
 		Paths: []string{path}, ErrorIfPathMissing: true, MaxTime: wait,
 	})
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -231,14 +232,14 @@ func TestCertManager(t *testing.T) {
 		}
 	}
 	request("")(&cluster.Spec)
-	l.create(cluster)
+	l.Add(cluster)
 	l.until("demo", "waiting", func(c *v1beta1.NatsCluster) bool {
 		return strings.Contains(condition(c, v1beta1.ConditionProgressing).Message, "cert-manager is not installed")
 	})
 	l.startCertManager()
 	l.untilSteady("demo")
 	before, roots := l.processes(), x509.NewCertPool()
-	roots.AppendCertsFromPEM(get(l.lab, "ca", &corev1.Secret{}).Data[corev1.TLSCertKey])
+	roots.AppendCertsFromPEM(env.Get(l.lab, "ca", &corev1.Secret{}).Data[corev1.TLSCertKey])
 	expectRenewal := func() {
 		issuedNow := time.Now().Add(time.Hour)
 		l.untilPolled("demo", "renewed", func(*v1beta1.NatsCluster) bool {
@@ -271,17 +272,17 @@ func TestPodMonitor(t *testing.T) {
 	l, cluster := newLab(t), plain("demo", 1)
 	l.startController(controllerOptions{})
 	cluster.Spec.Exporter.PodMonitor = &v1beta1.PodMonitor{Labels: map[string]string{"release": "prometheus"}}
-	l.create(cluster)
+	l.Add(cluster)
 	l.until("demo", "warned", reason(v1beta1.ConditionPodMonitorReady, v1beta1.ReasonPodMonitorUnavailable))
-	get(l, "demo-0", &appsv1.StatefulSet{})
+	env.Get(l, "demo-0", &appsv1.StatefulSet{})
 
 	l.installCRDs("testdata/podmonitor-crd.yaml")
 	cluster = l.untilPolled("demo", "monitored", reason(v1beta1.ConditionPodMonitorReady, v1beta1.ReasonPodMonitorApplied))
-	live := get(l, "demo", render.PodMonitor(cluster))
+	live := env.Get(l, "demo", render.PodMonitor(cluster))
 	l.Expect(live.GetLabels()).To(gomega.HaveKeyWithValue("release", "prometheus"))
 	l.expectApplied(render.PodMonitor(cluster))
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Exporter.PodMonitor = nil })
-	l.Eventually(func() bool { return apierrors.IsNotFound(l.client.Get(t.Context(), key(l, "demo"), live)) }).
+	l.Eventually(func() bool { return apierrors.IsNotFound(l.Client.Get(t.Context(), l.Key("demo"), live)) }).
 		Should(gomega.BeTrue())
 }
 
@@ -289,7 +290,8 @@ func TestPodMonitor(t *testing.T) {
 func (l *lab) expectApplied(wanted *unstructured.Unstructured) {
 	l.Helper()
 	applier := apply.Applier{
-		Client: l.client, Owner: clustercontroller.Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest,
+		Client: l.Client, Owner: clustercontroller.Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest,
 	}
-	l.Expect(applier.Matches(l.cluster("demo"), wanted, get(l, wanted.GetName(), wanted.DeepCopy()))).To(gomega.BeTrue())
+	l.Expect(applier.Matches(l.cluster("demo"), wanted, env.Get(l, wanted.GetName(), wanted.DeepCopy()))).
+		To(gomega.BeTrue())
 }

@@ -12,10 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-logr/logr"
 	"github.com/nats-io/nats.go"
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -23,15 +21,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	jsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	jscontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
@@ -39,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -66,7 +61,7 @@ func TestThreeSitePlatform(t *testing.T) {
 	home.adoptAndBalance()
 
 	remote := south.loadFrom(home, program)
-	south.Expect(south.client.Delete(t.Context(), south.cluster("south"))).To(gomega.Succeed())
+	south.Expect(south.Client.Delete(t.Context(), south.cluster("south"))).To(gomega.Succeed())
 	south.until("south", "guarded", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	south.stopControllers() // otherwise the servers can stop before the evacuation sees them empty
 	evacuation := west.declare("jetstream", "ClusterEvacuation", "south",
@@ -87,7 +82,7 @@ func startSites(t *testing.T, sites ...site) {
 	var namespaces []string
 	var remotes []v1beta1.GatewayRemote
 	for _, s := range sites {
-		namespaces = append(namespaces, s.namespace)
+		namespaces = append(namespaces, s.Namespace)
 		remotes = append(remotes, v1beta1.GatewayRemote{
 			Name: s.name, URL: "tls://" + s.serviceHost(s.name+"-gateway") + ":7222",
 		})
@@ -98,12 +93,12 @@ func startSites(t *testing.T, sites ...site) {
 		for _, user := range []string{"cluster-controller", "jetstream-controller", "orders"} {
 			secret := secretNamed(user + "-creds")
 			secret.Data = map[string][]byte{"user.creds": home.creds(user)}
-			s.create(secret)
+			s.Add(secret)
 		}
 	}
 	for _, s := range sites {
-		s.kubelet = kubelet.Start(t, s.env.Config, kubelet.Options{
-			Namespace: s.namespace, Servers: kubelet.ServersFromEnv(t), Resolves: namespaces,
+		s.kubelet = kubelet.Start(t, s.Env.Config, kubelet.Options{
+			Namespace: s.Namespace, Servers: kubelet.ServersFromEnv(t), Resolves: namespaces,
 		})
 		s.startClusterController()
 		s.startJetStreamController()
@@ -113,7 +108,7 @@ func startSites(t *testing.T, sites ...site) {
 		cluster.Spec.ServerTags = map[string]string{"site": s.name}
 		cluster.Spec.Gateway = s.gateway(s.name, v1beta1.DiscoveryExplicit)
 		cluster.Spec.Gateway.Remotes = remotes
-		s.create(tlsSecret(s.name+"-gateway", pair(t, ca, s.serviceHost(s.name+"-gateway"), time.Hour)), cluster)
+		s.Add(tlsSecret(s.name+"-gateway", pair(t, ca, s.serviceHost(s.name+"-gateway"), time.Hour)), cluster)
 	}
 	joinSites(sites)
 }
@@ -132,7 +127,7 @@ func joinSites(sites []site) {
 	}
 	home.connectAs("auth-controller")
 	for _, account := range []string{"billing", "orders", "shop"} {
-		home.Eventually(func() any { return get(home.lab, account, &authv1beta1.NatsAccount{}).Status.Distribution }).
+		home.Eventually(func() any { return env.Get(home.lab, account, &authv1beta1.NatsAccount{}).Status.Distribution }).
 			Should(gomega.HaveField("Current", gomega.HaveValue(gomega.BeEquivalentTo(total))), account)
 	}
 	home.Eventually(func() (followers []monitorapi.Peer) {
@@ -167,7 +162,7 @@ func (s site) declareAccounts() natsv1beta1.NatsOperatorTrustStatus {
 	s.declare("auth", "SystemAccount", "sys", "operatorRef: {name: main}")
 	s.declare("auth", "Operator", "main", "systemAccountRef: {name: sys}")
 	s.untilConditions(s.declare("", "OperatorTrust", "main", "operatorRef: {name: main}"), "Ready=True")
-	return get(s.lab, "main", &natsv1beta1.NatsOperatorTrust{}).Status
+	return env.Get(s.lab, "main", &natsv1beta1.NatsOperatorTrust{}).Status
 }
 
 // adoptAndBalance adopts the ledger's five streams, skews their leaders, and runs both kinds of balancer.
@@ -197,8 +192,8 @@ func (s site) adoptAndBalance() {
 	s.untilConditions(account, "Ready=True", "Overlapping=False", "No permitted move")
 	s.untilConditions(system, "Ready=True", "No permitted move")
 	s.Eventually(func(g gomega.Gomega) {
-		all, pooled := get(s.lab, "demo", &jsv1beta1.NatsSystemBalancer{}).Status,
-			get(s.lab, "orders", &jsv1beta1.NatsBalancer{}).Status
+		all, pooled := env.Get(s.lab, "demo", &jsv1beta1.NatsSystemBalancer{}).Status,
+			env.Get(s.lab, "orders", &jsv1beta1.NatsBalancer{}).Status
 		g.Expect(all.Servers).To(gomega.HaveLen(5))
 		g.Expect(all.Capabilities.Leader).To(gomega.Equal(jsv1beta1.LeaderFull))
 		g.Expect(*all.Skew.Leaders).To(gomega.BeNumerically("<=", 1))
@@ -224,11 +219,11 @@ func (s site) loadFrom(home site, program string) *ledgerproc.Ledger {
 func (s site) untilDeleted() {
 	s.Helper()
 	s.Eventually(func() bool {
-		return apierrors.IsNotFound(s.client.Get(s.Context(), key(s.lab, s.name), &v1beta1.NatsCluster{}))
+		return apierrors.IsNotFound(s.Client.Get(s.Context(), s.Key(s.name), &v1beta1.NatsCluster{}))
 	}).Should(gomega.BeTrue())
 	s.Eventually(func(g gomega.Gomega) {
 		var pods corev1.PodList
-		g.Expect(s.client.List(s.Context(), &pods, client.InNamespace(s.namespace))).To(gomega.Succeed())
+		g.Expect(s.Client.List(s.Context(), &pods, client.InNamespace(s.Namespace))).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.BeEmpty())
 	}).Should(gomega.Succeed())
 }
@@ -238,7 +233,7 @@ func (s site) declare(group, kind, name, spec string) *unstructured.Unstructured
 	s.Helper()
 	object := env.Decode(s.TB, fmt.Appendf(nil, "apiVersion: %s/v1beta1\nkind: Nats%s\nmetadata: {name: %s}\nspec: {%s}",
 		strings.TrimPrefix(group+".nats.mikluko.io", "."), kind, name, spec))[0]
-	s.create(object)
+	s.Add(object)
 	return object
 }
 
@@ -246,7 +241,7 @@ func (s site) declare(group, kind, name, spec string) *unstructured.Unstructured
 func (s site) untilConditions(object *unstructured.Unstructured, parts ...string) {
 	s.Helper()
 	s.Eventually(func(g gomega.Gomega) {
-		conditions, _, _ := unstructured.NestedSlice(get(s.lab, object.GetName(), object).Object, "status", "conditions")
+		conditions, _, _ := unstructured.NestedSlice(env.Get(s.lab, object.GetName(), object).Object, "status", "conditions")
 		var text strings.Builder
 		for _, item := range conditions {
 			c := item.(map[string]any)
@@ -263,7 +258,7 @@ func (s site) untilConditions(object *unstructured.Unstructured, parts ...string
 func (s site) creds(user string) []byte {
 	s.Helper()
 	var secret corev1.Secret
-	s.Eventually(func() error { return s.client.Get(s.Context(), key(s.lab, user+"-creds"), &secret) }).
+	s.Eventually(func() error { return s.Client.Get(s.Context(), s.Key(user+"-creds"), &secret) }).
 		Should(gomega.Succeed())
 	return secret.Data["user.creds"]
 }
@@ -276,12 +271,12 @@ func (s site) connectAs(user string) {
 
 // userWith returns a Kubernetes user with the named RBAC rules of the chart.
 func (s site) userWith(names ...string) *rest.Config {
-	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace}}
+	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace}}
 	for _, name := range names {
 		rules, _ := env.ControllerRules(s.TB, "holdfast-nats", name)
 		role.Rules = append(role.Rules, rules...)
 	}
-	return s.env.UserWithRole(s.TB, role)
+	return s.Env.UserWithRole(s.TB, role)
 }
 
 func (s site) startClusterController() {
@@ -290,26 +285,13 @@ func (s site) startClusterController() {
 }
 
 func (s site) startAuthController() {
-	env.Run(s.TB, s.userWith("auth"), manager.Options{
-		FieldOwner: authcontroller.Owner, Cached: authcontroller.Cached(), WatchNamespaces: []string{s.namespace},
-		AccessProbe: authv1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
-	}, func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		return authcontroller.Setup(s.Context(), mgr, workers, authcontroller.Options{
-			SystemConnection: key(s.lab, "auth-controller"), Log: logr.Discard(), Registry: prometheus.NewRegistry(),
-			ResyncPeriod: time.Hour, RetryPeriod: 5 * time.Second, PollPeriod: 5 * time.Second, ServerGrace: time.Minute,
-		})
-	})
+	natsenv.RunAuth(s.TB, s.userWith("auth"), authcontroller.Options{
+		SystemConnection: s.Key("auth-controller"),
+		ResyncPeriod:     time.Hour, RetryPeriod: 5 * time.Second, PollPeriod: 5 * time.Second, ServerGrace: time.Minute,
+	}, s.Namespace)
 }
 
 func (s site) startJetStreamController() {
-	registry, options := prometheus.NewRegistry(), jscontroller.ManagerOptions()
-	options.WatchNamespaces = []string{s.namespace}
-	c := &jscontroller.Controller{
-		ResyncPeriod: 10 * time.Second, LeaseNamespace: s.namespace, Transport: jsapi.Over,
-		Registry: registry, Metrics: metrics.New(registry, "nats_operator"),
-	}
-	env.Run(s.TB, s.userWith("jetstream", "move-leases"), options,
-		func(mgr ctrlmanager.Manager, workers controller.Options) error {
-			return c.Setup(s.Context(), mgr, workers)
-		})
+	natsenv.RunJetStream(s.TB, s.userWith("jetstream", "move-leases"),
+		&jscontroller.Controller{ResyncPeriod: 10 * time.Second, LeaseNamespace: s.Namespace}, s.Namespace)
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -39,7 +40,7 @@ func (l *lab) children() (objects []client.Object) {
 		&corev1.SecretList{}, &corev1.ConfigMapList{}, &networkingv1.NetworkPolicyList{},
 		&policyv1.PodDisruptionBudgetList{}, &corev1.ServiceList{}, &appsv1.StatefulSetList{},
 	} {
-		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace),
+		l.Expect(l.Client.List(l.Context(), list, client.InNamespace(l.Namespace),
 			client.HasLabels{v1beta1.LabelCluster})).To(gomega.Succeed())
 		l.Expect(meta.EachListItem(list, func(item runtime.Object) error {
 			objects = append(objects, item.(client.Object))
@@ -52,7 +53,7 @@ func (l *lab) children() (objects []client.Object) {
 // orphan deletes the NatsCluster demo as kubectl delete --cascade=orphan does.
 func (l *lab) orphan() {
 	l.Helper()
-	l.Expect(l.client.Delete(l.Context(), l.cluster("demo"), client.PropagationPolicy(metav1.DeletePropagationOrphan))).
+	l.Expect(l.Client.Delete(l.Context(), l.cluster("demo"), client.PropagationPolicy(metav1.DeletePropagationOrphan))).
 		To(gomega.Succeed())
 	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
 }
@@ -68,20 +69,14 @@ func (l *lab) untilTakenBack(processes map[string]int) {
 	l.Expect(l.processes()).To(gomega.Equal(processes))
 }
 
-func (l *lab) patch(object client.Object, body string) {
-	l.Helper()
-	l.Expect(l.client.Patch(l.Context(), object, client.RawPatch(types.MergePatchType, []byte(body)))).
-		To(gomega.Succeed())
-}
-
 // apply applies the cluster on the server side, without force.
 func (l *lab) apply(cluster *v1beta1.NatsCluster, options ...client.PatchOption) {
 	l.Helper()
-	cluster.Namespace = l.namespace
+	cluster.Namespace = l.Namespace
 	cluster.SetGroupVersionKind(v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster))
 	body, err := json.Marshal(cluster)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	l.Expect(l.client.Patch(l.Context(), cluster, client.RawPatch(types.ApplyPatchType, body),
+	l.Expect(l.Client.Patch(l.Context(), cluster, client.RawPatch(types.ApplyPatchType, body),
 		append(options, client.FieldOwner("gitops"))...)).To(gomega.Succeed())
 }
 
@@ -99,16 +94,16 @@ func TestWaitingDeletionIsCancelled(t *testing.T) {
 	l.Expect(js.Publish(t.Context(), "cache", nil)).NotTo(gomega.BeNil())
 	before := l.processes()
 	prune := func() {
-		l.Expect(l.client.Delete(t.Context(), l.cluster("demo"))).To(gomega.Succeed())
+		l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"))).To(gomega.Succeed())
 		l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	}
 
 	prune()
 	// Flux does this before every apply.
-	l.patch(l.cluster("demo"), `{"metadata":{"annotations":{"`+corev1.LastAppliedConfigAnnotation+`":null}}}`)
+	l.Patch(l.cluster("demo"), `{"metadata":{"annotations":{"`+corev1.LastAppliedConfigAnnotation+`":null}}}`)
 	l.Eventually(func(g gomega.Gomega) {
 		var next v1beta1.NatsCluster
-		g.Expect(l.client.Get(t.Context(), key(l, "demo"), &next)).To(gomega.Succeed())
+		g.Expect(l.Client.Get(t.Context(), l.Key("demo"), &next)).To(gomega.Succeed())
 		g.Expect(next.UID).NotTo(gomega.Equal(first.UID))
 	}).Should(gomega.Succeed())
 	l.untilTakenBack(before)
@@ -131,24 +126,24 @@ func TestStreamsSurviveAWrongManifestAndARefusedCancellation(t *testing.T) {
 	l.startController(controllerOptions{api: func(c client.Client, live client.Reader) (client.Client, client.Reader) {
 		return fullQuota{c}, live
 	}})
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
 	before := l.processes()
 	l.orphan()
 
-	l.create(plain("demo", 1))
+	l.Add(plain("demo", 1))
 	wrong := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	l.Expect(wrong.Finalizers).To(gomega.ContainElement(v1beta1.FinalizerJetStreamData))
-	l.Expect(l.client.Delete(t.Context(), wrong)).To(gomega.Succeed())
+	l.Expect(l.Client.Delete(t.Context(), wrong)).To(gomega.Succeed())
 	l.until("demo", "waiting", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 
-	l.patch(l.cluster("demo"), `{"metadata":{"annotations":{"`+corev1.LastAppliedConfigAnnotation+`":null}}}`)
+	l.Patch(l.cluster("demo"), `{"metadata":{"annotations":{"`+corev1.LastAppliedConfigAnnotation+`":null}}}`)
 	l.until("demo", "refused", func(c *v1beta1.NatsCluster) bool {
 		return strings.Contains(condition(c, v1beta1.ConditionReady).Message, "exceeded quota")
 	})
 	l.orphan()
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.untilTakenBack(before)
 }
 
@@ -167,7 +162,7 @@ func TestDeletionWithoutCredentials(t *testing.T) {
 	t.Parallel()
 	l, operator := start(t), testjwt.NewOperator("main")
 	references := []client.Object{trust(operator), credentials(operator)}
-	l.create(append(references, trusting(withJetStream("demo", 1)))...)
+	l.Add(append(references, trusting(withJetStream("demo", 1)))...)
 	l.untilSteady("demo")
 	for _, reference := range references {
 		l.delete(reference)
@@ -184,7 +179,7 @@ func TestRestoreRestartsNothing(t *testing.T) {
 		encrypting("old", "")(&cluster.Spec) // its Secret key is derived from the UID
 		return cluster
 	}
-	l.create(keySecret(), manifest())
+	l.Add(keySecret(), manifest())
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	fill(t, l.clientURL("demo-0"), 3)
@@ -192,35 +187,35 @@ func TestRestoreRestartsNothing(t *testing.T) {
 	l.orphan()
 	backup := l.children()
 	for _, child := range backup {
-		l.Expect(l.client.Delete(t.Context(), child, client.PropagationPolicy(policyFor(child)))).To(gomega.Succeed())
+		l.Expect(l.Client.Delete(t.Context(), child, client.PropagationPolicy(policyFor(child)))).To(gomega.Succeed())
 		l.Eventually(func() error {
-			return l.client.Get(t.Context(), client.ObjectKeyFromObject(child), child.DeepCopyObject().(client.Object))
+			return l.Client.Get(t.Context(), client.ObjectKeyFromObject(child), child.DeepCopyObject().(client.Object))
 		}).ShouldNot(gomega.Succeed())
 		child.SetUID("")
 		child.SetResourceVersion("")
 		child.SetManagedFields(nil)
-		l.Eventually(func() error { return l.client.Create(t.Context(), child, client.FieldOwner("velero")) }).
+		l.Eventually(func() error { return l.Client.Create(t.Context(), child, client.FieldOwner("velero")) }).
 			Should(gomega.Succeed())
 	}
 
 	// The CRD cannot compare a new resource with the servers.
 	wrong := manifest()
 	wrong.Spec.Replicas = 1
-	l.create(wrong)
+	l.Add(wrong)
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	l.Expect(condition(blocked, v1beta1.ConditionProgressing).Message).To(gomega.ContainSubstring("--cascade=orphan"))
 	l.orphan()
 
 	l.Expect(l.preview(manifest())).To(gomega.BeEmpty())
-	l.create(manifest())
+	l.Add(manifest())
 	l.untilTakenBack(before)
 	checkMessages(t, l.clientURL("demo-0"))
 }
 
 // preview returns what the plugin's plan command predicts for the cluster.
 func (l *lab) preview(cluster *v1beta1.NatsCluster) preview.Steps {
-	cluster.Namespace = l.namespace
-	dryRun := client.NewDryRunClient(l.client)
+	cluster.Namespace = l.Namespace
+	dryRun := client.NewDryRunClient(l.Client)
 	l.Expect(dryRun.Create(l.Context(), cluster)).To(gomega.Succeed())
 	return (&clustercontroller.Reconciler{
 		Client: dryRun, Live: dryRun, Monitor: monitorapi.Client{}, Clock: clock.RealClock{},
@@ -239,19 +234,19 @@ func policyFor(object client.Object) metav1.DeletionPropagation {
 func TestMarkers(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.untilSteady("demo")
 	before := l.processes()
 	all := func() []client.Object {
-		return append(l.children(), get(l, "data-demo-0-0", &corev1.PersistentVolumeClaim{}))
+		return append(l.children(), env.Get(l, "data-demo-0-0", &corev1.PersistentVolumeClaim{}))
 	}
 	l.stopControllers()
 	for _, object := range all() {
-		l.patch(object, `{"metadata":{"annotations":{"`+owner.Annotation+`":null,"`+v1beta1.AnnotationHistory+`":null}}}`)
+		l.Patch(object, `{"metadata":{"annotations":{"`+owner.Annotation+`":null,"`+v1beta1.AnnotationHistory+`":null}}}`)
 	}
 	stop := l.startController(controllerOptions{})
 	l.Eventually(all).Should(gomega.HaveEach(gomega.WithTransform(client.Object.GetAnnotations,
-		gomega.HaveKeyWithValue(owner.Annotation, "default/NatsCluster/"+l.namespace+"/demo"))))
+		gomega.HaveKeyWithValue(owner.Annotation, "default/NatsCluster/"+l.Namespace+"/demo"))))
 	l.untilTakenBack(before)
 	l.orphan()
 	stop()
@@ -262,7 +257,7 @@ func TestMarkers(t *testing.T) {
 	}
 	untouched := versionsOf(l, objects)
 	l.startController(controllerOptions{ownerID: "other"})
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	refused := l.until("demo", "refused", reason(v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed))
 	l.Expect(versionsOf(l, objects)).To(gomega.Equal(untouched))
 	l.runAnnotate(condition(refused, v1beta1.ConditionReady).Message, all())
@@ -272,7 +267,7 @@ func TestMarkers(t *testing.T) {
 // runAnnotate runs the kubectl annotate command at the end of message, which must name exactly the given objects.
 func (l *lab) runAnnotate(message string, objects []client.Object) {
 	l.Helper()
-	_, command, _ := strings.Cut(message, "kubectl annotate -n "+l.namespace+" --overwrite ")
+	_, command, _ := strings.Cut(message, "kubectl annotate -n "+l.Namespace+" --overwrite ")
 	var named, want, annotations []string
 	for word := range strings.FieldsSeq(command) {
 		if name, value, is := strings.Cut(word, "="); is {
@@ -287,7 +282,7 @@ func (l *lab) runAnnotate(message string, objects []client.Object) {
 	}
 	l.Expect(named).To(gomega.ConsistOf(want), message)
 	for _, object := range objects {
-		l.patch(object, `{"metadata":{"annotations":{`+strings.Join(annotations, ",")+`}}}`)
+		l.Patch(object, `{"metadata":{"annotations":{`+strings.Join(annotations, ",")+`}}}`)
 	}
 }
 
@@ -299,11 +294,11 @@ func TestRestoredPVCsAreAdopted(t *testing.T) {
 	p.Eventually(p.processes).Should(gomega.BeEmpty())
 	var pvcs []client.Object
 	for _, server := range trio {
-		pvc := get(p.lab, "data-"+server+"-0", &corev1.PersistentVolumeClaim{})
-		p.patch(pvc, `{"metadata":{"labels":null,"annotations":null}}`)
+		pvc := env.Get(p.lab, "data-"+server+"-0", &corev1.PersistentVolumeClaim{})
+		p.Patch(pvc, `{"metadata":{"labels":null,"annotations":null}}`)
 		pvcs = append(pvcs, pvc)
 	}
-	p.create(trusting(withJetStream("demo", 2)))
+	p.Add(trusting(withJetStream("demo", 2)))
 	refused := p.until("demo", "refused", reason(v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed))
 	p.Expect(p.labelled(&appsv1.StatefulSetList{})).To(gomega.BeEmpty())
 	p.runAnnotate(condition(refused, v1beta1.ConditionReady).Message, pvcs)
@@ -318,8 +313,8 @@ func TestUnlabelledPVCDoesNotBlockScaleDown(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	p := startPopulated(t, 5)
-	pvc := get(p.lab, "data-demo-4-0", &corev1.PersistentVolumeClaim{})
-	p.patch(pvc, `{"metadata":{"labels":null}}`)
+	pvc := env.Get(p.lab, "data-demo-4-0", &corev1.PersistentVolumeClaim{})
+	p.Patch(pvc, `{"metadata":{"labels":null}}`)
 	p.change("demo", toThreeServers)
 	done := p.until("demo", "scaled down", func(c *v1beta1.NatsCluster) bool {
 		return len(c.Status.Servers) == 3 && len(c.Status.Removals) == 0
@@ -338,20 +333,20 @@ func TestRecordsOutliveTheCluster(t *testing.T) {
 	p := startPopulated(t, 4)
 	p.annotate(v1beta1.AnnotationReplaceServer, "demo-3")
 	p.Eventually(func() string {
-		return get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{}).Annotations[v1beta1.AnnotationHistory]
+		return env.Get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{}).Annotations[v1beta1.AnnotationHistory]
 	}).Should(gomega.ContainSubstring("Evacuating"))
-	old := get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{})
+	old := env.Get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{})
 	p.forceDelete("demo")
 	p.Eventually(p.processes).Should(gomega.BeEmpty())
 
 	skipping := trusting(withJetStream("demo", 4))
 	skipping.Spec.Version = "2.17.0"
-	p.create(skipping)
+	p.Add(skipping)
 	p.untilProgress("demo-0 last ran " + version)
 	p.change("demo", ofVersion(version))
 	p.Eventually(func() bool {
 		var pvc corev1.PersistentVolumeClaim
-		return p.client.Get(t.Context(), key(p.lab, old.Name), &pvc) == nil && pvc.UID != old.UID
+		return p.Client.Get(t.Context(), p.Key(old.Name), &pvc) == nil && pvc.UID != old.UID
 	}).Should(gomega.BeTrue(), "the replacement continues")
 	p.Eventually(func(g gomega.Gomega) { p.checkPlacement(g, trio...) }).Should(gomega.Succeed())
 }

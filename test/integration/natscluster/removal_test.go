@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
@@ -49,7 +50,7 @@ type populated struct {
 func startPopulated(t *testing.T, replicas int32) *populated {
 	t.Helper()
 	l, operator := start(t), testjwt.NewOperator("main")
-	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", replicas)))
+	l.Add(trust(operator), credentials(operator), trusting(withJetStream("demo", replicas)))
 	names := servers(l.untilSteady("demo"))
 	l.untilMeshed(names...)
 	account := operator.Account("APP", testjwt.WithJetStream())
@@ -207,7 +208,7 @@ func TestStorageClassChangeUnderLoad(t *testing.T) {
 	p.oneAtATime(0)
 	p.Expect(p.stops(0)).To(gomega.ConsistOf("demo-0", "demo-1", "demo-2", "demo-3"), "each server and the spare")
 	for _, name := range trio {
-		pvc := get(p.lab, "data-"+name+"-0", &corev1.PersistentVolumeClaim{})
+		pvc := env.Get(p.lab, "data-"+name+"-0", &corev1.PersistentVolumeClaim{})
 		p.Expect(pvc.Spec.StorageClassName).To(gomega.HaveValue(gomega.Equal("fast")))
 	}
 }
@@ -226,7 +227,7 @@ func TestDeadServerIsReplacedUnderLoad(t *testing.T) {
 		p.strand(dead)
 		p.annotate(v1beta1.AnnotationReplaceServer, dead)
 		p.annotate(v1beta1.AnnotationAcceptDataLoss,
-			dead+":"+string(get(p.lab, "data-"+dead+"-0", &corev1.PersistentVolumeClaim{}).UID))
+			dead+":"+string(env.Get(p.lab, "data-"+dead+"-0", &corev1.PersistentVolumeClaim{}).UID))
 		p.untilProgress("(Rejoining)")
 		p.kubelet.MarkSchedulable(dead + "-0")
 		entry := p.cluster("demo").Status.Removals[0]

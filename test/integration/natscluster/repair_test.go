@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -25,7 +26,7 @@ func TestServerThatMissedAJWTRenewalIsRestartedOnce(t *testing.T) {
 	p.push(p.operator.Amend(p.account, func(claims *jwt.AccountClaims) { claims.Expires = expiry.Unix() }))
 	for _, server := range trio {
 		p.kubelet.MarkUnschedulable(server + "-0")
-		p.delete(get(p.lab, server+"-0", &corev1.Pod{}))
+		p.delete(env.Get(p.lab, server+"-0", &corev1.Pod{}))
 	}
 	p.Eventually(time.Now).Should(gomega.BeTemporally(">", expiry.Add(time.Second)))
 	for _, server := range trio {
@@ -47,16 +48,16 @@ func TestStandaloneServerSettings(t *testing.T) {
 	l, operator := start(t), testjwt.NewOperator("main")
 	cluster := trusting(withJetStream("demo", 1))
 	cluster.Spec.JetStream.VolumeClaimTemplate.Metadata.Labels = map[string]string{"first": "yes"}
-	l.create(trust(operator), credentials(operator), cluster)
+	l.Add(trust(operator), credentials(operator), cluster)
 	l.untilSteady("demo")
-	from, pvc := l.mark(), get(l, "data-demo-0-0", &corev1.PersistentVolumeClaim{})
-	l.patch(pvc, `{"metadata":{"labels":{"other":"yes"}}}`)
+	from, pvc := l.mark(), env.Get(l, "data-demo-0-0", &corev1.PersistentVolumeClaim{})
+	l.Patch(pvc, `{"metadata":{"labels":{"other":"yes"}}}`)
 	set := func(entries map[string]string) *corev1.PersistentVolumeClaim {
 		l.change("demo", func(spec *v1beta1.NatsClusterSpec) {
 			spec.JetStream.VolumeClaimTemplate.Metadata = v1beta1.EmbeddedObjectMetadata{Labels: entries, Annotations: entries}
 		})
 		l.untilSteady("demo")
-		return get(l, pvc.Name, &corev1.PersistentVolumeClaim{})
+		return env.Get(l, pvc.Name, &corev1.PersistentVolumeClaim{})
 	}
 	changed := set(map[string]string{"backup": "yes"})
 	l.Expect(changed.Labels).To(gomega.And(gomega.HaveKey("backup"), gomega.Not(gomega.HaveKey("first"))))

@@ -18,7 +18,7 @@ import (
 func TestMemoryChange(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0", "demo-1", "demo-2"), 3)
@@ -52,7 +52,7 @@ func TestMemoryChange(t *testing.T) {
 func (l *lab) steps(name string) []string {
 	l.Helper()
 	var list eventsv1.EventList
-	if err := l.client.List(l.Context(), &list, client.InNamespace(l.namespace)); err != nil {
+	if err := l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace)); err != nil {
 		l.Fatal(err)
 	}
 	var notes []string

@@ -26,7 +26,7 @@ import (
 func TestScaleUp(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withoutSystemUser(withJetStream("demo", 3)))
+	l.Add(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0"), 3)
@@ -122,7 +122,7 @@ func (l *lab) checkBlocked(name, why string, want []string, how func(*v1beta1.Na
 func TestScaleDownWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(plain("relay", 3))
+	l.Add(plain("relay", 3))
 	l.untilSteady("relay")
 	from := l.mark()
 	l.change("relay", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 2 })
@@ -135,7 +135,7 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "relay-2"}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "relay-2-config"}},
 	} {
-		if err := l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: object.GetName()},
+		if err := l.Client.Get(t.Context(), l.Key(object.GetName()),
 			object); !apierrors.IsNotFound(err) {
 			t.Errorf("%T %s is there: %v", object, object.GetName(), err)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -33,7 +34,7 @@ func (l *lab) checkNoCanary() {
 	for _, list := range []client.ObjectList{
 		&corev1.ConfigMapList{}, &appsv1.StatefulSetList{}, &corev1.PersistentVolumeClaimList{}, &eventsv1.EventList{},
 	} {
-		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+		l.Expect(l.Client.List(l.Context(), list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
 		public = append(public, list)
 	}
 	text, err := json.Marshal(public)
@@ -78,7 +79,7 @@ func TestSecretsStayInSecrets(t *testing.T) {
 		Raw: []byte(`{"websocket": {"authorization": {"timeout": 60, "token": "` + canary + `"}}}`),
 	}
 	extra := extraConfigSecret(cluster, `authorization: {users: [{user: a, password: a, `+canary+`: x}]}`)
-	l.create(keySecret(), extra, cluster)
+	l.Add(keySecret(), extra, cluster)
 	l.untilProgress("the error may quote a Secret")
 	l.checkNoCanary()
 
@@ -100,7 +101,7 @@ func TestEncryptionKeyRotation(t *testing.T) {
 	t.Parallel()
 	l, cluster := start(t), withJetStream("demo", 1)
 	cluster.Spec.ExtraConfig.Inline = &runtime.RawExtension{Raw: []byte(`{"jetstream": {"key": "` + canary + `old"}}`)}
-	l.create(keySecret(), cluster)
+	l.Add(keySecret(), cluster)
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
 	l.change("demo", encrypting("old", ""))
@@ -126,7 +127,7 @@ func TestEncryptionKeyRotation(t *testing.T) {
 	})
 	l.delete(l.cluster("demo"))
 	l.Eventually(func() []string { return l.labelled(&corev1.PodList{}) }).Should(gomega.BeEmpty())
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.checkKeyRefused("cannot decrypt")
 	l.change("demo", encrypting("new", ""))
 	l.untilSteady("demo")
@@ -138,7 +139,7 @@ func TestEncryptRunningCluster(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, keys := start(t), keySecret()
-	l.create(keys, withJetStream("demo", 3))
+	l.Add(keys, withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	fill(t, l.clientURL(trio...), 3)
@@ -151,7 +152,7 @@ func TestEncryptRunningCluster(t *testing.T) {
 	l.poke("demo")
 	l.checkKeyRefused("clustered server")
 	before := l.processes()["demo-0"]
-	l.delete(get(l, "demo-0-0", &corev1.Pod{}))
+	l.delete(env.Get(l, "demo-0-0", &corev1.Pod{}))
 	l.Eventually(func() int { return l.processes()["demo-0"] }).ShouldNot(gomega.BeElementOf(0, before))
 	l.untilPolled("demo", "settled", reason(v1beta1.ConditionSettled, v1beta1.ReasonAllGroupsCurrent))
 	l.untilMeshed(trio...)
@@ -169,7 +170,7 @@ func TestWithdrawnGrantClosesLeafRemoteWhileBlocked(t *testing.T) {
 	open.Spec.JetStream.Domain, open.Spec.LeafRemotes = "open", []v1beta1.LeafRemote{{ConnectionRef: ref}}
 	edge.Spec.LeafRemotes = []v1beta1.LeafRemote{{ConnectionRef: ref, LocalSystemAccount: new(true)}}
 	grant := l.grant("NatsConnection")
-	l.create(tlsSecret("hub-tls", certificate), hub, edge, open)
+	l.Add(tlsSecret("hub-tls", certificate), hub, edge, open)
 	leafs := func() ([]monitorapi.Leaf, error) {
 		reply, err := monitorapi.Client{}.Leafz(t.Context(), "http://"+l.kubelet.Addr("hub-0-0")+":8222")
 		return reply.Leafs, err
@@ -191,8 +192,8 @@ func TestWithdrawnGrantClosesLeafRemoteWhileBlocked(t *testing.T) {
 	l.delete(grant)
 	l.Eventually(leafs).Should(gomega.BeEmpty())
 	for _, name := range []string{"edge", "open"} {
-		l.Expect(get(l.lab, name+"-leaf-remotes", &corev1.Secret{}).Data).NotTo(gomega.HaveKey(l.other + "_hub.creds"))
-		l.Eventually(func() map[string]string { return get(l.lab, name+"-0-config", &corev1.ConfigMap{}).Annotations }).
+		l.Expect(env.Get(l.lab, name+"-leaf-remotes", &corev1.Secret{}).Data).NotTo(gomega.HaveKey(l.other + "_hub.creds"))
+		l.Eventually(func() map[string]string { return env.Get(l.lab, name+"-0-config", &corev1.ConfigMap{}).Annotations }).
 			ShouldNot(gomega.HaveKey(v1beta1.AnnotationWithdrawn))
 	}
 	l.until("open", "ready", reason(v1beta1.ConditionSettled, v1beta1.ReasonAllGroupsCurrent))

@@ -33,7 +33,7 @@ import (
 func TestSingleServer(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("solo", 1))
+	l.Add(withJetStream("solo", 1))
 	cluster := l.untilSteady("solo")
 	if leader := cluster.Status.JetStream.MetaLeader; leader != "" {
 		t.Errorf("%s leads a meta group", leader)
@@ -41,7 +41,7 @@ func TestSingleServer(t *testing.T) {
 	fill(t, l.clientURL("solo-0"), 1)
 
 	cluster.Spec.Replicas = 3
-	err := l.client.Update(t.Context(), cluster)
+	err := l.Client.Update(t.Context(), cluster)
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.replicas") ||
 		!strings.Contains(err.Error(), "create a new NatsCluster") {
 		t.Errorf("1 to 3 servers: %v", err)
@@ -50,7 +50,7 @@ func TestSingleServer(t *testing.T) {
 	// Admission cannot see the retained PVC, so the controller has to block this.
 	l.forceDelete("solo")
 	l.Eventually(l.processes).Should(gomega.BeEmpty())
-	l.create(withJetStream("solo", 3))
+	l.Add(withJetStream("solo", 3))
 	blocked := l.until("solo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message,
 		"spec.replicas is 3") ||
@@ -73,7 +73,7 @@ func TestSingleServer(t *testing.T) {
 // labelled returns the names of the listed objects that carry the cluster label.
 func (l *lab) labelled(list client.ObjectList) []string {
 	l.Helper()
-	if err := l.client.List(l.Context(), list, client.InNamespace(l.namespace),
+	if err := l.Client.List(l.Context(), list, client.InNamespace(l.Namespace),
 		client.HasLabels{v1beta1.LabelCluster}); err != nil {
 		l.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestRestartWithoutPVC(t *testing.T) {
 	l := start(t)
 	cluster := withJetStream("brief", 1)
 	cluster.Spec.JetStream = &v1beta1.JetStream{}
-	l.create(cluster)
+	l.Add(cluster)
 	l.untilSteady("brief")
 	fill(t, l.clientURL("brief-0"), 1)
 	before := l.processes()

@@ -28,7 +28,7 @@ func podTemplate(json string) func(*v1beta1.NatsClusterSpec) {
 func TestInvalidSpecsAreReported(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(plain("relay", 3))
+	l.Add(plain("relay", 3))
 	good := l.untilSteady("relay").Spec
 	l.checkBlocked("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec.containers[nats].image"},
 		podTemplate(`{"containers": [{"name": "nats", "image": "other"}]}`))
@@ -63,7 +63,7 @@ func TestMissingImageIsCorrected(t *testing.T) {
 	l := start(t)
 	cluster := withJetStream("demo", 3)
 	cluster.Spec.Version = "2.51.3" // too far from the corrected version for an upgrade
-	l.create(cluster)
+	l.Add(cluster)
 	l.until("demo", "stuck", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonCreating && strings.Count(c.Message, "container nats, ImagePullBackOff") == 3 &&

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -111,7 +112,7 @@ func TestLeaderThatStalls(t *testing.T) {
 	l.startController(controllerOptions{
 		transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked },
 	})
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from, before := l.mark(), l.processes()
 
@@ -123,7 +124,7 @@ func TestLeaderThatStalls(t *testing.T) {
 		return server == chosen
 	})[0]
 	thaw := l.kubelet.Freeze(failed + "-0")
-	l.Eventually(func() []corev1.PodCondition { return get(l, failed+"-0", &corev1.Pod{}).Status.Conditions }).
+	l.Eventually(func() []corev1.PodCondition { return env.Get(l, failed+"-0", &corev1.Pod{}).Status.Conditions }).
 		Should(gomega.ContainElement(
 			gomega.And(gomega.HaveField("Type", corev1.PodReady), gomega.HaveField("Status", corev1.ConditionFalse))))
 	blocked.resume()
@@ -174,7 +175,7 @@ func TestLateWrite(t *testing.T) {
 	l.startController(controllerOptions{
 		transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked },
 	})
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from, seen := l.mark(), map[string]bool{}
 	blocked.arm(t, func(request *http.Request) bool {
@@ -207,7 +208,7 @@ func TestStallsBeforeItRereads(t *testing.T) {
 	l.startController(controllerOptions{
 		transport: func(next http.RoundTripper) http.RoundTripper { first.next = next; return first },
 	})
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from := l.mark()
 	first.arm(t, rereads)

@@ -28,6 +28,7 @@ import (
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -55,7 +56,7 @@ func loginSecret() *corev1.Secret {
 // setLogin sets or, if value is nil, removes a key of the Secret logins.
 func (l *lab) setLogin(key string, value []byte) {
 	l.Helper()
-	secret := get(l, "logins", &corev1.Secret{})
+	secret := env.Get(l, "logins", &corev1.Secret{})
 	l.edit(secret, func(client.Object) {
 		if secret.Data[key] = value; value == nil {
 			delete(secret.Data, key)
@@ -81,7 +82,7 @@ func (l *lab) untilRefused(server string, options ...nats.Option) {
 
 // previewChange returns what the plugin's plan command predicts for an edit.
 func (l *lab) previewChange(how func(*v1beta1.NatsClusterSpec)) preview.Steps {
-	cluster, dryRun := l.cluster("demo"), client.NewDryRunClient(l.client)
+	cluster, dryRun := l.cluster("demo"), client.NewDryRunClient(l.Client)
 	how(&cluster.Spec)
 	return (&clustercontroller.Reconciler{
 		Client: dryRun, Live: dryRun, Monitor: monitorapi.Client{}, Clock: clock.RealClock{},
@@ -94,7 +95,7 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	l.create(loginSecret(), withJetStream("demo", 1))
+	l.Add(loginSecret(), withJetStream("demo", 1))
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
 	use := func(text string) func(*v1beta1.NatsClusterSpec) {
@@ -106,7 +107,7 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 	renamed := l.cluster("demo")
 	patch := client.MergeFrom(renamed.DeepCopy())
 	use(`{systemAccount: SYS, users: [` + appUser + `]}`)(&renamed.Spec)
-	l.Expect(l.client.Patch(t.Context(), renamed, patch)).To(gomega.MatchError(gomega.ContainSubstring("cannot be set")))
+	l.Expect(l.Client.Patch(t.Context(), renamed, patch)).To(gomega.MatchError(gomega.ContainSubstring("cannot be set")))
 
 	l.change("demo", use(`users: [`+appUser+`]`))
 	l.untilSteady("demo")
@@ -131,7 +132,7 @@ func TestStaticAuthOnAnExistingCluster(t *testing.T) {
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = nil })
 	l.untilSteady("demo")
 	checkMessages(t, l.clientURL("demo-0"))
-	l.Eventually(func() map[string][]byte { return get(l, "demo-accounts", &corev1.Secret{}).Data }).
+	l.Eventually(func() map[string][]byte { return env.Get(l, "demo-accounts", &corev1.Secret{}).Data }).
 		Should(gomega.BeEmpty())
 }
 
@@ -164,7 +165,7 @@ func TestStaticAccounts(t *testing.T) {
 	logins.Data["robot"], _ = robot.Seed()
 	cluster.Spec.StaticAuth = l.staticAuth(twoAccounts)
 	cluster.Spec.MQTT, cluster.Spec.Leafnodes = &v1beta1.Listener{}, &v1beta1.AdvertisedListener{}
-	l.create(logins, extraConfigSecret(cluster, "max_connections: 100"), cluster)
+	l.Add(logins, extraConfigSecret(cluster, "max_connections: 100"), cluster)
 	l.untilSteady("demo")
 	address, from := l.clientURL("demo-0"), l.mark()
 	app := endpoint{address, nats.UserInfo("app", oldPassword)}
@@ -293,7 +294,7 @@ func TestStaticAccountsInACluster(t *testing.T) {
 	l, cluster := start(t), withJetStream("demo", 3)
 	cluster.Spec.StaticAuth = l.staticAuth(`{systemAccount: SYS, accounts: [{name: A, jetstream: {}, users: [` +
 		appUser + `]}]}`)
-	l.create(loginSecret(), cluster)
+	l.Add(loginSecret(), cluster)
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	fill(t, l.appURL("demo-0", oldPassword), 2)

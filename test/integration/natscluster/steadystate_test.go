@@ -35,12 +35,12 @@ func TestFiftyClustersInSteadyState(t *testing.T) {
 	})
 	name := func(i int) string { return fmt.Sprintf("n%02d", i) }
 	for i := range resting {
-		l.create(withJetStream(name(i), 3))
+		l.Add(withJetStream(name(i), 3))
 	}
 	for i := range resting {
 		address := fmt.Sprintf("10.1.%d.", i)
 		l.Eventually(func() error {
-			return steadystate.FakeNATSPods(t.Context(), l.client, servers, l.cluster(name(i)), address+"1",
+			return steadystate.FakeNATSPods(t.Context(), l.Client, servers, l.cluster(name(i)), address+"1",
 				address+"2", address+"3")
 		}).Should(gomega.Succeed())
 	}

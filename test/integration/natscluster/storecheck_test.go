@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -19,8 +20,8 @@ func TestOldVolumesBehindNewPVCsKeepTheirStreams(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
-	l.kubelet = kubelet.Start(t, l.env.Config, kubelet.Options{
-		Namespace: l.namespace, Servers: kubelet.ServersFromEnv(t), ReuseVolumes: true,
+	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
+		Namespace: l.Namespace, Servers: kubelet.ServersFromEnv(t), ReuseVolumes: true,
 		Init: func(container corev1.Container, root string) error {
 			return storecheck.Check(t.Context(), root, container.Args[1])
 		},
@@ -32,10 +33,10 @@ func TestOldVolumesBehindNewPVCsKeepTheirStreams(t *testing.T) {
 		stop()
 		stop = l.startController(controllerOptions{storeCheckImage: image})
 		l.orphan()
-		l.create(withJetStream("demo", 3))
+		l.Add(withJetStream("demo", 3))
 		l.untilTakenBack(before)
 	}
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed(names...)
 	fill(t, l.clientURL(names...), 3)
@@ -47,15 +48,15 @@ func TestOldVolumesBehindNewPVCsKeepTheirStreams(t *testing.T) {
 		l.delete(child)
 	}
 	for _, name := range names {
-		l.delete(get(l, "data-"+name+"-0", &corev1.PersistentVolumeClaim{}))
+		l.delete(env.Get(l, "data-"+name+"-0", &corev1.PersistentVolumeClaim{}))
 	}
 	operator, from := testjwt.NewOperator("main"), l.mark()
-	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
+	l.Add(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	l.Expect(condition(blocked, v1beta1.ConditionProgressing).Message).To(gomega.ContainSubstring("Remove spec.auth."))
 	for _, name := range names {
 		l.Eventually(func() map[string]string {
-			return get(l, "data-"+name+"-0", &corev1.PersistentVolumeClaim{}).Annotations
+			return env.Get(l, "data-"+name+"-0", &corev1.PersistentVolumeClaim{}).Annotations
 		}).Should(gomega.HaveKeyWithValue(v1beta1.AnnotationSystemAccount, ""))
 	}
 	l.Expect(l.since(from)).NotTo(gomega.ContainElement(gomega.HaveField("Kind", kubelet.Started)))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -29,7 +30,7 @@ func (l *lab) members(t *testing.T, replicas int32, names ...string) map[string]
 		for _, remote := range names {
 			cluster.Spec.Gateway.Remotes = append(cluster.Spec.Gateway.Remotes, l.remote(remote))
 		}
-		l.create(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
+		l.Add(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
 		clusters[name] = cluster
 	}
 	return clusters
@@ -67,7 +68,7 @@ func TestLateGatewayFormsNoSecondMetaGroup(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	clusters := l.members(t, 3, "alpha", "demo", "west")
-	l.create(withJetStream("demo", 3))
+	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	fill(t, l.clientURL(trio...), 3)
@@ -80,7 +81,7 @@ func TestLateGatewayFormsNoSecondMetaGroup(t *testing.T) {
 	})
 	l.untilSteady("demo")
 
-	l.create(clusters["alpha"], clusters["west"])
+	l.Add(clusters["alpha"], clusters["west"])
 	for _, name := range []string{"alpha", "west"} {
 		l.until(name, "waiting for demo alone", func(c *v1beta1.NatsCluster) bool {
 			return condition(c, v1beta1.ConditionGatewaysConnected).Message ==
@@ -111,7 +112,7 @@ func TestFoundSupercluster(t *testing.T) {
 	l, names := start(t), []string{"alpha", "demo", "west"}
 	clusters := l.members(t, 2, names...)
 	again := clusters["alpha"].DeepCopy()
-	l.create(clusters["west"], clusters["demo"], clusters["alpha"])
+	l.Add(clusters["west"], clusters["demo"], clusters["alpha"])
 	l.untilJoined(names...)
 	fill(t, l.clientURL("demo-0"), 2)
 
@@ -122,9 +123,9 @@ func TestFoundSupercluster(t *testing.T) {
 	l.delete(l.cluster("alpha"))
 	l.Eventually(l.processes).Should(gomega.HaveLen(4))
 	for i := range 2 {
-		l.delete(get(l, fmt.Sprintf("data-alpha-%d-0", i), &corev1.PersistentVolumeClaim{}))
+		l.delete(env.Get(l, fmt.Sprintf("data-alpha-%d-0", i), &corev1.PersistentVolumeClaim{}))
 	}
-	l.create(again)
+	l.Add(again)
 	l.untilJoined(names...)
 	checkMessages(t, l.clientURL("alpha-1"))
 }
@@ -137,7 +138,7 @@ func TestMemberWithoutJetStreamEnablesNoElection(t *testing.T) {
 	l := start(t)
 	clusters := l.members(t, 2, "alpha", "edge", "hub", "west")
 	clusters["edge"].Spec.JetStream, clusters["edge"].Spec.Replicas = nil, 4
-	l.create(clusters["edge"], clusters["alpha"], clusters["west"])
+	l.Add(clusters["edge"], clusters["alpha"], clusters["west"])
 	l.untilSteady("edge")
 	for _, name := range []string{"alpha", "west"} {
 		l.until(name, "waiting for hub alone", func(c *v1beta1.NatsCluster) bool {
@@ -146,6 +147,6 @@ func TestMemberWithoutJetStreamEnablesNoElection(t *testing.T) {
 	}
 	l.Consistently(func() string { return l.metaGroup("alpha-0").Leader }, 30*time.Second, time.Second).
 		Should(gomega.BeEmpty())
-	l.create(clusters["hub"])
+	l.Add(clusters["hub"])
 	l.untilJoined("alpha", "hub", "west")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -26,7 +27,7 @@ func withoutSystemUser(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
 }
 
 func (l *lab) seed(secret string) []byte {
-	return get(l, secret, &corev1.Secret{}).Data[render.KeySeed]
+	return env.Get(l, secret, &corev1.Secret{}).Data[render.KeySeed]
 }
 
 func (l *lab) withSeed(seed []byte) nats.Option {
@@ -57,7 +58,7 @@ func TestExistingClusterGainsSystemUser(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	l.create(withoutSystemUser(withJetStream("demo", 3)))
+	l.Add(withoutSystemUser(withJetStream("demo", 3)))
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	fill(t, l.clientURL(trio...), 2)
@@ -96,7 +97,7 @@ func TestExistingClusterGainsSystemUser(t *testing.T) {
 func TestGeneratedSystemUsers(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withJetStream("demo", 1))
+	l.Add(withJetStream("demo", 1))
 	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
 	from, anonymous, balancer := l.mark(), l.mustLogin(), l.seed("demo-balancer-user")
@@ -112,7 +113,7 @@ func TestGeneratedSystemUsers(t *testing.T) {
 		conn.Close()
 	}
 
-	l.delete(get(l, "demo-balancer-user", &corev1.Secret{}))
+	l.delete(env.Get(l, "demo-balancer-user", &corev1.Secret{}))
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"disk": "fast"} })
 	l.Expect(l.untilSteady("demo").Status.Config.AppliedBy).To(gomega.Equal(v1beta1.ApplyReload))
 	l.Expect(l.login("demo-0", l.withSeed(balancer))).Error().To(gomega.MatchError(nats.ErrAuthorization))
@@ -124,7 +125,7 @@ func TestGeneratedSystemUsers(t *testing.T) {
 	l.Expect(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "MEMORY", Storage: jetstream.MemoryStorage})).
 		NotTo(gomega.BeNil())
 
-	l.delete(get(l, "demo-system-user", &corev1.Secret{}))
+	l.delete(env.Get(l, "demo-system-user", &corev1.Secret{}))
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })
 	l.untilProgress("only replica of $G/MEMORY in memory")
 	l.Expect(js.DeleteStream(t.Context(), "MEMORY")).To(gomega.Succeed())
@@ -137,7 +138,7 @@ func TestGeneratedSystemUsers(t *testing.T) {
 func TestSystemUserWaitsForClientsThatItWouldLockOut(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	l.create(withoutSystemUser(withJetStream("demo", 1)))
+	l.Add(withoutSystemUser(withJetStream("demo", 1)))
 	l.untilSteady("demo")
 	from, named := l.mark(), l.mustLogin(nats.UserInfo("sensor", "ignored"))
 

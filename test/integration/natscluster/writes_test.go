@@ -45,12 +45,12 @@ func (l *lab) watchWrites(kinds ...client.ObjectList) (writes func() []string) {
 	)
 	ctx, cancel := context.WithCancel(l.Context())
 	for _, list := range kinds {
-		if err := l.client.List(ctx, list, client.InNamespace(l.namespace)); err != nil {
+		if err := l.Client.List(ctx, list, client.InNamespace(l.Namespace)); err != nil {
 			l.Fatal(err)
 		}
-		from := &client.ListOptions{Namespace: l.namespace}
+		from := &client.ListOptions{Namespace: l.Namespace}
 		from.Raw = rawFrom(list.GetResourceVersion())
-		stream, err := l.client.Watch(ctx, list, from)
+		stream, err := l.Client.Watch(ctx, list, from)
 		if err != nil {
 			l.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func TestBalancersWaitForTheirTurn(t *testing.T) {
 		f.place(f.js, fmt.Sprint("s", i), 3)
 	}
 	f.pileLeaders(9)
-	f.must(f.servers[2].Stop())
+	f.Must(f.servers[2].Stop())
 	f.Eventually(f.stream).WithArguments("s0").
 		Should(gomega.HaveField("Cluster.Replicas", gomega.ContainElement(gomega.HaveField("Offline", true))))
 	f.run(f.user, f.intercept)
@@ -143,7 +143,7 @@ func TestBalancersWaitForTheirTurn(t *testing.T) {
 	})
 	f.edit(system, "dryRun: true", "Holding=True")
 	f.edit(account, "interval: 1h, dryRun: true", "Holding=True")
-	f.must(f.servers[2].Start())
+	f.Must(f.servers[2].Start())
 	f.await(system, "Holding=True/DryRun")
 	f.edit(account, "dryRun: false", "Holding=True/MovePending")
 	f.edit(system, "dryRun: false", "Holding=True/MoveLeaseHeld")
@@ -204,7 +204,7 @@ func crowdEast(t *testing.T) (f *supercluster, fill func()) {
 		})
 		return err
 	}
-	f.must(reserve("large", "east-0"))
+	f.Must(reserve("large", "east-0"))
 	f.ok(f.js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "large", MaxBytes: 600 << 20}))
 	f.ok(f.js.Publish(t.Context(), "large", nil))
 	f.run(f.user, f.intercept)
@@ -250,8 +250,8 @@ func TestBalancersStartNoMoveThatLeavesTheCluster(t *testing.T) {
 	f.awaitRequests("STATSZ", 3)
 	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
 
-	f.must(f.js.DeleteStream(t.Context(), "b"))
-	f.must(f.env.Client.DeleteAllOf(t.Context(), &v1beta1.NatsSystemBalancer{}, client.InNamespace(f.namespace)))
+	f.Must(f.js.DeleteStream(t.Context(), "b"))
+	f.Must(f.Client.DeleteAllOf(t.Context(), &v1beta1.NatsSystemBalancer{}, client.InNamespace(f.Namespace)))
 	f.create("Balancer", "moves", onOrders+"interval: 1s, moves: {placement: true}")
 	f.createSynced("Stream", "small", onOrders+"placement: {tags: [east-1]}")
 	f.Eventually(f.located(f.js, "large")).Should(gomega.Equal("east-1 messages=1"))
@@ -270,7 +270,7 @@ func checkMoveIsCancelled(t *testing.T, loseReply bool) {
 	// Without a tag that sets east apart, the request cannot rule out west.
 	server := f.servers[2]
 	server.Config["server_tags"] = []string{server.Name}
-	f.must(cmp.Or(server.Stop(), server.Write(server.Config), server.Start()))
+	f.Must(cmp.Or(server.Stop(), server.Write(server.Config), server.Start()))
 	thaw := f.freezeWestOnMove(loseReply, fill)
 	system := f.create("SystemBalancer", "system", onSystem+"interval: 1s, moves: {placement: true}")
 	f.Eventually(f.events).Should(gomega.ContainElement("system MoveCancelled"))

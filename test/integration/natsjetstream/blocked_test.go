@@ -46,8 +46,8 @@ func TestAckLimitNamesTheConsumersThatARestartCanLose(t *testing.T) {
 
 func (f *fixture) restartServer() {
 	f.Helper()
-	f.must(f.servers[0].Stop())
-	f.must(f.servers[0].Start())
+	f.Must(f.servers[0].Stop())
+	f.Must(f.servers[0].Start())
 	f.js = f.dial()
 }
 

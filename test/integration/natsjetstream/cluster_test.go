@@ -71,9 +71,9 @@ func TestCLIShowsDeclaredConfig(t *testing.T) {
 		"info", "ORDERS", "-j")
 	cmd.Env, cmd.Stderr = []string{"HOME=" + t.TempDir()}, t.Output()
 	out, err := cmd.Output()
-	f.must(err)
+	f.Must(err)
 	var shown jetstream.StreamInfo
-	f.must(json.Unmarshal(out, &shown))
+	f.Must(json.Unmarshal(out, &shown))
 	f.Expect(shown.Config).To(gomega.And(
 		gomega.HaveField("Subjects", []string{"orders.>"}), gomega.HaveField("Replicas", 3),
 		gomega.HaveField("MaxAge", 72*time.Hour), gomega.HaveField("Duplicates", 5*time.Minute)))

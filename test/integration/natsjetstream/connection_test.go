@@ -38,7 +38,7 @@ func trusting(operator *testjwt.Operator, accounts ...testjwt.Account) map[strin
 // documentedPermissions returns the permissions that the guide gives the controller's user.
 func (f *fixture) documentedPermissions() (p jwt.Permissions) {
 	guide, err := os.ReadFile("../../../docs/how-to/jetstream-connections.md")
-	f.must(err)
+	f.Must(err)
 	p.Pub.Allow = regexp.MustCompile(`\$JS\.API[A-Z.*]+`).FindAllString(string(guide), -1)
 	p.Sub.Allow = regexp.MustCompile(`_INBOX[a-z.>-]+`).FindAllString(string(guide), -1)
 	f.Expect(p.Pub.Allow).NotTo(gomega.BeEmpty())
@@ -48,9 +48,9 @@ func (f *fixture) documentedPermissions() (p jwt.Permissions) {
 
 func (f *fixture) setSecret(name string, data map[string][]byte) *corev1.Secret {
 	f.Helper()
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}, Data: data}
-	f.must(client.IgnoreAlreadyExists(f.env.Client.Create(f.Context(), secret.DeepCopy())))
-	f.must(f.env.Client.Update(f.Context(), secret))
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: name}, Data: data}
+	f.Must(client.IgnoreAlreadyExists(f.Client.Create(f.Context(), secret.DeepCopy())))
+	f.Must(f.Client.Update(f.Context(), secret))
 	return secret
 }
 
@@ -61,11 +61,11 @@ func (f *fixture) serveExternal() string {
 	account := operator.Account("shop", testjwt.WithJetStream())
 	from, to := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	ca, err := testca.New("external", from, to)
-	f.must(err)
+	f.Must(err)
 	files, err := ca.Issue(from, to, "localhost")
-	f.must(err)
+	f.Must(err)
 	for name, content := range files {
-		f.must(os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		f.Must(os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
 	settings := trusting(operator, account)
 	settings["listen"] = address
@@ -105,7 +105,7 @@ func TestAdoptionOnExternalCluster(t *testing.T) {
 
 	f.Expect(f.await(ledger, "Terminal=True/ExistsUnowned").NextCheckTime).NotTo(gomega.BeNil())
 	f.expectUntouched(oldLedger, "")
-	f.must(f.js.DeleteStream(t.Context(), "ledger"))
+	f.Must(f.js.DeleteStream(t.Context(), "ledger"))
 	f.Expect(f.await(ledger, synced).NextCheckTime).To(gomega.BeNil())
 
 	const external = "connectionRef: {name: external}, deletionPolicy: Delete, "
@@ -137,7 +137,7 @@ func TestConnectionsUseTheirOwnCurrentSecret(t *testing.T) {
 	setCreds := func(creds []byte) *corev1.Secret { return f.setSecret("creds", map[string][]byte{"user.creds": creds}) }
 	var connection, stream object
 	for i, account := range accounts {
-		f.namespace, f.js = f.watched[i], f.dial(nats.UserCredentialBytes(account.User("app")))
+		f.Namespace, f.js = f.watched[i], f.dial(nats.UserCredentialBytes(account.User("app")))
 		connection = f.create("Connection", "demo",
 			fmt.Sprintf("servers: [%q], credentials: {secretKeyRef: {name: creds}}", f.servers[0].Client))
 		f.await(connection, "Ready=False/SecretNotFound")
@@ -159,7 +159,7 @@ func TestConnectionsUseTheirOwnCurrentSecret(t *testing.T) {
 	preset.Sub.Allow.Add("_INBOX.jetstream-controller.>")
 	secret := setCreds(operator.System.User("controller", preset))
 	f.await(connection, "Ready=True/Connected")
-	f.must(f.env.Client.Delete(t.Context(), secret))
+	f.Must(f.Client.Delete(t.Context(), secret))
 	f.await(connection, "Ready=False/SecretNotFound")
 }
 
@@ -173,7 +173,7 @@ func shareConnection(t *testing.T) (f *fixture, connection, grant object, ref st
 	connection = f.connect()
 	grant = f.create("ReferenceGrant", "team", "to: [{group: nats.mikluko.io, kind: NatsConnection}], "+
 		"from: [{group: jetstream.nats.mikluko.io, kind: NatsStream, namespace: "+f.watched[1]+"}]")
-	f.namespace = f.watched[1]
+	f.Namespace = f.watched[1]
 	return f, connection, grant, "connectionRef: {name: demo, namespace: " + f.watched[0] + "}"
 }
 
@@ -195,15 +195,15 @@ func TestWithdrawnGrantRevokesAccess(t *testing.T) {
 func TestOutageDoesNotBlockNamespaceDeletion(t *testing.T) {
 	f, connection, _, ref := shareConnection(t)
 	deleted, kept := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete"), f.createSynced("Stream", "kept", ref)
-	f.must(f.servers[0].Stop())
+	f.Must(f.servers[0].Stop())
 	f.await(connection, "Ready=False/Disconnected")
 	f.await(kept, "Ready=False/ConnectionFailed")
-	f.must(f.env.Client.Delete(t.Context(), deleted))
+	f.Must(f.Client.Delete(t.Context(), deleted))
 	f.await(deleted, "Ready=False/ConnectionFailed", "deletionPolicy to Retain")
-	f.must(f.env.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.namespace}}))
+	f.Must(f.Client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
 	f.remove(deleted)
 
-	f.must(f.servers[0].Start())
+	f.Must(f.servers[0].Start())
 	f.await(kept, synced)
 	f.js = f.dial()
 	f.Expect(f.stream("s")).NotTo(gomega.BeNil())
@@ -238,7 +238,7 @@ func TestSilentServerDelaysNoOtherConnection(t *testing.T) {
 	}
 	f.createSynced("Stream", "healthy", "")
 	f.Expect(f.sent("stuck")).To(gomega.Equal(2 * connections))
-	f.must(f.env.Client.Delete(t.Context(), stuck[19])) // its slot must pass to the next resource
+	f.Must(f.Client.Delete(t.Context(), stuck[19])) // its slot must pass to the next resource
 	resume()
 	for _, o := range append(stuck[:19], stuck[20:]...) {
 		f.await(o, synced)

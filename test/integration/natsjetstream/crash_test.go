@@ -65,7 +65,7 @@ func TestCrashesPreserveOwnership(t *testing.T) {
 				return o
 			}
 			remove := func(o object) {
-				f.must(f.env.Client.Delete(t.Context(), o))
+				f.Must(f.Client.Delete(t.Context(), o))
 				f.crashUntil(fault, func() bool { return f.isGone(o) })
 			}
 
@@ -73,7 +73,7 @@ func TestCrashesPreserveOwnership(t *testing.T) {
 			f.Expect(f.stream("created")).To(gomega.BeNil())
 
 			replaced := reach(f.create("Stream", "replaced", "deletionPolicy: Delete"), synced)
-			f.must(f.js.DeleteStream(t.Context(), "replaced"))
+			f.Must(f.js.DeleteStream(t.Context(), "replaced"))
 			replacement := f.foreignStream("replaced")
 			remove(reach(replaced, "ExistsUnowned"))
 			f.expectUntouched(replacement, "")

@@ -52,7 +52,7 @@ func TestTransferAndEvacuationLoseNoMessages(t *testing.T) {
 	f.await(evacuation, "Ready=False/MoveRefused", "/stuck", "Progressing=False/NothingMovable")
 	f.Expect(f.metric("evacuation_remaining")).To(gomega.BeEquivalentTo(2))
 	f.Expect(f.metric("evacuation_stale_placements")).To(gomega.BeEquivalentTo(1))
-	f.must(f.audit.DeleteStream(t.Context(), "stuck"))
+	f.Must(f.audit.DeleteStream(t.Context(), "stuck"))
 	f.await(evacuation, "Ready=False/PinnedObjects")
 	f.Expect(f.field(evacuation, "pinned")).To(gomega.ConsistOf(gomega.HaveKeyWithValue("name", "ledger-0")))
 	f.Expect(f.field(evacuation, "stalePlacement")).To(gomega.ConsistOf(gomega.HaveKeyWithValue("name", "stale")))
@@ -63,7 +63,7 @@ func TestTransferAndEvacuationLoseNoMessages(t *testing.T) {
 	f.Eventually(f.located(f.audit, "log")).Should(gomega.MatchRegexp(inWest))
 	for _, server := range f.servers[:3] {
 		page, err := monitorapi.Client{}.Jsz(t.Context(), server.URL, 0, 10)
-		f.must(err)
+		f.Must(err)
 		f.Expect(page.Accounts).To(gomega.HaveEach(gomega.HaveField("Streams", gomega.BeEmpty())))
 	}
 	f.Eventually(f.events).
@@ -119,7 +119,7 @@ func TestEvacuationSurvivesCrashes(t *testing.T) {
 		f.crashUntil(fault, func() bool { return strings.Contains(f.conditions(evacuation), evacuated) })
 		f.Expect(f.field(evacuation, "moved")).To(gomega.BeEquivalentTo(1))
 		f.Eventually(f.located(f.audit, name)).Should(gomega.MatchRegexp(inWest))
-		f.must(f.env.Client.Delete(t.Context(), evacuation))
+		f.Must(f.Client.Delete(t.Context(), evacuation))
 		f.crashUntil(fault, func() bool { return f.isGone(evacuation) })
 	}
 }
@@ -130,10 +130,10 @@ func TestEvacuationDoesNotTakeAnUnloadedAccountForEmpty(t *testing.T) {
 	f.place(f.js, "hidden", 1, "east-1")
 	server := f.servers[1]
 	restart := func(preload map[string]string) {
-		f.must(server.Stop())
+		f.Must(server.Stop())
 		server.Config["resolver_preload"] = preload
-		f.must(server.Write(server.Config))
-		f.must(server.Start())
+		f.Must(server.Write(server.Config))
+		f.Must(server.Start())
 	}
 	all := server.Config["resolver_preload"].(map[string]string)
 	without := maps.Clone(all)
@@ -154,15 +154,15 @@ func TestEvacuationDoesNotTakeADeletedAccountForEmpty(t *testing.T) {
 	f.place(f.js, "hidden", 1, "east-1")
 	server := f.servers[1]
 	restart := func(resolver string) { // a new resolver directory has the preloaded accounts
-		f.must(server.Stop())
+		f.Must(server.Stop())
 		server.Config["resolver"] = map[string]any{"type": "full", "dir": dir + "/" + resolver, "allow_delete": true}
-		f.must(server.Write(server.Config))
-		f.must(server.Start())
+		f.Must(server.Write(server.Config))
+		f.Must(server.Start())
 	}
 	restart("first")
 	f.Eventually(f.located(f.js, "hidden")).Should(gomega.Equal("east-1 messages=1"))
 	f.Eventually(func() ([]monitorapi.Account, error) {
-		f.must(f.system.Publish("$SYS.REQ.CLAIMS.DELETE", f.operator.Deletion(f.orders)))
+		f.Must(f.system.Publish("$SYS.REQ.CLAIMS.DELETE", f.operator.Deletion(f.orders)))
 		page, err := monitorapi.Client{}.Jsz(t.Context(), server.URL, 0, 10)
 		return page.Accounts, err
 	}).ShouldNot(gomega.ContainElement(gomega.HaveField("ID", f.orders.Key)))

@@ -143,7 +143,7 @@ func TestBucketsMatchTheClientLibrary(t *testing.T) {
 	f := start(t)
 	compare := func(kind, name, stream, spec string) {
 		want := f.stream(stream)
-		f.must(f.js.DeleteStream(t.Context(), stream))
+		f.Must(f.js.DeleteStream(t.Context(), stream))
 		f.expectUntouched(want, f.createSynced(kind, name, spec).GetUID())
 	}
 	for spec, config := range map[string]jetstream.KeyValueConfig{

@@ -55,19 +55,16 @@ type interceptor func(ctx context.Context, subject string, send func() ([]byte, 
 
 // A fixture is a namespace with its own controller, which runs under the shipped role, and its own servers.
 type fixture struct {
-	testing.TB
-	*gomega.WithT
+	env.Fixture
 
-	env       *env.Env
-	namespace string
-	watched   []string
-	ownerID   owner.ID
-	user      *rest.Config
-	program   string // replaces the newest nats-server
-	servers   []*realnats.Server
-	js        jetstream.JetStream
-	requests  env.Requests
-	registry  *prometheus.Registry
+	watched  []string
+	ownerID  owner.ID
+	user     *rest.Config
+	program  string // replaces the newest nats-server
+	servers  []*realnats.Server
+	js       jetstream.JetStream
+	requests env.Requests
+	registry *prometheus.Registry
 
 	mu          sync.Mutex
 	subjects    []string
@@ -80,17 +77,20 @@ func newFixture(tb testing.TB, namespaces int) *fixture {
 	if t, ok := tb.(*testing.T); ok {
 		t.Parallel()
 	}
-	f := &fixture{TB: tb, WithT: env.NewGomega(tb, wait), env: env.Start(tb)}
+	f := &fixture{Fixture: env.NewFixture(tb, wait)}
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 	rules, _ := env.ControllerRules(tb, "holdfast-nats", "jetstream")
 	var roles []client.Object
-	for i := range namespaces {
-		f.watched = append(f.watched, f.env.Namespace(tb))
-		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.watched[i]}, Rules: rules})
+	f.watched = []string{f.Namespace}
+	for range namespaces - 1 {
+		f.watched = append(f.watched, f.Env.Namespace(tb))
+	}
+	for _, namespace := range f.watched {
+		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Rules: rules})
 	}
 	leases, _ := env.ControllerRules(tb, "holdfast-nats", "move-leases")
 	roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.watched[0]}, Rules: leases})
-	f.namespace, f.user = f.watched[0], f.env.UserWithRole(tb, roles...)
+	f.user = f.Env.UserWithRole(tb, roles...)
 	f.user.Wrap(f.requests.Through)
 	return f
 }
@@ -105,38 +105,31 @@ func start(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
-}
-
 func (f *fixture) ok(_ any, err error) {
 	f.Helper()
-	f.must(err)
+	f.Must(err)
 }
 
 // serve starts servers, each tagged with its name and with "any", and connects f.js.
 func (f *fixture) serve(size int, settings map[string]any, options ...nats.Option) {
 	f.Helper()
 	program, err := realnats.Program()
-	f.must(err)
+	f.Must(err)
 	f.servers, err = realnats.Make(cmp.Or(f.program, program), f.TempDir(), size, func(dir string) map[string]any {
 		if settings != nil {
 			return settings
 		}
 		return map[string]any{"server_tags": []string{"any", filepath.Base(dir)}}
 	})
-	f.must(err)
+	f.Must(err)
 	var monitors []string
 	for _, server := range f.servers {
 		if f.program != "" {
 			delete(server.Config, "server_metadata") // it needs 2.12
-			f.must(server.Write(server.Config))
+			f.Must(server.Write(server.Config))
 		}
-		f.must(server.Start())
-		f.Cleanup(func() { f.must(server.Kill()) })
+		f.Must(server.Start())
+		f.Cleanup(func() { f.Must(server.Kill()) })
 		monitors = append(monitors, server.URL)
 	}
 	f.Eventually(func() bool { return realnats.Meshed(f.Context(), monitors...) }).Should(gomega.BeTrue())
@@ -152,7 +145,7 @@ func (f *fixture) dial(options ...nats.Option) jetstream.JetStream {
 	}).Should(gomega.Succeed())
 	f.Cleanup(conn.Close)
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(30*time.Second))
-	f.must(err)
+	f.Must(err)
 	return js
 }
 
@@ -238,8 +231,8 @@ func (f *fixture) apply(manifests string) []object {
 	f.Helper()
 	objects := env.Decode(f.TB, []byte(manifests))
 	for _, o := range objects {
-		o.SetNamespace(f.namespace)
-		f.must(f.env.Client.Create(f.Context(), o, client.FieldValidation(metav1.FieldValidationStrict)))
+		o.SetNamespace(f.Namespace)
+		f.Must(f.Client.Create(f.Context(), o, client.FieldValidation(metav1.FieldValidationStrict)))
 	}
 	return objects
 }
@@ -248,15 +241,15 @@ func (f *fixture) apply(manifests string) []object {
 func (f *fixture) sample(file string, replace ...string) []object {
 	f.Helper()
 	content, err := os.ReadFile("../../../config/samples/" + file)
-	f.must(err)
+	f.Must(err)
 	return f.apply(strings.NewReplacer(replace...).Replace(string(content)))
 }
 
 func (f *fixture) patch(o object, text string) {
 	f.Helper()
 	patch, err := yaml.YAMLToJSON([]byte(text))
-	f.must(err)
-	f.must(f.env.Client.Patch(f.Context(), o, client.RawPatch(types.MergePatchType, patch)))
+	f.Must(err)
+	f.Patch(o, string(patch))
 }
 
 // edit patches the spec and waits for the conditions.
@@ -269,14 +262,14 @@ func (f *fixture) edit(o object, spec string, conditions ...string) v1beta1.Reso
 // status refreshes o and returns its status.
 func (f *fixture) status(o object) v1beta1.ResourceStatus {
 	f.Helper()
-	f.must(f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(o), o))
+	f.Must(f.Client.Get(f.Context(), client.ObjectKeyFromObject(o), o))
 	return f.lastStatus(o)
 }
 
 func (f *fixture) lastStatus(o object) (status v1beta1.ResourceStatus) {
 	f.Helper()
 	fields, _ := o.Object["status"].(map[string]any)
-	f.must(runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &status))
+	f.Must(runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &status))
 	return status
 }
 
@@ -303,18 +296,18 @@ func (f *fixture) await(o object, parts ...string) v1beta1.ResourceStatus {
 }
 
 func (f *fixture) isGone(o object) bool {
-	return apierrors.IsNotFound(f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(o), o.DeepCopy()))
+	return apierrors.IsNotFound(f.Client.Get(f.Context(), client.ObjectKeyFromObject(o), o.DeepCopy()))
 }
 
 func (f *fixture) remove(o object) {
 	f.Helper()
-	f.must(client.IgnoreNotFound(f.env.Client.Delete(f.Context(), o)))
+	f.Must(client.IgnoreNotFound(f.Client.Delete(f.Context(), o)))
 	f.Eventually(f.isGone).WithArguments(o).Should(gomega.BeTrue(), o.GetName())
 }
 
 func (f *fixture) events() (found []string) {
 	var list eventsv1.EventList
-	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	for _, event := range list.Items {
 		found = append(found, event.Regarding.Name+" "+event.Reason)
 	}
@@ -336,14 +329,14 @@ func (f *fixture) stream(name string) *jetstream.StreamInfo {
 func (f *fixture) consumer(stream, name string) (found *jetstream.ConsumerInfo) {
 	f.Helper()
 	parent, err := f.js.Stream(f.Context(), stream)
-	f.must(err)
+	f.Must(err)
 	list := parent.ListConsumers(f.Context())
 	for info := range list.Info() {
 		if info.Name == name {
 			found = info
 		}
 	}
-	f.must(list.Err())
+	f.Must(list.Err())
 	return found
 }
 

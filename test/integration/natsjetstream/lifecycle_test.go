@@ -48,7 +48,7 @@ func TestDriftIsCorrected(t *testing.T) {
 	f.Expect(f.consumer("s", "c").Config.MaxDeliver).To(gomega.Equal(3))
 	f.Expect(f.await(o, synced).Ownership.Origin).To(gomega.Equal(v1beta1.OriginCreated))
 
-	f.must(f.js.DeleteStream(t.Context(), "s")) // it never had messages
+	f.Must(f.js.DeleteStream(t.Context(), "s")) // it never had messages
 	f.Eventually(f.stream).WithArguments("s").ShouldNot(gomega.BeNil())
 	f.Eventually(f.consumer).WithArguments("s", "c").ShouldNot(gomega.BeNil())
 }
@@ -59,7 +59,7 @@ func TestLostStreamIsRecreatedOnlyOnRequest(t *testing.T) {
 	o := f.createSynced("Stream", "s", "")
 	f.ok(f.js.Publish(t.Context(), "s", nil))
 	f.Eventually(f.status).WithArguments(o).Should(gomega.HaveField("Server.Messages", int64(1)))
-	f.must(f.js.DeleteStream(t.Context(), "s"))
+	f.Must(f.js.DeleteStream(t.Context(), "s"))
 	lost := f.await(o, "Ready=False/DataLossSuspected", "Stalled=True").Server.Created
 
 	const annotate = "metadata: {annotations: {" + v1beta1.AnnotationRecreate + ": %q}}"
@@ -83,7 +83,7 @@ func TestReplacedStreamReportsDataLoss(t *testing.T) {
 	stop := f.run(f.user, f.intercept)
 	o := f.createSynced("Stream", "s", "adoptionPolicy: AdoptOrCreate, maxMsgs: 500")
 	stop()
-	f.must(f.js.DeleteStream(t.Context(), "s"))
+	f.Must(f.js.DeleteStream(t.Context(), "s"))
 	replacement := f.foreignStream("s")
 	f.run(f.user, f.intercept)
 	lost := f.await(o, "Ready=False/DataLossSuspected", "was replaced").Server.Created
@@ -153,8 +153,8 @@ func TestOnlyDeletePolicyAddsFinalizer(t *testing.T) {
 	f.Expect(o.GetFinalizers()).To(gomega.BeEmpty())
 
 	// The new policy must hold even if it arrives while the connection is missing.
-	connection := &natsv1beta1.NatsConnection{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "demo"}}
-	f.must(f.env.Client.Delete(t.Context(), connection))
+	connection := &natsv1beta1.NatsConnection{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "demo"}}
+	f.Must(f.Client.Delete(t.Context(), connection))
 	f.await(o, "Ready=False/ConnectionNotFound")
 	f.edit(o, "deletionPolicy: Delete", "Ready=False/ConnectionNotFound")
 	f.Expect(o.GetFinalizers()).To(gomega.ConsistOf(v1beta1.Finalizer))
@@ -173,7 +173,7 @@ func TestTimeoutIsNotAbsence(t *testing.T) {
 		return nil, context.DeadlineExceeded
 	})
 	f.await(o, "Ready=False/SyncFailed")
-	f.must(f.env.Client.Delete(t.Context(), o))
+	f.Must(f.Client.Delete(t.Context(), o))
 	f.await(o, "Cannot delete", "deletionPolicy to Retain")
 	f.Expect(f.sent("CREATE")).To(gomega.Equal(1))
 	f.patch(o, "spec: {deletionPolicy: Retain}")

@@ -27,14 +27,14 @@ func (f *fixture) serveTLS(settings, tlsSettings map[string]any, options ...nats
 	dir, address := f.TempDir(), ports.Address(f.TB)
 	from, to := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	ca, err := testca.New("logins", from, to)
-	f.must(err)
+	f.Must(err)
 	files, err := ca.Issue(from, to, "localhost")
-	f.must(err)
+	f.Must(err)
 	for name, content := range files {
-		f.must(os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		f.Must(os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
 	certificate, err := tls.X509KeyPair(files[corev1.TLSCertKey], files[corev1.TLSPrivateKeyKey])
-	f.must(err)
+	f.Must(err)
 	maps.Copy(tlsSettings, map[string]any{
 		"cert_file": dir + "/tls.crt", "key_file": dir + "/tls.key", "ca_file": dir + "/ca.crt", "timeout": 30,
 	})

@@ -33,7 +33,7 @@ func (f *fixture) expectMessages(stream string, n int) {
 // notes returns the type and text of all events.
 func (f *fixture) notes() (text string) {
 	var list eventsv1.EventList
-	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	for _, event := range list.Items {
 		text += event.Type + " " + event.Note + "\n"
 	}
@@ -49,8 +49,8 @@ func (f *fixture) awaitNote(part string) {
 func (f *fixture) reapply(kind, name, spec string) object {
 	f.Helper()
 	o := env.Decode(f.TB, fmt.Appendf(nil, "{apiVersion: %s, kind: Nats%s, metadata: {name: %s, namespace: %s}, "+
-		"spec: {connectionRef: {name: demo}, %s}}", v1beta1.GroupVersion, kind, name, f.namespace, spec))[0]
-	f.must(f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(o),
+		"spec: {connectionRef: {name: demo}, %s}}", v1beta1.GroupVersion, kind, name, f.Namespace, spec))[0]
+	f.Must(f.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(o),
 		client.FieldOwner("flux"), client.ForceOwnership))
 	return o
 }
@@ -237,9 +237,9 @@ func TestMemoryStreamsAreRecreatedOnRequest(t *testing.T) {
 	f.await(streams["cache"], "Ready=False/SyncFailed")
 	f.Expect(f.sent("CREATE")).To(gomega.Equal(creations))
 
-	f.must(f.servers[0].Stop())
+	f.Must(f.servers[0].Stop())
 	f.inject(nil)
-	f.must(f.servers[0].Start())
+	f.Must(f.servers[0].Start())
 	f.js = f.dial()
 	f.await(held, "Ready=False/DataLossSuspected")
 	for _, name := range []string{"cache", "KV_kv", "OBJ_files"} {
@@ -279,9 +279,9 @@ func TestWithdrawnGrantStopsARunningDeletion(t *testing.T) {
 	stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
 	f.inject(func(ctx context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
 		latest := stream.DeepCopy()
-		if f.env.Client.Get(ctx, client.ObjectKeyFromObject(latest), latest) == nil &&
+		if f.Client.Get(ctx, client.ObjectKeyFromObject(latest), latest) == nil &&
 			latest.GetDeletionTimestamp() != nil && strings.Contains(subject, "INFO") {
-			_ = f.env.Client.Delete(ctx, grant)
+			_ = f.Client.Delete(ctx, grant)
 		}
 		return send()
 	})

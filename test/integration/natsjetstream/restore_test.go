@@ -78,7 +78,7 @@ func TestTakingBackDiscardsNothing(t *testing.T) {
 		"ownership": map[string]any{"uid": old.Ownership.UID, "origin": "Created"},
 		"applied":   map[string]any{"generation": 1},
 	}
-	f.must(f.env.Client.Status().Update(t.Context(), stream))
+	f.Must(f.Client.Status().Update(t.Context(), stream))
 	f.edit(stream, "maxMsgs: 2", "Ready=False/WouldDiscard")
 	f.edit(stream, "maxMsgs: null, maxAge: 24h", "Ready=False/WouldDiscard", "maxAge")
 	f.edit(stream, "maxAge: null", synced)
@@ -96,16 +96,16 @@ func TestNoOtherResourceTakesAnObject(t *testing.T) {
 	victim := f.createSynced("Stream", "s", "")
 	f.remove(victim)
 
-	f.namespace = f.watched[1]
+	f.Namespace = f.watched[1]
 	f.connect()
-	identity := "default/NatsStream/" + f.namespace + "/"
+	identity := "default/NatsStream/" + f.Namespace + "/"
 	forged := fmt.Sprintf("metadata: {%s: %s}", v1beta1.MetadataIdentity, identity+"s")
 	f.await(f.create("Stream", "s", forged), "Terminal=True/ExistsUnowned")
 	f.createSynced("Stream", "bait", forged)
 	f.Expect(f.stream("bait").Config.Metadata).To(gomega.HaveKeyWithValue(v1beta1.MetadataIdentity, identity+"bait"))
 
 	stop()
-	f.namespace, f.ownerID = f.watched[0], "other"
+	f.Namespace, f.ownerID = f.watched[0], "other"
 	f.run(f.user, f.intercept)
 	other := f.create("Stream", "s", "adoptionPolicy: AdoptOrCreate")
 	f.await(other, "Terminal=True/OwnedByOther", owner.AnnotationReclaim+"="+string(victim.GetUID()))
@@ -153,7 +153,7 @@ func TestOlderMarkersGainTheIdentity(t *testing.T) {
 	}))
 	f.run(f.user, f.intercept)
 	f.Eventually(f.stream).WithArguments("s").Should(gomega.HaveField("Config.Metadata", gomega.And(
-		gomega.HaveKeyWithValue(v1beta1.MetadataIdentity, "default/NatsStream/"+f.namespace+"/s"),
+		gomega.HaveKeyWithValue(v1beta1.MetadataIdentity, "default/NatsStream/"+f.Namespace+"/s"),
 		gomega.HaveKeyWithValue(v1beta1.MetadataFields, "max_msgs"))))
 	f.edit(consumer, "terminalPolicy: Retry", synced)
 	f.Expect(f.consumer("s", "c").Config.InactiveThreshold).To(gomega.BeZero())
@@ -167,11 +167,11 @@ func TestRestoredResourceReportsAMissingStream(t *testing.T) {
 	f.Eventually(f.status).WithArguments(o).Should(gomega.HaveField("Server.Messages", int64(1)))
 	backup := o.DeepCopy()
 	f.remove(o)
-	f.must(f.js.DeleteStream(t.Context(), "s"))
+	f.Must(f.js.DeleteStream(t.Context(), "s"))
 
 	backup.SetUID("")
 	backup.SetResourceVersion("")
-	f.must(f.env.Client.Create(t.Context(), backup, client.FieldOwner("velero"))) // drops the status
+	f.Must(f.Client.Create(t.Context(), backup, client.FieldOwner("velero"))) // drops the status
 	lost := f.await(backup, "Ready=False/DataLossSuspected").Server.Created
 	f.Expect(f.stream("s")).To(gomega.BeNil())
 	f.annotate(backup, v1beta1.AnnotationRecreate, lost)

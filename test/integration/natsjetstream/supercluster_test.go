@@ -70,7 +70,7 @@ func newSupercluster(tb testing.TB, sizes ...int) *supercluster {
 	f.Cleanup(f.logEvents)
 
 	guide, err := os.ReadFile("../../../docs/how-to/jetstream-balancing.md")
-	f.must(err)
+	f.Must(err)
 	permissions := f.documentedPermissions()
 	permissions.Pub.Allow.Add(regexp.MustCompile(`(?m)^\$\S+`).FindAllString(string(guide), -1)...)
 	for name, creds := range map[string][]byte{
@@ -90,7 +90,7 @@ func (f *supercluster) logEvents() {
 		return
 	}
 	var list eventsv1.EventList
-	f.must(f.env.Client.List(context.Background(), &list, client.InNamespace(f.namespace)))
+	f.Must(f.Client.List(context.Background(), &list, client.InNamespace(f.Namespace)))
 	for _, e := range list.Items {
 		f.Log(e.EventTime.Format(time.TimeOnly), e.Regarding.Name, e.Reason, e.Note)
 	}
@@ -98,22 +98,22 @@ func (f *supercluster) logEvents() {
 
 func (f *supercluster) presetPermissions(account string) jwt.Permissions {
 	pair, err := nkeys.CreateUser()
-	f.must(err)
+	f.Must(err)
 	key, err := pair.PublicKey()
-	f.must(err)
+	f.Must(err)
 	spec := authv1beta1.NatsUserSpec{Preset: authv1beta1.PresetJetStreamController}
 	user, err := claims.User("controller", key, account, spec)
-	f.must(err)
+	f.Must(err)
 	return user.Permissions
 }
 
 func (f *supercluster) serveSites(sizes []int, settings map[string]any) {
 	program, err := realnats.Program()
-	f.must(err)
+	f.Must(err)
 	gateways, monitors := make([]any, len(sizes)), make([][]string, len(sizes))
 	for site, name := range []string{"east", "west"}[:len(sizes)] {
 		servers, err := realnats.Make(program, f.TempDir(), sizes[site], func(string) map[string]any { return settings })
-		f.must(err)
+		f.Must(err)
 		var urls []string
 		for i, s := range servers {
 			address := strings.Replace(s.Config["listen"].(string), ":4222", ":7222", 1)
@@ -129,8 +129,8 @@ func (f *supercluster) serveSites(sizes []int, settings map[string]any) {
 		gateways[site], f.servers = map[string]any{"name": name, "urls": urls}, append(f.servers, servers...)
 	}
 	for _, s := range f.servers {
-		f.must(s.Write(s.Config))
-		f.must(s.Start())
+		f.Must(s.Write(s.Config))
+		f.Must(s.Start())
 		f.Cleanup(func() { _ = s.Kill() })
 	}
 	for _, site := range monitors {
@@ -182,7 +182,7 @@ func (f *supercluster) streamLeaders() map[string][]string {
 	for info := range list.Info() {
 		leaders[info.Cluster.Leader] = append(leaders[info.Cluster.Leader], info.Config.Name)
 	}
-	f.must(list.Err())
+	f.Must(list.Err())
 	return leaders
 }
 
@@ -202,7 +202,7 @@ func (f *supercluster) pileLeaders(n int) {
 func (f *supercluster) pileConsumerLeaders(name string) {
 	f.Helper()
 	stream, err := f.js.Stream(f.Context(), name)
-	f.must(err)
+	f.Must(err)
 	f.Eventually(func() (leaders []string) {
 		for info := range stream.ListConsumers(f.Context()).Info() {
 			if leaders = append(leaders, info.Cluster.Leader); info.Cluster.Leader != "east-0" {
@@ -216,7 +216,7 @@ func (f *supercluster) pileConsumerLeaders(name string) {
 // startLedger publishes to the streams ledger-0, ledger-1 and so on, through east-0.
 func (f *supercluster) startLedger(streams, counters int) *ledgerproc.Ledger {
 	dir := f.TempDir()
-	f.must(os.WriteFile(filepath.Join(dir, "user.creds"), f.orders.User("ledger"), 0o600))
+	f.Must(os.WriteFile(filepath.Join(dir, "user.creds"), f.orders.User("ledger"), 0o600))
 	return ledgerproc.Start(f.TB, ledgerproc.Build(f.TB), "--url", f.servers[0].Client, "--access", dir,
 		"--streams", strconv.Itoa(streams), "--counters", strconv.Itoa(counters), "--minimum", "1")
 }
@@ -252,14 +252,14 @@ func (f *supercluster) freezeWestOnMove(loseReply bool, before ...func()) (thaw 
 func (f *fixture) field(o object, path string) any {
 	f.status(o)
 	value, _, err := unstructured.NestedFieldNoCopy(o.Object, strings.Split("status."+path, ".")...)
-	f.must(err)
+	f.Must(err)
 	return value
 }
 
 // metric returns the sum of all series of a gauge or counter, which must exist.
 func (f *fixture) metric(name string) (sum float64) {
 	families, err := f.registry.Gather()
-	f.must(err)
+	f.Must(err)
 	for _, family := range families {
 		if family.GetName() == "nats_operator_"+name {
 			for _, series := range family.GetMetric() {

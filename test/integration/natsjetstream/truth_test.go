@@ -30,8 +30,8 @@ func TestStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
 		f.Eventually(f.status).WithArguments(o).Should(gomega.HaveField("Server.Checkpoint.Sequence", int64(5)))
 	}
 	stream, err := f.js.Stream(t.Context(), "purged")
-	f.must(err)
-	f.must(stream.Purge(t.Context()))
+	f.Must(err)
+	f.Must(stream.Purge(t.Context()))
 	f.Eventually(f.status).WithArguments(purged).Should(gomega.HaveField("Server.Messages", int64(0)))
 
 	f.wipe(f.servers[2], "lost")
@@ -48,12 +48,12 @@ func TestStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
 // wipe restarts a server without the files of one stream.
 func (f *fixture) wipe(server *realnats.Server, stream string) {
 	f.Helper()
-	f.must(server.Stop())
+	f.Must(server.Stop())
 	store := server.Config["jetstream"].(map[string]any)["store_dir"].(string)
 	dir := filepath.Join(store, "jetstream", "$G", "streams", stream)
 	f.Expect(dir).To(gomega.BeADirectory())
-	f.must(os.RemoveAll(dir))
-	f.must(server.Start())
+	f.Must(os.RemoveAll(dir))
+	f.Must(server.Start())
 }
 
 func TestStreamWithoutALeaderIsNotReady(t *testing.T) {
@@ -64,10 +64,10 @@ func TestStreamWithoutALeaderIsNotReady(t *testing.T) {
 	f.run(f.user, f.intercept)
 	stream := f.createSynced("Stream", "s", "replicas: 3")
 	for _, server := range f.servers[1:] {
-		f.must(server.Stop())
+		f.Must(server.Stop())
 	}
 	f.await(stream, "Ready=False/NoLeader")
-	f.must(f.servers[1].Start())
+	f.Must(f.servers[1].Start())
 	f.await(stream, "Ready=True")
 }
 
@@ -111,7 +111,7 @@ func TestRemovedFieldsAreReset(t *testing.T) {
 	f.expectMessages("KV_kv", 3)
 	// Admission compares an added field with the server's value, so the removal can be reverted.
 	file := client.RawPatch(types.MergePatchType, []byte(`{"spec": {"storage": "File"}}`))
-	f.Expect(f.env.Client.Patch(t.Context(), bucket, file)).To(gomega.MatchError(gomega.ContainSubstring("is immutable")))
+	f.Expect(f.Client.Patch(t.Context(), bucket, file)).To(gomega.MatchError(gomega.ContainSubstring("is immutable")))
 	f.edit(bucket, "history: 1, storage: Memory", synced)
 	f.expectMessages("KV_kv", 1)
 }

@@ -43,8 +43,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (f roundTripper) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
 type fixture struct {
-	*testing.T
-	*gomega.WithT
+	env.Test
 	*operatorfixture.Installation
 	servers realgarage.Cluster
 	// plugin crashes once writesLeft reaches zero. The last write takes effect, but its response is lost.
@@ -56,7 +55,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	e := env.Start(t)
 	format.MaxLength = 0
-	f := &fixture{T: t, WithT: env.NewGomega(t, 2*time.Minute)}
+	f := &fixture{Test: env.NewTest(t, 2*time.Minute)}
 	f.Installation = &operatorfixture.Installation{
 		Client: e.Client, Namespace: e.PrivilegedNamespace(t), Host: "host", Image: "dxflrs/garage:v2.4.1",
 		Token: realgarage.Token, Call: f.call,
@@ -71,32 +70,25 @@ func newFixture(t *testing.T) *fixture {
 	config := rest.CopyConfig(e.Config)
 	config.Wrap(f.crashing)
 	program, err := realgarage.ShortDelay()
-	f.must(err)
+	f.Must(err)
 	f.plugin, err = client.New(config, client.Options{Scheme: kube.Scheme})
-	f.must(err)
+	f.Must(err)
 	f.servers, err = realgarage.New(program, t.TempDir(), realgarage.Options{Nodes: len(f.Nodes())})
-	f.must(err)
+	f.Must(err)
 	t.Cleanup(func() { _ = f.servers.Close() })
-	f.must(f.Client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.Host}}))
-	f.must(f.InstallOperator(t.Context()))
-	f.must(f.Create(t.Context()))
+	f.Must(f.Client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.Host}}))
+	f.Must(f.InstallOperator(t.Context()))
+	f.Must(f.Create(t.Context()))
 	ids := map[string]string{}
 	for i, name := range f.Nodes() {
-		f.must(f.servers[i].Start())
-		f.must(f.servers[i].Await(t.Context()))
+		f.Must(f.servers[i].Start())
+		f.Must(f.servers[i].Await(t.Context()))
 		ids[name], err = f.servers[i].ID()
-		f.must(err)
+		f.Must(err)
 		f.createPod(i, name)
 	}
-	f.must(f.Initialize(t.Context(), ids))
+	f.Must(f.Initialize(t.Context(), ids))
 	return f
-}
-
-func (f *fixture) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
 }
 
 func (f *fixture) call(node, endpoint, body string) ([]byte, error) {
@@ -133,7 +125,7 @@ func (f *fixture) createPod(i int, node string) {
 		pod.OwnerReferences = append(pod.OwnerReferences,
 			*metav1.NewControllerRef(&set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")))
 	} else {
-		f.must(f.Client.Get(f.Context(), f.key("garage-storage-disks"), &pool))
+		f.Must(f.Client.Get(f.Context(), f.key("garage-storage-disks"), &pool))
 		pod.ObjectMeta, pod.Spec = pool.Spec.Template.ObjectMeta, pool.Spec.Template.Spec
 		pod.OwnerReferences = append(pod.OwnerReferences,
 			*metav1.NewControllerRef(&pool, appsv1.SchemeGroupVersion.WithKind("DaemonSet")))
@@ -144,12 +136,12 @@ func (f *fixture) createPod(i int, node string) {
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pvc.Name + "-" + pod.Name},
 		}})
 		pvc.Namespace, pvc.Name = f.Namespace, pvc.Name+"-"+pod.Name
-		f.must(f.Client.Create(f.Context(), &pvc))
+		f.Must(f.Client.Create(f.Context(), &pvc))
 	}
-	f.must(f.Client.Create(f.Context(), pod))
+	f.Must(f.Client.Create(f.Context(), pod))
 	pod.Status.PodIP = fmt.Sprint("192.0.2.", i+1)
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-	f.must(f.Client.Status().Update(f.Context(), pod))
+	f.Must(f.Client.Status().Update(f.Context(), pod))
 }
 
 func (f *fixture) crashing(next http.RoundTripper) http.RoundTripper {
@@ -191,10 +183,10 @@ func (f *fixture) adoptPods() {
 	for _, set := range f.list("apps/v1", "StatefulSet", "DaemonSet") {
 		selector, _, _ := unstructured.NestedStringMap(set.Object, "spec", "selector", "matchLabels")
 		var pods corev1.PodList
-		f.must(f.Client.List(f.Context(), &pods, client.InNamespace(f.Namespace), client.MatchingLabels(selector)))
+		f.Must(f.Client.List(f.Context(), &pods, client.InNamespace(f.Namespace), client.MatchingLabels(selector)))
 		f.Expect(pods.Items).To(gomega.HaveLen(1), "the Pods of %s", set.GetName())
 		pods.Items[0].OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(&set, set.GroupVersionKind())}
-		f.must(f.Client.Update(f.Context(), &pods.Items[0]))
+		f.Must(f.Client.Update(f.Context(), &pods.Items[0]))
 	}
 }
 
@@ -202,7 +194,7 @@ func (f *fixture) list(version string, kinds ...string) (all []unstructured.Unst
 	for _, kind := range kinds {
 		found, err := kube.List(f.Context(), f.Client, schema.FromAPIVersionAndKind(version, kind),
 			client.InNamespace(f.Namespace))
-		f.must(err)
+		f.Must(err)
 		all = append(all, found...)
 	}
 	return all
@@ -210,7 +202,7 @@ func (f *fixture) list(version string, kinds ...string) (all []unstructured.Unst
 
 func (f *fixture) patch(object client.Object, patch string) {
 	f.Helper()
-	f.must(f.Client.Patch(f.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
+	f.Must(f.Client.Patch(f.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
 func (f *fixture) everything() []unstructured.Unstructured {
@@ -246,7 +238,7 @@ func (f *fixture) plan(writes int) takeover.Plan {
 		})
 	}}
 	plan, err := source.Plan(f.Context())
-	f.must(err)
+	f.Must(err)
 	return plan
 }
 
@@ -261,7 +253,7 @@ func (f *fixture) run(steps []takeover.Step) bool {
 		}
 	})
 	if f.writesLeft != 0 {
-		f.must(err)
+		f.Must(err)
 	}
 	return f.writesLeft != 0
 }

@@ -90,7 +90,7 @@ func (f *fixture) rollBack(original map[string]any) {
 
 func (f *fixture) expectNoRecords() {
 	var secrets corev1.SecretList
-	f.must(f.Client.List(f.Context(), &secrets, client.InNamespace("kube-system")))
+	f.Must(f.Client.List(f.Context(), &secrets, client.InNamespace("kube-system")))
 	f.Expect(secrets.Items).To(gomega.BeEmpty())
 }
 
@@ -145,20 +145,20 @@ func (f *fixture) checkBlockers() {
 	} {
 		before := f.get(c.kind, c.name)
 		changed := before.DeepCopy()
-		f.must(f.Client.Patch(f.Context(), changed, client.RawPatch(types.JSONPatchType,
+		f.Must(f.Client.Patch(f.Context(), changed, client.RawPatch(types.JSONPatchType,
 			fmt.Appendf(nil, `[{"op":%q,"path":%q,"value":%s}]`, c.op, c.path, c.value))))
 		expect(c.want)
 		before.SetResourceVersion(changed.GetResourceVersion())
-		f.must(f.Client.Update(f.Context(), before))
+		f.Must(f.Client.Update(f.Context(), before))
 	}
 
 	service := &corev1.Service{Spec: corev1.ServiceSpec{
 		Selector: map[string]string{"fixture": "garage"}, Ports: []corev1.ServicePort{{Port: 3900}},
 	}}
 	service.Namespace, service.Name = f.Namespace, "own"
-	f.must(f.Client.Create(f.Context(), service))
+	f.Must(f.Client.Create(f.Context(), service))
 	expect("Holdfast's Pods would not match")
-	f.must(f.Client.Delete(f.Context(), service))
+	f.Must(f.Client.Delete(f.Context(), service))
 
 	f.checkSurroundings(expect)
 
@@ -178,7 +178,7 @@ func (f *fixture) checkBlockers() {
 func (f *fixture) checkSurroundings(expect func(blocker string)) {
 	create := func(manifest string) *unstructured.Unstructured {
 		object := &unstructured.Unstructured{}
-		f.must(yaml.Unmarshal([]byte(manifest), object))
+		f.Must(yaml.Unmarshal([]byte(manifest), object))
 		object.SetNamespace(f.Namespace)
 		f.Eventually(func() error { return f.Client.Create(f.Context(), object) }).Should(gomega.Succeed())
 		return object
@@ -191,7 +191,7 @@ func (f *fixture) checkSurroundings(expect func(blocker string)) {
 	} {
 		object := create(manifest)
 		expect(want)
-		f.must(f.Client.Delete(f.Context(), object))
+		f.Must(f.Client.Delete(f.Context(), object))
 	}
 
 	create(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
@@ -210,18 +210,18 @@ func (f *fixture) checkSurroundings(expect func(blocker string)) {
 
 func (f *fixture) checkHandedOver() {
 	var cluster v1beta2.GarageCluster
-	f.must(f.Client.Get(f.Context(), f.key("garage"), &cluster))
+	f.Must(f.Client.Get(f.Context(), f.key("garage"), &cluster))
 	f.Expect(cluster.Spec.Image).To(gomega.Equal(f.Image))
 	f.Expect(cluster.Spec.Storage.SecurityContext.RunAsUser).To(gomega.HaveValue(gomega.BeZero()))
 	f.Expect(cluster.Spec.Storage.NodeLocalPools[0].PodTemplate.SecurityContext.RunAsUser).
 		To(gomega.HaveValue(gomega.BeZero()))
 	for name, id := range f.IDs {
 		var node v1beta1.GarageNode
-		f.must(f.Client.Get(f.Context(), f.key(name), &node))
+		f.Must(f.Client.Get(f.Context(), f.key(name), &node))
 		f.Expect(node.Status.NodeID).To(gomega.Equal(id))
 	}
 	var bucket v1beta1.GarageBucket
-	f.must(f.Client.Get(f.Context(), f.key("ledger"), &bucket))
+	f.Must(f.Client.Get(f.Context(), f.key("ledger"), &bucket))
 	f.Expect(bucket.Status.BucketID).To(gomega.Equal(f.BucketID))
 	f.Expect(bucket.OwnerReferences).To(gomega.BeEmpty())
 	f.Expect(bucket.Finalizers).To(gomega.BeEmpty())
@@ -234,7 +234,7 @@ func (f *fixture) checkHandedOver() {
 // finish stands in for Holdfast's operator, which the e2e test runs.
 func (f *fixture) finish() {
 	var holdfast appsv1.Deployment
-	f.must(f.Client.Get(f.Context(), f.key("garage-operator"), &holdfast))
+	f.Must(f.Client.Get(f.Context(), f.key("garage-operator"), &holdfast))
 	f.Expect(holdfast.Spec.Replicas).To(gomega.HaveValue(gomega.BeZero()))
 	holdfast.Name, holdfast.ResourceVersion, holdfast.Spec.Replicas = "holdfast", "", nil
 	holdfast.Labels = map[string]string{
@@ -242,20 +242,20 @@ func (f *fixture) finish() {
 	}
 	holdfast.Spec.Template.Labels = map[string]string{"app": "holdfast"}
 	holdfast.Spec.Selector.MatchLabels = holdfast.Spec.Template.Labels
-	f.must(f.Client.Create(f.Context(), &holdfast))
+	f.Must(f.Client.Create(f.Context(), &holdfast))
 	f.Expect(f.plan(-1).NoReturn).NotTo(gomega.BeEmpty())
 	for _, pod := range f.list("v1", "Pod") {
 		f.patch(&pod, `{"metadata":{"annotations":{"holdfast.dev/taken-over":null}}}`)
 	}
 	for _, cluster := range f.list("garage.rajsingh.info/v1beta2", "GarageCluster") {
-		f.must(f.Client.Status().Patch(f.Context(), &cluster, client.RawPatch(types.MergePatchType, []byte(
+		f.Must(f.Client.Status().Patch(f.Context(), &cluster, client.RawPatch(types.MergePatchType, []byte(
 			`{"status":{"conditions":[{"type":"Ready","status":"True","reason":"Ready","message":"",`+
 				`"lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`))))
 	}
 	f.crashAtEachWrite("finish", func(plan takeover.Plan) []takeover.Step { return plan.Steps })
 
 	tokens, err := f.call("manual", "ListAdminTokens", "null")
-	f.must(err)
+	f.Must(err)
 	f.Expect(string(tokens)).To(gomega.ContainSubstring("of-the-user"))
 	f.Expect(string(tokens)).NotTo(gomega.ContainSubstring("of-the-operator"))
 	f.Expect(f.get("Node", f.Host).GetLabels()).To(gomega.And(gomega.HaveLen(1),

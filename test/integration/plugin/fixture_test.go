@@ -17,21 +17,17 @@ import (
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
@@ -45,11 +41,9 @@ const (
 )
 
 type fixture struct {
-	*testing.T
-	*gomega.WithT
-	env                   *env.Env
-	namespace, kubeconfig string
-	kubelet               *kubelet.Kubelet
+	env.Fixture
+	kubeconfig string
+	kubelet    *kubelet.Kubelet
 	// unreachable makes port forwarding fail. The Pod IPs stay reachable, which the plugin must not use.
 	unreachable atomic.Bool
 }
@@ -58,40 +52,26 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	t.Parallel()
-	f := &fixture{T: t, WithT: env.NewGomega(t, timeout), env: env.Start(t)}
-	f.namespace = f.env.Namespace(t)
+	f := &fixture{Fixture: env.NewFixture(t, timeout)}
 	role, err := os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml")
-	f.must(err)
+	f.Must(err)
 	f.become(env.Decode(t, role)[0])
 	return f
 }
 
 // become runs later commands as a user with the role, which must allow listing Pods.
 func (f *fixture) become(role client.Object) {
-	user := f.env.UserWithRole(f.T, role)
-	f.kubeconfig = env.Kubeconfig(f.T, user, f.namespace)
+	user := f.Env.UserWithRole(f.TB, role)
+	f.kubeconfig = env.Kubeconfig(f.TB, user, f.Namespace)
 	f.Eventually(func() error {
-		_, err := kubernetes.NewForConfigOrDie(user).CoreV1().Pods(f.namespace).List(f.Context(), metav1.ListOptions{})
+		_, err := kubernetes.NewForConfigOrDie(user).CoreV1().Pods(f.Namespace).List(f.Context(), metav1.ListOptions{})
 		return err
 	}).Should(gomega.Succeed())
 }
 
-func (f *fixture) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
-}
-
 func (f *fixture) ok(_ any, err error) {
 	f.Helper()
-	f.must(err)
-}
-
-func get[T client.Object](f *fixture, name string, into T) T {
-	f.Helper()
-	f.must(f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, into))
-	return into
+	f.Must(err)
 }
 
 type result struct {
@@ -148,7 +128,7 @@ func (f *fixture) await(line string, code int, parts ...string) (last result) {
 
 func (f *fixture) file(content string) string {
 	name := filepath.Join(f.TempDir(), "manifest.yaml")
-	f.must(os.WriteFile(name, []byte(content), 0o600))
+	f.Must(os.WriteFile(name, []byte(content), 0o600))
 	return name
 }
 
@@ -161,44 +141,29 @@ func manifest(kind, name, spec string) string {
 
 // apply applies manifests, and records them in the annotation that kubectl uses.
 func (f *fixture) apply(manifests string) (err error) {
-	for _, object := range env.Decode(f.T, []byte(manifests)) {
-		object.SetNamespace(f.namespace)
+	for _, object := range env.Decode(f.TB, []byte(manifests)) {
+		object.SetNamespace(f.Namespace)
 		object.SetAnnotations(map[string]string{})
 		text, _ := object.MarshalJSON()
 		object.SetAnnotations(map[string]string{corev1.LastAppliedConfigAnnotation: string(text)})
-		err = errors.Join(err, f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object),
+		err = errors.Join(err, f.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object),
 			client.FieldOwner("user")))
 	}
 	return err
 }
 
-func (f *fixture) createSecret(name, key, value string) {
-	f.must(f.env.Client.Create(f.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}, StringData: map[string]string{key: value},
-	}))
-}
-
 // install creates the chart's Deployments, from which the plugin reads the operators' flags. They run no Pods.
 func (f *fixture) install(chart, values string) {
 	text, err := exec.CommandContext(f.Context(), os.Getenv("HOLDFAST_HELM"), "template", chart, "../../../charts/"+chart,
-		"--namespace", f.namespace, "--set", "watchNamespaces={"+f.namespace+"},"+values).CombinedOutput()
+		"--namespace", f.Namespace, "--set", "watchNamespaces={"+f.Namespace+"},"+values).CombinedOutput()
 	f.Expect(err).NotTo(gomega.HaveOccurred(), string(text))
-	for _, object := range env.Decode(f.T, text) {
+	for _, object := range env.Decode(f.TB, text) {
 		if object.GetKind() == "Deployment" {
-			f.must(f.env.Client.Create(f.Context(), object))
-			f.must(f.env.Client.Status().Patch(f.Context(), object, client.RawPatch(types.MergePatchType,
+			f.Must(f.Client.Create(f.Context(), object))
+			f.Must(f.Client.Status().Patch(f.Context(), object, client.RawPatch(types.MergePatchType,
 				[]byte(`{"status":{"replicas":1,"readyReplicas":1,"availableReplicas":1}}`))))
 		}
 	}
-}
-
-func (f *fixture) runController(
-	chart string, options manager.Options, setup func(ctrlmanager.Manager, controller.Options) error,
-) {
-	namespaced, clusterWide := env.ShippedRules(f.T, chart)
-	options.WatchNamespaces = []string{f.namespace}
-	env.Run(f.T, f.env.UserWithRole(f.T, &rbacv1.ClusterRole{Rules: slices.Concat(namespaced, clusterWide)}),
-		options, setup)
 }
 
 // awaitIdle waits until the cluster is healthy and up to date.
@@ -206,11 +171,11 @@ func (f *fixture) awaitIdle(name string) {
 	f.Helper()
 	f.Eventually(func(g gomega.Gomega) {
 		if name == "garage" {
-			c := get(f, name, &v1beta2.GarageCluster{})
+			c := env.Get(f, name, &v1beta2.GarageCluster{})
 			g.Expect(steadystate.GarageReached(c)).To(gomega.BeTrue(), "%v", c.Status.Conditions)
 			return
 		}
-		c := get(f, name, &natscluster.NatsCluster{})
+		c := env.Get(f, name, &natscluster.NatsCluster{})
 		g.Expect(c.Status.ObservedGeneration).To(gomega.Equal(c.Generation))
 		g.Expect(steadystate.NATSReached(c)).To(gomega.BeTrue(), "%v", c.Status.Conditions)
 	}).Should(gomega.Succeed())

@@ -3,18 +3,14 @@
 package plugin
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -24,10 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/operator"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -36,30 +30,25 @@ import (
 
 // startGarage creates the GarageCluster garage and returns its manifest.
 func (f *fixture) startGarage(replicas, factor int) string {
-	f.startNodes(kubelet.ShortDelayGarageFromEnv(f.T))
+	f.startNodes(kubelet.ShortDelayGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "operator.image.repository=a,operator.garageImage="+garageImage)
-	options := manager.Options{FieldOwner: garagecontroller.Owner, Cached: operator.Cached()}
-	f.runController("holdfast-garage", options, func(mgr ctrlmanager.Manager, o controller.Options) error {
-		r := &garagecontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: fastclock.Clock{},
-			Events:  events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
-			Metrics: metrics.New(prometheus.NewRegistry(), "garage"), DefaultImage: garageImage, ScanImage: "a",
-		}
-		return errors.Join(r.Setup(mgr, o), operator.SetupResources(f.Context(), mgr, o, r, time.Hour))
-	})
-	f.createSecret("token", "admin-token", realgarage.Token)
+	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
+		Clusters:    &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: garageImage, ScanImage: "a"},
+		DriftPeriod: time.Hour,
+	}, f.Namespace)
+	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
 	text := manifest("GarageCluster", "garage", fmt.Sprintf(`replication: {factor: %d}, network: {rpcTimeout: 10s},
 		storage: {replicas: %d, metadata: {size: 1Gi}, data: {size: 2Gi, storageClassName: %s}},
-		admin: {adminTokenSecretRef: {name: token}}`, factor, replicas, f.namespace))
+		admin: {adminTokenSecretRef: {name: token}}`, factor, replicas, f.Namespace))
 	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
-	f.must(f.apply(text))
+	f.Must(f.apply(text))
 	f.awaitIdle("garage")
 	return text
 }
 
 func (f *fixture) admin() *adminapi.Client {
 	api, err := adminapi.New("http://"+f.kubelet.Addr("garage-storage-0-0")+":3903", realgarage.Token, nil)
-	f.must(err)
+	f.Must(err)
 	return api
 }
 
@@ -72,24 +61,24 @@ func TestInspectsAndExportsGarage(t *testing.T) {
 	f.await("check-node "+f.node(0), cli.ExitNo, "The only replica is on this Node: object data")
 	f.expect("drain garage-storage-0 --yes", cli.ExitNo, "fewer than the replication factor")
 	f.expect("replace garage-storage-0 --lost --yes", cli.ExitNo, "is not lost")
-	f.Expect(get(f, "garage-storage-0", &garagev1beta1.GarageNode{}).Annotations).
+	f.Expect(env.Get(f, "garage-storage-0", &garagev1beta1.GarageNode{}).Annotations).
 		NotTo(gomega.HaveKey(v1beta2.AnnotationDrain))
 
 	bucket, err := f.admin().CreateBucket(t.Context(), "www.example")
-	f.must(err)
+	f.Must(err)
 	rule := adminapi.LifecycleRule{ID: "old", Status: "Enabled", Filter: adminapi.LifecycleFilter{Prefix: "tmp/"}}
 	rule.Expiration.Days = 7
 	bucket, err = f.admin().UpdateBucket(t.Context(), bucket.ID, adminapi.BucketUpdate{
 		Quotas: &adminapi.Quotas{MaxSize: new(int64(1 << 30))}, Lifecycle: &[]adminapi.LifecycleRule{rule},
 		Website: &adminapi.Website{Enabled: true, IndexDocument: "home.html"},
 	})
-	f.must(err)
+	f.Must(err)
 	exported := f.await("export garagecluster/garage", 0, "maxSize: 1Gi", "prefix: tmp/", "home.html").stdout
 	f.plan(exported, "Adopt")
-	f.must(f.apply(exported))
+	f.Must(f.apply(exported))
 	f.await("status", 0, "GarageBucket 1/1")
 	adopted, err := f.admin().GetBucketByAlias(t.Context(), "www.example")
-	f.must(err)
+	f.Must(err)
 	adopted.Markers = nil
 	f.Expect(adopted).To(gomega.Equal(bucket))
 	f.expect("export garage/garage", 0, "skipped bucket www.example")
@@ -104,12 +93,12 @@ func TestPlansAndExportsManagedBuckets(t *testing.T) {
 		return manifest("GarageBucket", "data", cluster+`deletionPolicy: Delete, localAliases: [{keyRef: app, alias: mine}],
 			keyPermissions: [{keyRef: {name: app}, read: true, write: true}], `+more)
 	}
-	f.must(f.apply(data("") + manifest("GarageKey", "app", cluster) +
+	f.Must(f.apply(data("") + manifest("GarageKey", "app", cluster) +
 		manifest("GarageBucket", "other", cluster+"globalAlias: renamed")))
 	f.await("status", 0, "GarageBucket 2/2", "GarageKey 1/1")
 	f.ok(f.admin().CreateBucket(t.Context(), "other"))
 	f.checkTakenNames(data("globalAlias: renamed"))
-	secret := get(f, "app", &corev1.Secret{}).Data
+	secret := env.Get(f, "app", &corev1.Secret{}).Data
 	app := realgarage.Bucket{
 		Name: "mine", AccessKey: string(secret["access-key-id"]), SecretKey: string(secret["secret-access-key"]),
 	}
@@ -119,12 +108,12 @@ func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	grant := func(to string) string {
 		return manifest("GarageReferenceGrant", "tenants", "from: [{kind: GarageKey, namespace: eve}], to: [{kind: "+to+"}]")
 	}
-	f.must(f.apply(grant("GarageBucket")))
+	f.Must(f.apply(grant("GarageBucket")))
 	f.expect("export garage/garage", 0, "GarageReferenceGrant tenants would share it")
-	f.must(f.apply(grant("GarageCluster")))
-	f.must(f.apply(f.expect("export garage/garage --all", 0, "name: data", "name: other-2").stdout))
+	f.Must(f.apply(grant("GarageCluster")))
+	f.Must(f.apply(f.expect("export garage/garage --all", 0, "name: data", "name: other-2").stdout))
 	for _, name := range []string{"data", "other"} {
-		f.Expect(get(f, name, &garagev1beta1.GarageBucket{}).Generation).To(gomega.BeEquivalentTo(1), name)
+		f.Expect(env.Get(f, name, &garagev1beta1.GarageBucket{}).Generation).To(gomega.BeEquivalentTo(1), name)
 	}
 
 	f.await("plan --server-side --field-manager user -f "+f.file(data("lifecycle: {rules: [{id: a, expirationDays: 1}]}")),
@@ -132,10 +121,10 @@ func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	f.expect("plan --server-side --field-manager user -f "+f.file(data("quotas: {maxObjects: 5}")), 0, "Update")
 
 	retained := manifest("GarageKey", "kept", cluster+"deletionPolicy: Retain")
-	f.must(f.apply(retained))
+	f.Must(f.apply(retained))
 	f.await("status", 0, "GarageKey 2/2")
-	f.must(f.env.Client.Delete(t.Context(), get(f, "kept", &garagev1beta1.GarageKey{})))
-	f.must(f.env.Client.Delete(t.Context(), get(f, "other", &garagev1beta1.GarageBucket{})))
+	f.Must(f.Client.Delete(t.Context(), env.Get(f, "kept", &garagev1beta1.GarageKey{})))
+	f.Must(f.Client.Delete(t.Context(), env.Get(f, "other", &garagev1beta1.GarageBucket{})))
 	f.await("plan -f "+f.file(retained+manifest("GarageBucket", "other", cluster+"globalAlias: renamed")), 0,
 		"an earlier GarageKey with this name", "an earlier GarageBucket with this name")
 	f.expect("plan -f "+f.file(manifest("GarageKey", "app", cluster+"rotation: {revision: a}")),
@@ -153,7 +142,7 @@ func (f *fixture) checkTakenNames(rename string) {
 	f.plan(manifest("GarageBucket", "new", "clusterRef: {name: typo}"), "Unknown")
 	f.expect(plan+f.file(bucket("new", "globalAlias: other")), cli.ExitNo, "Another bucket is named other", "or adopt")
 	f.plan(bucket("renamed", ""), "Blocked")
-	f.plan(bucket("new", "bucketId: "+get(f, "other", &garagev1beta1.GarageBucket{}).Status.BucketID), "Blocked")
+	f.plan(bucket("new", "bucketId: "+env.Get(f, "other", &garagev1beta1.GarageBucket{}).Status.BucketID), "Blocked")
 	f.expect(plan+f.file(bucket("new", "")+bucket("twin", "globalAlias: new")), cli.ExitNo, "also declares bucket new")
 	f.expect(plan+f.file(rename), cli.ExitNo, "Another bucket is named renamed")
 	f.expect(plan+f.file(rename+bucket("other", "globalAlias: data")), 0)
@@ -161,9 +150,9 @@ func (f *fixture) checkTakenNames(rename string) {
 	f.plan(bucket("new", ""), "Unknown")
 	f.unreachable.Store(false)
 
-	f.must(f.apply(bucket("renamed", "")))
+	f.Must(f.apply(bucket("renamed", "")))
 	f.await("status garagecluster/garage", cli.ExitNo, "Healthy", "/renamed: Another bucket is named renamed")
-	f.must(f.env.Client.Delete(f.Context(), get(f, "renamed", &garagev1beta1.GarageBucket{})))
+	f.Must(f.Client.Delete(f.Context(), env.Get(f, "renamed", &garagev1beta1.GarageBucket{})))
 	f.await("status garagecluster/garage", 0)
 }
 
@@ -173,15 +162,15 @@ func TestDrainSucceedsAfterAScaleDownRemovedTheNode(t *testing.T) {
 	f := newFixture(t)
 	current := f.startGarage(2, 1)
 	const name = "garage-storage-1"
-	s := &kube.Session{Client: f.env.Client, Namespace: f.namespace}
+	s := &kube.Session{Client: f.Client, Namespace: f.Namespace}
 	request, err := operate.Drain(t.Context(), s, name, operate.Options{})
-	f.must(err)
-	f.must(request.Submit(t.Context(), s))
-	f.must(f.apply(strings.Replace(current, "replicas: 2", "replicas: 1", 1)))
+	f.Must(err)
+	f.Must(request.Submit(t.Context(), s))
+	f.Must(f.apply(strings.Replace(current, "replicas: 2", "replicas: 1", 1)))
 	var cluster *status.Cluster
 	f.Eventually(func() *status.Member {
 		cluster, err = status.One(t.Context(), s, "garage/garage")
-		f.must(err)
+		f.Must(err)
 		return cluster.Member(name)
 	}).Should(gomega.BeNil())
 	f.Expect(request.Done(cluster)).To(gomega.BeTrue())
@@ -198,7 +187,7 @@ func TestDrainsAndReplacesGarageNodes(t *testing.T) {
 
 	f.expect("drain --cancel "+name, cli.ExitNo, "nothing to cancel")
 	f.expect("drain "+name+" <<< y", 0, "To remove it, run: kubectl delete garagenode "+name)
-	f.Expect(get(f, name, &garagev1beta1.GarageNode{}).Status.DrainProof.CompletedAt).NotTo(gomega.BeNil())
+	f.Expect(env.Get(f, name, &garagev1beta1.GarageNode{}).Status.DrainProof.CompletedAt).NotTo(gomega.BeNil())
 	f.expect("drain --cancel "+name, 0, "The drain is cancelled.")
 	f.Expect(f.admin().GetClusterLayout(t.Context())).To(gomega.HaveField("Roles", gomega.HaveLen(2)))
 
@@ -211,7 +200,7 @@ func TestRefusesAReplacementWhoseDrainWouldBlock(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
 	current := f.startGarage(1, 1)
-	f.must(f.apply(strings.Replace(current, "factor: 1", "factor: 1, consistencyMode: degraded", 1)))
+	f.Must(f.apply(strings.Replace(current, "factor: 1", "factor: 1, consistencyMode: degraded", 1)))
 	f.awaitIdle("garage")
 	f.expect("replace --yes garage-storage-0", cli.ExitNo, "The replacement ends with a drain", "nothing was changed")
 }
@@ -222,11 +211,11 @@ func TestDeclaresGarageNodeLost(t *testing.T) {
 	f.startGarage(3, 3)
 	const name = "garage-storage-2"
 	f.stop(name + "-0")
-	f.Eventually(func() bool { return ptr.Deref(get(f, name, &garagev1beta1.GarageNode{}).Status.Connected, false) }).
+	f.Eventually(func() bool { return ptr.Deref(env.Get(f, name, &garagev1beta1.GarageNode{}).Status.Connected, false) }).
 		Should(gomega.BeFalse())
 	f.await("check-node "+f.node(0), cli.ExitNo, "Loses quorum with 1 of 3 replicas (down or behind: "+name)
 	f.expect("replace --yes "+name, cli.ExitNo, "add --lost")
 	f.expect("replace --lost "+name+" <<< "+name, 0, "cannot be undone", "Next", "kubectl delete garagenode "+name)
-	f.Expect(get(f, "garage", &v1beta2.GarageCluster{}).Status.LostNodes).To(gomega.HaveLen(1))
+	f.Expect(env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.LostNodes).To(gomega.HaveLen(1))
 	f.expect("replace --cancel "+name, cli.ExitNo, "was declared lost")
 }

@@ -14,38 +14,25 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
-	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
-	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
-	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 )
 
 func (f *fixture) runJetStreamController() {
-	f.runController("holdfast-nats", jetstreamcontroller.ManagerOptions(),
-		func(mgr ctrlmanager.Manager, o controller.Options) error {
-			return (&jetstreamcontroller.Controller{
-				ResyncPeriod: time.Minute, Metrics: metrics.New(prometheus.NewRegistry(), "nats"), Transport: jsapi.Over,
-				Registry: prometheus.NewRegistry(),
-			}).Setup(f.Context(), mgr, o)
-		})
+	natsenv.RunJetStream(f.TB, f.ChartUser("holdfast-nats", ""),
+		&jetstreamcontroller.Controller{ResyncPeriod: time.Minute}, f.Namespace)
 }
 
 // connectToExternalNATS starts a server outside Kubernetes, the NatsConnection demo and the JetStream controller.
 func (f *fixture) connectToExternalNATS() jetstream.JetStream {
-	program, err := realnats.Program()
-	f.must(err)
-	servers, err := realnats.Make(program, f.TempDir(), 1, func(string) map[string]any { return map[string]any{} })
-	f.must(err)
-	f.must(servers[0].Start())
-	f.Cleanup(func() { f.must(servers[0].Kill()) })
+	servers := natsenv.NewServers(f.Test, 1, func(string) map[string]any { return map[string]any{} })
+	natsenv.Start(f.Test, servers[0])
 	var conn *nats.Conn
 	f.Eventually(func() (err error) {
 		conn, err = nats.Connect(servers[0].Client)
@@ -53,8 +40,8 @@ func (f *fixture) connectToExternalNATS() jetstream.JetStream {
 	}).Should(gomega.Succeed())
 	f.Cleanup(conn.Close)
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
-	f.must(err)
-	f.must(f.apply(manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", servers[0].Client))))
+	f.Must(err)
+	f.Must(f.apply(manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", servers[0].Client))))
 	f.runJetStreamController()
 	return js
 }
@@ -63,7 +50,7 @@ func TestPlanNamesDiscardedMessagesAndExportChangesNothing(t *testing.T) {
 	f := newFixture(t)
 	js := f.connectToExternalNATS()
 	stream := manifest("NatsStream", "mine", "connectionRef: {name: demo}, name: ORDERS, deletionPolicy: Delete")
-	f.must(f.apply(strings.Replace(stream, "{name: mine}", "{name: mine, labels: {pool: a}}", 1) +
+	f.Must(f.apply(strings.Replace(stream, "{name: mine}", "{name: mine, labels: {pool: a}}", 1) +
 		manifest("NatsConsumer", "billing", "streamRef: {name: mine}")))
 	f.await("status", 0, "NatsStream 1/1", "NatsConsumer 1/1")
 	for range 1000 {
@@ -87,19 +74,19 @@ func TestPlanNamesDiscardedMessagesAndExportChangesNothing(t *testing.T) {
 	f.plan(named("NatsKeyValue", "taken"), "Blocked")
 	f.expect("plan -f "+f.file(named("NatsKeyValue", "free")+named("NatsStream", "KV_free")), cli.ExitNo,
 		"/new also declares stream KV_free")
-	f.must(js.DeleteKeyValue(t.Context(), "taken"))
+	f.Must(js.DeleteKeyValue(t.Context(), "taken"))
 	// The server's own consumer for this source is not exported.
 	f.ok(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "jobs", Retention: jetstream.InterestPolicy}))
 	f.ok(js.UpdateStream(t.Context(), jetstream.StreamConfig{
 		Name: "MINE", Sources: []*jetstream.StreamSource{{Name: "jobs"}},
 	}))
 	f.await("export natsconnection/demo", 0, "the server manages it for a mirror or source")
-	before := get(f, "mine", &natsjetstream.NatsStream{})
+	before := env.Get(f, "mine", &natsjetstream.NatsStream{})
 	exported := f.expect("export natsconnection/demo --all", 0, "name: mine-2").stdout
 	f.Expect(f.expect("plan -f "+f.file(exported), 0, "Adopt").stdout).NotTo(gomega.ContainSubstring("Change"))
-	f.must(f.apply(exported))
+	f.Must(f.apply(exported))
 	f.await("status", 0, "NatsStream 3/3", "NatsConsumer 1/1")
-	after := get(f, "mine", &natsjetstream.NatsStream{})
+	after := env.Get(f, "mine", &natsjetstream.NatsStream{})
 	f.Expect(after.Generation).To(gomega.Equal(before.Generation))
 	f.Expect(after.Labels).To(gomega.Equal(before.Labels))
 }
@@ -110,13 +97,13 @@ func TestPlanAndStatusOfRemovedFieldsAndMirrors(t *testing.T) {
 	stream := func(name, spec string) string {
 		return manifest("NatsStream", name, "connectionRef: {name: demo}, "+spec)
 	}
-	f.must(f.apply(stream("s", "maxAge: 5s, denyPurge: true") + stream("copy", "mirror: {name: s}") +
+	f.Must(f.apply(stream("s", "maxAge: 5s, denyPurge: true") + stream("copy", "mirror: {name: s}") +
 		stream("dead", "mirror: {name: s, external: {apiPrefix: $JS.typo.API}}")))
 	f.Eventually(func() string { return f.run("status").stdout }).Should(gomega.And(
 		gomega.ContainSubstring("copy from s: lag 0"), gomega.ContainSubstring("dead from s ($JS.typo.API): no contact")))
 	f.expect("plan -f "+f.file(stream("s", "")), 0, "Keep", "keeps denyPurge", "Update", "maxAge")
 
-	f.must(f.env.Client.Delete(t.Context(), get(f, "s", &natsjetstream.NatsStream{})))
+	f.Must(f.Client.Delete(t.Context(), env.Get(f, "s", &natsjetstream.NatsStream{})))
 	f.await("plan -f "+f.file(stream("s", "maxAge: 5s, denyPurge: true")), 0, "is taken back")
 }
 
@@ -124,8 +111,8 @@ func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {
 	f := newFixture(t)
 	f.runJetStreamController()
 	var printed strings.Builder
-	f.must(f.env.Client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "login"},
+	f.Must(f.Client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "login"},
 		StringData: map[string]string{"username": "CANARY", "password": "CANARY"},
 	}))
 	for i, servers := range []string{
@@ -138,9 +125,9 @@ func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {
 		f.Expect(f.apply(refused)).To(gomega.MatchError(gomega.ContainSubstring("set spec.password or spec.token")))
 		fmt.Fprintln(&printed, f.run("plan -f "+f.file(refused)))
 		accepted := []string{"nats://q:99999", "nats://127.0.0.1:1"}[i%2]
-		f.must(f.apply(stream +
+		f.Must(f.apply(stream +
 			manifest("NatsConnection", name, `servers: ["`+accepted+`"], password: {secretKeyRef: {name: login}}`)))
-		f.Eventually(func() any { return get(f, name, &natsjetstream.NatsStream{}).Status.Conditions }).
+		f.Eventually(func() any { return env.Get(f, name, &natsjetstream.NatsStream{}).Status.Conditions }).
 			ShouldNot(gomega.BeEmpty())
 		fmt.Fprintln(&printed, f.run("export natsconnection/"+name), f.run("plan -f "+f.file(stream+
 			manifest("NatsConnection", name, "servers: [q]")+
@@ -149,11 +136,11 @@ func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {
 	file := filepath.Join(f.TempDir(), "report.zip")
 	fmt.Fprintln(&printed, f.run("status"), f.run("report "+file))
 	archive, err := zip.OpenReader(file)
-	f.must(err)
+	f.Must(err)
 	defer archive.Close()
 	for _, entry := range archive.File {
 		content, err := fs.ReadFile(archive, entry.Name)
-		f.must(err)
+		f.Must(err)
 		printed.Write(content)
 	}
 	f.Expect(printed.String()).To(gomega.ContainSubstring("InvalidURL"))

@@ -58,7 +58,7 @@ var nackObjects = [][2]string{
 func (f *fixture) createNACKObjects(js jetstream.JetStream) {
 	for _, object := range nackObjects {
 		var info jsapi.Info
-		f.must(json.Unmarshal([]byte(object[1]), &info.Config))
+		f.Must(json.Unmarshal([]byte(object[1]), &info.Config))
 		api := jsapi.Client{Transport: jsapi.Over(js.Conn()), Stream: object[0]}
 		f.ok(api.Create(f.Context(), info.Name(), info.Config.With(config.Config{"name": info.Name()})))
 	}
@@ -77,7 +77,7 @@ func (f *fixture) serverObjects(js jetstream.JetStream) (all map[string]*jsapi.I
 	all = map[string]*jsapi.Info{}
 	for _, stream := range []string{"", "PLAIN", "ORDERS"} {
 		api := jsapi.Client{Transport: jsapi.Over(js.Conn()), Stream: stream}
-		f.must(api.List(f.Context(), func(name string, info *jsapi.Info) {
+		f.Must(api.List(f.Context(), func(name string, info *jsapi.Info) {
 			if info.Config.Owner().UID != "" {
 				marked++
 			}
@@ -96,14 +96,14 @@ func (f *fixture) serverObjects(js jetstream.JetStream) (all map[string]*jsapi.I
 // applyAndAwaitSynced applies manifests and waits until every JetStream resource in the namespace matches its spec.
 func (f *fixture) applyAndAwaitSynced(manifests string) {
 	f.Helper()
-	f.must(f.apply(manifests))
+	f.Must(f.apply(manifests))
 	f.Eventually(func(g gomega.Gomega) {
-		for _, manifest := range env.Decode(f.T, []byte(manifests)) {
+		for _, manifest := range env.Decode(f.TB, []byte(manifests)) {
 			if manifest.GetKind() == "NatsConnection" {
 				continue
 			}
 			object, _ := kube.Scheme.New(manifest.GroupVersionKind())
-			conditions := managed.View(get(f, manifest.GetName(), object.(client.Object))).Status.Conditions
+			conditions := managed.View(env.Get(f, manifest.GetName(), object.(client.Object))).Status.Conditions
 			f.Expect(meta.FindStatusCondition(conditions, natsjetstream.ConditionTerminal)).To(gomega.BeNil())
 			g.Expect(conditions).To(gomega.ContainElement(gomega.HaveField("Reason", natsjetstream.ReasonMatchesSpec)))
 		}
@@ -112,7 +112,7 @@ func (f *fixture) applyAndAwaitSynced(manifests string) {
 
 // installNACK stores the objects in the cluster, under CRDs without a schema.
 func (f *fixture) installNACK(manifests []byte) {
-	for _, object := range env.Decode(f.T, manifests) {
+	for _, object := range env.Decode(f.TB, manifests) {
 		crd := fmt.Appendf(nil, `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: %[1]ss.jetstream.nats.io}
@@ -120,9 +120,9 @@ spec: {group: jetstream.nats.io, scope: Namespaced, names: {plural: %[1]ss, kind
   served: true, storage: true,
   schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}`,
 			strings.ToLower(object.GetKind()), object.GetKind())
-		f.must(client.IgnoreAlreadyExists(f.env.Client.Create(f.Context(), env.Decode(f.T, crd)[0])))
-		object.SetNamespace(f.namespace)
-		f.Eventually(func() error { return f.env.Client.Create(f.Context(), object) }).Should(gomega.Succeed())
+		f.Must(client.IgnoreAlreadyExists(f.Client.Create(f.Context(), env.Decode(f.TB, crd)[0])))
+		object.SetNamespace(f.Namespace)
+		f.Eventually(func() error { return f.Client.Create(f.Context(), object) }).Should(gomega.Succeed())
 	}
 }
 
@@ -137,17 +137,17 @@ func TestImportedNACKObjectsAreAdoptedUnchanged(t *testing.T) {
 	command := "import nack --nats-url " + js.Conn().ConnectedUrl()
 	f.expect(command, cli.ExitError, "found no objects of NACK")
 	manifests, err := os.ReadFile(file)
-	f.must(err)
+	f.Must(err)
 	f.installNACK(manifests)
 	converted := f.expect(command, 0, "preventDelete is not set on 11").stdout
-	f.Expect(f.run(command + " -n " + f.namespace + " -f " + file).stdout).To(gomega.Equal(converted))
+	f.Expect(f.run(command + " -n " + f.Namespace + " -f " + file).stdout).To(gomega.Equal(converted))
 
 	f.applyAndAwaitSynced(converted)
 	after, marked := f.serverObjects(js)
 	f.Expect(after).To(gomega.BeComparableTo(before))
 	f.Expect(marked).To(gomega.Equal(len(nackObjects) + 2))
 	orders, err := js.Stream(t.Context(), "ORDERS")
-	f.must(err)
+	f.Must(err)
 	f.Expect(orders.CachedInfo().State.Msgs).To(gomega.BeEquivalentTo(1))
 }
 
@@ -159,7 +159,7 @@ func TestImportedNACKObjectsCreateTheSameConfiguration(t *testing.T) {
 	want, _ := f.serverObjects(js)
 	for key := range want {
 		if name, isStream := strings.CutPrefix(key, "/"); isStream {
-			f.must(js.DeleteStream(t.Context(), name))
+			f.Must(js.DeleteStream(t.Context(), name))
 		}
 	}
 	converted := f.expect("import nack -f testdata/nack.yaml --create-missing --nats-url "+js.Conn().ConnectedUrl(), 0)

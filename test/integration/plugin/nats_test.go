@@ -21,7 +21,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/utils/clock"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -36,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
@@ -44,15 +44,16 @@ import (
 
 // startNATS creates the NatsCluster demo and returns its manifest.
 func (f *fixture) startNATS(replicas int, more string) string {
-	f.startNodes(kubelet.ServersFromEnv(f.T))
+	f.startNodes(kubelet.ServersFromEnv(f.TB))
 	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a,"+
 		"cluster.exporter.image.repository=exporter,cluster.exporter.image.tag=custom")
 	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
 	f.Cleanup(pool.Close)
 	options := manager.Options{FieldOwner: natscontroller.Owner, Cached: natscontroller.Cached()}
-	f.runController("holdfast-nats", options, func(mgr ctrlmanager.Manager, o controller.Options) error {
+	options.WatchNamespaces = []string{f.Namespace}
+	env.Run(f.TB, f.ChartUser("holdfast-nats", ""), options, func(mgr ctrlmanager.Manager, o controller.Options) error {
 		return (&natscontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Namespace: f.namespace,
+			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Namespace: f.Namespace,
 			Monitor: monitorapi.Client{}, System: observe.Pooled(pool),
 			Events:   events.Recorder{Events: mgr.GetEventRecorder(natscontroller.Owner)},
 			Metrics:  metrics.New(prometheus.NewRegistry(), "nats"),
@@ -61,26 +62,28 @@ func (f *fixture) startNATS(replicas int, more string) string {
 	})
 	text := manifest("NatsCluster", "demo", fmt.Sprintf(`version: 2.15.3, replicas: %d, jetstream: {
 		volumeClaimTemplate: {spec: {storageClassName: %s, resources: {requests: {storage: 1Gi}}}}}%s`,
-		replicas, f.namespace, more))
+		replicas, f.Namespace, more))
 	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
-	f.must(f.apply(text))
+	f.Must(f.apply(text))
 	f.awaitIdle("demo")
 	return text
 }
 
 func (f *fixture) withSystemAccount() string {
 	root := testjwt.NewOperator("main")
-	f.createSecret("system", "user.creds", string(root.System.User("controller", testjwt.ClusterController())))
-	f.must(f.apply(manifest("NatsOperatorTrust", "main", "operatorJWT: "+root.JWT+", systemAccountJWT: "+root.System.JWT)))
+	f.CreateSecret("system", map[string]string{
+		"user.creds": string(root.System.User("controller", testjwt.ClusterController())),
+	})
+	f.Must(f.apply(manifest("NatsOperatorTrust", "main", "operatorJWT: "+root.JWT+", systemAccountJWT: "+root.System.JWT)))
 	return ", auth: {trustRef: {name: main}, systemCredentials: {secretKeyRef: {name: system, key: user.creds}}}"
 }
 
 func (f *fixture) jetStream() jetstream.JetStream {
 	conn, err := nats.Connect(f.kubelet.Addr("demo-0-0"), nats.Timeout(time.Minute))
-	f.must(err)
+	f.Must(err)
 	f.Cleanup(conn.Close)
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
-	f.must(err)
+	f.Must(err)
 	return js
 }
 
@@ -99,7 +102,7 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.expect("version", 0, "nats-cluster-controller")
 	f.expect("__complete restart demo d", 0, "demo-0")
 	f.expect("restart demo <<< n", cli.ExitNo, "requests can fail", "not confirmed")
-	f.Expect(get(f, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Annotations).
+	f.Expect(env.Get(f, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Annotations).
 		NotTo(gomega.HaveKey(gomega.HaveSuffix("restartedAt")))
 	f.expect("replace demo-0 --yes", cli.ExitNo, "a standalone server has no peer")
 	f.plan(current, "None")
@@ -115,18 +118,18 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.expect("restart demo <<< y", cli.ExitNo, lost, "Type demo to continue")
 	f.expect("plan --server-side --field-manager user -f "+f.file(strings.Replace(current, "hunter2", "b", 1)), 4, lost)
 	f.expect("check-node "+f.node(0), cli.ExitNo, lost)
-	f.must(js.DeleteStream(ctx, "cache"))
+	f.Must(js.DeleteStream(ctx, "cache"))
 
 	// The plugin resolves Service names itself. In this test, the controller needs the Pod's IP.
-	f.must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://demo.`+f.namespace+`.svc:4222"]`)))
+	f.Must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://demo.`+f.Namespace+`.svc:4222"]`)))
 	exported := f.expect("export natsconnection/demo", 0, "maxMsgs: 77", "maxDeliver: 5", "history: 3").stdout
 	f.plan(exported, "Adopt")
 	f.plan(manifest("NatsStream", "new-orders", "connectionRef: {name: demo}"), "Blocked")
-	f.must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://`+f.kubelet.Addr("demo-0-0")+`:4222"]`) +
+	f.Must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://`+f.kubelet.Addr("demo-0-0")+`:4222"]`) +
 		exported))
 	f.runJetStreamController()
 	f.await("status", 0, "NatsConsumer 1/1", "NatsKeyValue 1/1", "NatsObjectStore 1/1", "NatsStream 2/2")
-	f.Expect(get(f, "new-orders", &natsjetstream.NatsStream{}).Status.Server.Messages).To(gomega.BeEquivalentTo(1))
+	f.Expect(env.Get(f, "new-orders", &natsjetstream.NatsStream{}).Status.Server.Messages).To(gomega.BeEquivalentTo(1))
 	f.expect("export natsconnection/demo", 0, "nothing to export")
 	f.plan(exported, "None")
 	f.plan(strings.Replace(exported, "history: 3", "history: 4", 1), "Update")
@@ -135,7 +138,7 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 
 	f.expect("status -n mistyped", cli.ExitUnknown, "No Holdfast resources found")
 	f.expect("replace demo-0 --cancel", cli.ExitNo, "nothing to cancel")
-	f.must(f.env.Client.Delete(ctx, get(f, "data-demo-0-0", &corev1.PersistentVolumeClaim{})))
+	f.Must(f.Client.Delete(ctx, env.Get(f, "data-demo-0-0", &corev1.PersistentVolumeClaim{})))
 	f.expect("restart demo <<< n", cli.ExitNo, "Warning PVC data-demo-0-0 is being deleted")
 
 	f.unreachable.Store(true)
@@ -143,16 +146,16 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 }
 
 func (f *fixture) checkReport() {
-	f.createSecret("app", "password", "hunter2")
+	f.CreateSecret("app", map[string]string{"password": "hunter2"})
 	name := filepath.Join(f.TempDir(), "report.zip")
 	f.Expect(f.expect("report --server-logs "+name, 0).stderr).To(gomega.BeEmpty())
 	archive, err := zip.OpenReader(name)
-	f.must(err)
+	f.Must(err)
 	defer archive.Close()
 	files := map[string]string{}
 	for _, file := range archive.File {
 		content, err := fs.ReadFile(archive, file.Name)
-		f.must(err)
+		f.Must(err)
 		f.Expect(string(content)).NotTo(gomega.MatchRegexp("hunter2|aHVudGVyMg"), file.Name)
 		files[file.Name] = string(content)
 	}
@@ -176,7 +179,7 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 	f.expect("restart nats/demo demo-1 --timeout 1s <<< y", cli.ExitUnknown, "and continues")
 	f.await("status demo", cli.ExitNo, "Action needed RolloutPaused",
 		"Next To resume, run: kubectl patch natscluster/demo")
-	f.must(f.apply(strings.Replace(current, "paused: true", "paused: false", 1)))
+	f.Must(f.apply(strings.Replace(current, "paused: true", "paused: false", 1)))
 	f.awaitIdle("demo")
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Restart demo-1"))
 
@@ -202,21 +205,23 @@ func TestReplacesNATSServer(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
 	f.startNATS(3, f.withSystemAccount())
-	old := get(f, "data-demo-1-0", &corev1.PersistentVolumeClaim{}).UID
+	old := env.Get(f, "data-demo-1-0", &corev1.PersistentVolumeClaim{}).UID
 	f.expect("replace demo-1 <<< yes", 0, "demo-1 is replaced.")
-	f.Expect(get(f, "data-demo-1-0", &corev1.PersistentVolumeClaim{}).UID).NotTo(gomega.Equal(old))
+	f.Expect(env.Get(f, "data-demo-1-0", &corev1.PersistentVolumeClaim{}).UID).NotTo(gomega.Equal(old))
 
 	f.stop("demo-2-0")
 	// The controller ignores an acknowledgement for a server that still responds while it shuts down.
 	f.Eventually(func() string {
 		pod := &corev1.Pod{}
-		_ = f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: "demo-2-0"}, pod)
+		_ = f.Client.Get(f.Context(), f.Key("demo-2-0"), pod)
 		return string(pod.Status.Phase)
 	}).Should(gomega.BeEquivalentTo(corev1.PodPending))
 	f.expect("replace demo-2 --yes", cli.ExitNo, "add --lost")
 	f.expect("replace demo-2 --lost <<< y", cli.ExitNo, "Type demo-2 to continue")
-	f.Expect(get(f, "demo", &natscluster.NatsCluster{}).Status.Removals).To(gomega.BeEmpty())
+	f.Expect(env.Get(f, "demo", &natscluster.NatsCluster{}).Status.Removals).To(gomega.BeEmpty())
 	f.expect("replace demo-2 --lost --wait=false <<< demo-2", 0, "the volume of server demo-2")
-	f.Eventually(func() []natscluster.RemovalStatus { return get(f, "demo", &natscluster.NatsCluster{}).Status.Removals }).
+	f.Eventually(func() []natscluster.RemovalStatus {
+		return env.Get(f, "demo", &natscluster.NatsCluster{}).Status.Removals
+	}).
 		Should(gomega.ConsistOf(gomega.HaveField("AcceptDataLoss", new(true))))
 }

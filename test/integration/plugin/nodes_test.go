@@ -22,18 +22,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
 const serverLog = "connected to nats://app:hunter2@hub"
 
 // node returns the Node of the members with this ordinal. There are three, so a fourth member shares the first.
-func (f *fixture) node(ordinal int) string { return fmt.Sprintf("%s-%d", f.namespace, ordinal%3) }
+func (f *fixture) node(ordinal int) string { return fmt.Sprintf("%s-%d", f.Namespace, ordinal%3) }
 
 // startNodes runs the namespace's Pods. The API server forwards log and port forwarding requests to a test server.
 func (f *fixture) startNodes(servers map[string]string) {
-	f.kubelet = kubelet.Start(f.T, f.env.Config, kubelet.Options{
-		Namespace: f.namespace, Servers: servers, Job: scanDisks,
+	f.kubelet = kubelet.Start(f.TB, f.Env.Config, kubelet.Options{
+		Namespace: f.Namespace, Servers: servers, Job: scanDisks,
 		NodeOf: func(pod string) string { return f.node(int(pod[len(pod)-3] - '0')) },
 	})
 	routes := http.NewServeMux()
@@ -45,10 +46,10 @@ func (f *fixture) startNodes(servers map[string]string) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.node(i)}}
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(server.Listener.Addr().(*net.TCPAddr).Port)
-		f.must(f.env.Client.Create(f.Context(), node))
+		f.Must(f.Client.Create(f.Context(), node))
 	}
-	f.must(f.env.Client.Create(f.Context(), &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: f.namespace}, Provisioner: "example.com/none", AllowVolumeExpansion: new(true),
+	f.Must(f.Client.Create(f.Context(), &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}, Provisioner: "example.com/none", AllowVolumeExpansion: new(true),
 	}))
 }
 
@@ -95,13 +96,13 @@ func scanDisks(args []string, directoryOf func(string) (string, error)) (message
 // stop deletes a Pod and keeps its successor from being scheduled.
 func (f *fixture) stop(pod string) {
 	f.kubelet.MarkUnschedulable(pod)
-	f.must(f.env.Client.Delete(f.Context(), get(f, pod, &corev1.Pod{})))
+	f.Must(f.Client.Delete(f.Context(), env.Get(f, pod, &corev1.Pod{})))
 }
 
 // pods returns the UID of each member's Pod.
 func (f *fixture) pods() map[string]types.UID {
 	var list corev1.PodList
-	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.namespace),
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace),
 		client.MatchingFields{"spec.restartPolicy": "Always"}))
 	found := map[string]types.UID{}
 	for _, pod := range list.Items {

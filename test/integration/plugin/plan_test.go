@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -43,11 +44,11 @@ func (f *fixture) checkEdits(name, current string, edits ...edit) {
 		case steps.Has(preview.Rejected):
 			f.Expect(err).To(gomega.HaveOccurred())
 		case steps.Has(preview.Blocked):
-			f.must(err)
+			f.Must(err)
 			f.await("status "+name, cli.ExitNo, "Action needed", steps[0].Reason)
-			f.must(f.apply(current))
+			f.Must(f.apply(current))
 		default:
-			f.must(err)
+			f.Must(err)
 			current, predicted = next, podSteps(steps)
 		}
 		if e.done != nil {
@@ -76,7 +77,7 @@ func (f *fixture) plan(text, actions string) preview.Steps {
 	code := map[string]int{"Blocked": cli.ExitNo, "Rejected": cli.ExitNo, "Unknown": cli.ExitUnknown}[actions]
 	before := f.specs()
 	var parsed plan.Result
-	f.must(yaml.Unmarshal([]byte(f.expect("plan -o yaml -f "+f.file(text), code).stdout), &parsed))
+	f.Must(yaml.Unmarshal([]byte(f.expect("plan -o yaml -f "+f.file(text), code).stdout), &parsed))
 	f.Expect(f.specs()).To(gomega.Equal(before))
 	var got []string
 	for _, step := range parsed.Objects[0].Steps {
@@ -91,8 +92,8 @@ func (f *fixture) plan(text, actions string) preview.Steps {
 // specs returns the specs that plan submits in a dry run.
 func (f *fixture) specs() (found []any) {
 	for _, kind := range append(kube.Kinds(), corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim")) {
-		objects, err := kube.List(f.Context(), f.env.Client, kind, client.InNamespace(f.namespace))
-		f.must(err)
+		objects, err := kube.List(f.Context(), f.Client, kind, client.InNamespace(f.Namespace))
+		f.Must(err)
 		for _, object := range objects {
 			found = append(found, object.Object["spec"])
 		}
@@ -101,7 +102,7 @@ func (f *fixture) specs() (found []any) {
 }
 
 func (f *fixture) hasSize(pvc, size string) bool {
-	return get(f, pvc, &corev1.PersistentVolumeClaim{}).Status.Capacity.Storage().String() == size
+	return env.Get(f, pvc, &corev1.PersistentVolumeClaim{}).Status.Capacity.Storage().String() == size
 }
 
 func TestPlanPredictsNATS(t *testing.T) {
@@ -130,9 +131,9 @@ func TestPlanPredictsNATS(t *testing.T) {
 	)
 	f.await("status demo", 0, "Warning demo-0, demo-3 share Node "+f.node(0))
 	f.await("check-node "+f.node(0), cli.ExitNo, "Loses quorum with 2 of 4 replicas: the JetStream meta group")
-	current = get(f, "demo", &natscluster.NatsCluster{}).Annotations[corev1.LastAppliedConfigAnnotation]
+	current = env.Get(f, "demo", &natscluster.NatsCluster{}).Annotations[corev1.LastAppliedConfigAnnotation]
 	f.checkEdits("demo", current, edit{`"replicas":4`, `"replicas":3`, "Reload Drain", func() bool {
-		return !strings.Contains(get(f, "demo-0-config", &corev1.ConfigMap{}).Data["nats.conf"], "demo-3")
+		return !strings.Contains(env.Get(f, "demo-0-config", &corev1.ConfigMap{}).Data["nats.conf"], "demo-3")
 	}})
 	f.Expect(f.await("status demo", 0).stdout).NotTo(gomega.ContainSubstring("share Node"))
 }
@@ -161,7 +162,7 @@ func TestPlanPredictsGarage(t *testing.T) {
 	f.await("check-node "+f.node(0), cli.ExitNo, "Can lose quorum with 1 of 3 replicas: object data",
 		"Loses quorum with 2 of 4 replicas: buckets and access keys")
 	f.await("check-node "+f.node(1), 0, "Stays available with 2 of 3 replicas")
-	current = get(f, "garage", &v1beta2.GarageCluster{}).Annotations[corev1.LastAppliedConfigAnnotation]
+	current = env.Get(f, "garage", &v1beta2.GarageCluster{}).Annotations[corev1.LastAppliedConfigAnnotation]
 	f.checkEdits("garage", current, edit{`"replicas":4`, `"replicas":3`, "Drain", nil})
 	f.Expect(f.await("status garage", 0).stdout).NotTo(gomega.ContainSubstring("share Node"))
 }

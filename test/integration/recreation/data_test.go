@@ -11,7 +11,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
@@ -30,7 +29,7 @@ const content = "written before"
 // credentials returns the current contents of a Secret, and remembers them.
 func (f *fixture) credentials(g gomega.Gomega, name string) map[string][]byte {
 	var secret corev1.Secret
-	g.Expect(f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, &secret)).
+	g.Expect(f.Client.Get(f.Context(), f.Key(name), &secret)).
 		To(gomega.Succeed())
 	if f.issued[name] == nil {
 		f.issued[name] = map[string]map[string][]byte{}
@@ -62,7 +61,7 @@ func (f *fixture) jetStream(g gomega.Gomega) (jetstream.JetStream, func()) {
 	conn, err := f.connect(f.credentials(g, "app-creds"))
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(30*time.Second))
-	f.must(err)
+	f.Must(err)
 	return js, conn.Close
 }
 
@@ -77,23 +76,23 @@ func (f *fixture) writeData() {
 	ctx := f.Context()
 	for name := range garagePods {
 		bucket, server := f.bucket(name, f.credentials(f, name))
-		f.must(bucket.Put(ctx, server, "object", []byte(content)))
+		f.Must(bucket.Put(ctx, server, "object", []byte(content)))
 	}
 	js, disconnect := f.jetStream(f)
 	defer disconnect()
 	for range 3 {
 		value(js.Publish(ctx, "orders", []byte(content)))(f)
 	}
-	f.must(value(value(js.Consumer(ctx, "orders", "worker"))(f).Next())(f).DoubleAck(ctx))
+	f.Must(value(value(js.Consumer(ctx, "orders", "worker"))(f).Next())(f).DoubleAck(ctx))
 	value(value(js.KeyValue(ctx, "settings"))(f).PutString(ctx, "key", content))(f)
 	value(value(js.ObjectStore(ctx, "files"))(f).PutString(ctx, "file", content))(f)
 
 	for name, spec := range revokedUsers {
 		user := f.manifest("NatsUser", name, spec)
-		f.must(f.apply(user))
+		f.Must(f.apply(user))
 		f.Eventually(func(g gomega.Gomega) { value(f.connect(f.credentials(g, name+"-creds")))(g).Close() }).
 			Should(gomega.Succeed())
-		f.must(f.env.Client.Delete(ctx, user))
+		f.Must(f.Client.Delete(ctx, user))
 		f.Eventually(func() bool { return f.live(user) == nil }).Should(gomega.BeTrue())
 	}
 }

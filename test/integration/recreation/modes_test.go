@@ -39,7 +39,7 @@ func (f *fixture) uids(kinds []string) (uids []types.UID) {
 func (f *fixture) children() (all []*unstructured.Unstructured) {
 	for kind, apiVersion := range generated {
 		list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion, "kind": kind + "List"}}
-		f.must(f.env.Client.List(f.Context(), list, client.InNamespace(f.namespace)))
+		f.Must(f.Client.List(f.Context(), list, client.InNamespace(f.Namespace)))
 		for i := range list.Items {
 			all = append(all, &list.Items[i])
 		}
@@ -56,7 +56,7 @@ func (f *fixture) awaitPatiently(done func() bool) {
 func (f *fixture) requestDeletion(kinds []string) []*unstructured.Unstructured {
 	manifests := f.manifests(kinds)
 	for _, manifest := range manifests {
-		f.must(client.IgnoreNotFound(f.env.Client.Delete(f.Context(), manifest.DeepCopy())))
+		f.Must(client.IgnoreNotFound(f.Client.Delete(f.Context(), manifest.DeepCopy())))
 	}
 	return manifests
 }
@@ -75,7 +75,7 @@ func (f *fixture) awaitCollection() {
 	f.awaitPatiently(func() bool {
 		return !slices.ContainsFunc(f.children(), func(child *unstructured.Unstructured) bool {
 			controller := metav1.GetControllerOf(child)
-			return controller != nil && f.apiVersions[controller.Kind] != "" &&
+			return controller != nil && f.Env.APIVersions[controller.Kind] != "" &&
 				f.live(f.manifest(controller.Kind, controller.Name, "")) == nil
 		})
 	})
@@ -115,34 +115,34 @@ func (f *fixture) restore(kinds []string, keepCredentials bool) {
 		}
 		f.removeMetadata(child, "ownerReferences")
 		if !keepCredentials && child.GetKind() == "Secret" && slices.Contains(credentialSecrets, child.GetName()) {
-			f.must(f.env.Client.Delete(f.Context(), child))
+			f.Must(f.Client.Delete(f.Context(), child))
 		}
 	}
 	for _, object := range lost {
 		f.removeMetadata(object, "finalizers")
-		f.must(f.env.Client.Delete(f.Context(), object))
+		f.Must(f.Client.Delete(f.Context(), object))
 	}
 	for _, node := range nodes {
 		node.SetUID("")
 		node.SetResourceVersion("")
 		node.SetOwnerReferences(nil)
 		node.SetManagedFields(nil)
-		f.must(f.env.Client.Create(f.Context(), node))
+		f.Must(f.Client.Create(f.Context(), node))
 	}
 	for _, manifest := range f.manifests(kinds) {
-		f.must(f.apply(manifest))
+		f.Must(f.apply(manifest))
 	}
 	f.startControllers()
 }
 
 func (f *fixture) removeMetadata(object *unstructured.Unstructured, field string) {
-	f.must(f.env.Client.Patch(f.Context(), object.DeepCopy(),
+	f.Must(f.Client.Patch(f.Context(), object.DeepCopy(),
 		client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{%q:null}}`, field))))
 }
 
 // apply does not force conflicts, so it fails if a controller has taken a field of the spec.
 func (f *fixture) apply(manifest *unstructured.Unstructured) error {
-	return f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(manifest.DeepCopy()),
+	return f.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(manifest.DeepCopy()),
 		client.FieldOwner("user"))
 }
 
@@ -154,11 +154,11 @@ func (f *fixture) converge(earlier []types.UID) {
 		for _, manifest := range manifests {
 			object := f.live(manifest)
 			if object != nil && object.GetDeletionTimestamp() != nil { // kubectl overwrites this annotation
-				f.must(client.IgnoreNotFound(f.env.Client.Apply(f.Context(),
+				f.Must(client.IgnoreNotFound(f.Client.Apply(f.Context(),
 					client.ApplyConfigurationFromUnstructured(manifest.DeepCopy()), client.FieldOwner("user"),
 					client.ForceOwnership)))
 			} else if object == nil {
-				f.must(f.apply(manifest))
+				f.Must(f.apply(manifest))
 			}
 			if problem := describeProblem(object, earlier); problem != "" {
 				problems = append(problems, manifest.GetKind()+" "+manifest.GetName()+": "+problem)
@@ -167,7 +167,7 @@ func (f *fixture) converge(earlier []types.UID) {
 		return problems
 	}).WithPolling(time.Second).Should(gomega.BeEmpty())
 	for _, manifest := range manifests {
-		f.must(f.apply(manifest))
+		f.Must(f.apply(manifest))
 		for _, entry := range f.live(manifest).GetManagedFields() {
 			if entry.Manager != "user" && entry.Subresource == "" {
 				f.Expect(entry.FieldsV1.String()).NotTo(gomega.ContainSubstring(`"f:spec"`), "%s owns fields of %s %s",

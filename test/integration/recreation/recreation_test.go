@@ -111,7 +111,7 @@ var modes = map[string]func(*fixture, []string){
 }
 
 func TestEveryKindHasARow(t *testing.T) {
-	gomega.NewWithT(t).Expect(slices.Collect(maps.Keys(apiVersions(t)))).
+	gomega.NewWithT(t).Expect(slices.Collect(maps.Keys(env.Start(t).APIVersions))).
 		To(gomega.ConsistOf(slices.Collect(maps.Keys(rows))))
 }
 

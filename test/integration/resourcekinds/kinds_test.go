@@ -129,7 +129,7 @@ var exempt = map[string]string{
 }
 
 func TestEveryKindHasARow(t *testing.T) {
-	gomega.NewWithT(t).Expect(slices.Collect(maps.Keys(apiVersions(t)))).
+	gomega.NewWithT(t).Expect(slices.Collect(maps.Keys(env.Start(t).APIVersions))).
 		To(gomega.ConsistOf(slices.AppendSeq(slices.Collect(maps.Keys(rows)), maps.Keys(exempt))))
 }
 
@@ -141,7 +141,7 @@ func TestKindsReportAlike(t *testing.T) {
 			"valid": rows[kind].valid, "invalid": rows[kind].invalid, "dangling": rows[kind].dangling,
 		} {
 			if spec != "" {
-				f.must(f.create(kind, name, spec))
+				f.Must(f.create(kind, name, spec))
 			}
 		}
 	}

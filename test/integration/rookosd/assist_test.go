@@ -18,18 +18,18 @@ import (
 
 // useRookMaster switches to a Rook with its own flow. The tests perform Rook's steps themselves.
 func (f *fixture) useRookMaster() {
-	f.patch(f.deployment(2), `{"metadata":{"labels":{"rook-version":"v1.20.0-alpha.0.803.gd0c3b9ce6"}}}`)
+	f.Patch(f.deployment(2), `{"metadata":{"labels":{"rook-version":"v1.20.0-alpha.0.803.gd0c3b9ce6"}}}`)
 	f.commands = nil
 }
 
 func (f *fixture) rookAccepts(id int) {
-	f.patch(f.deployment(id), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"},`+
+	f.Patch(f.deployment(id), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"},`+
 		`"annotations":{"osd.rook.io/replace-in-progress":"true"}}}`)
 }
 
 // rookProvisions checks that the swap triggers exactly one reconcile, and then creates the OSD as Rook would.
 func (f *fixture) rookProvisions(id int) {
-	f.t.Helper()
+	f.Helper()
 	deleted := 0
 	f.restart(func(next http.RoundTripper) http.RoundTripper {
 		return f.requests.Through(roundTripper(func(r *http.Request) (*http.Response, error) {
@@ -47,7 +47,7 @@ func (f *fixture) rookProvisions(id int) {
 
 	f.ceph.OSDs[id].Slot = ceph.Slot{Exists: true, New: true, UUID: "by-rook"}
 	f.inventory.Disks[id].Blank, f.inventory.Disks[id].OSDs = false, []string{"by-rook"}
-	f.must(f.admin.Delete(f.t.Context(), f.deployment(id)))
+	f.Must(f.Client.Delete(f.Context(), f.deployment(id)))
 	f.untilEvent(id, "Provisioning")
 	f.createDeployment(id, "/dev/sdnew", "raw")
 	f.Expect(f.untilEvent(id, "Completed")).To(gomega.ContainSubstring("up and in on /dev/sdnew"))
@@ -61,7 +61,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (rt roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return rt(r) }
 
 func (f *fixture) expectOnlyQueries() {
-	f.t.Helper()
+	f.Helper()
 	f.Expect(f.commands).To(gomega.HaveEach(gomega.MatchRegexp(`^scan$|--format json$`)))
 	f.Expect(f.prepared).To(gomega.BeEmpty())
 }
@@ -69,7 +69,7 @@ func (f *fixture) expectOnlyQueries() {
 func TestAssistsRooksOwnFlow(t *testing.T) {
 	f := newFixture(t)
 	f.useRookMaster()
-	f.patch(f.cluster, `{"spec":{"placement":{"all":{"tolerations":[{"operator":"Exists"}]}}}}`)
+	f.Patch(f.cluster, `{"spec":{"placement":{"all":{"tolerations":[{"operator":"Exists"}]}}}}`)
 	f.request(1)
 	requested := f.deployment(1)
 	f.Expect(f.untilEvent(1, "WaitingForRook")).To(gomega.ContainSubstring("serial S-sd1"))
@@ -84,7 +84,7 @@ func TestAssistsRooksOwnFlow(t *testing.T) {
 	})
 	f.expectNoChange()
 	f.Expect(f.osd(1).Replicas).To(gomega.BeEquivalentTo(1))
-	f.patch(f.deployment(1), `{"spec":{"replicas":0}}`)
+	f.Patch(f.deployment(1), `{"spec":{"replicas":0}}`)
 	f.untilEvent(1, "Stopping")
 	f.ceph.OSDs[1].Slot = ceph.Slot{Exists: true, Destroyed: true}
 	f.untilEvent(1, "Destroyed")
@@ -106,7 +106,7 @@ func TestAssistReportsNoRoomAndCleansUpAfterACancellation(t *testing.T) {
 	f.Expect(f.deployment(1).Annotations[rookapi.AnnotationStatus]).To(gomega.HavePrefix("NoRoom"))
 	f.cancel(1)
 	f.untilEvent(1, "WaitingForRook")
-	f.patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":null},`+
+	f.Patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":null},`+
 		`"annotations":{"osd.rook.io/replace-in-progress":null}}}`)
 	f.untilEvent(1, "Cancelled")
 	f.expectOnlyQueries()
@@ -120,7 +120,7 @@ func TestRequestThatRookMayHandleIsNeverOverwritten(t *testing.T) {
 		"LeftToRook": func(f *fixture) { f.ceph.OSDs[1].Metadata = map[string]any{"bluefs_dedicated_wal": "1"} },
 		"Blocked": func(f *fixture) {
 			for id := range f.ceph.OSDs {
-				f.patch(f.deployment(id), `{"metadata":{"labels":{"rook-version":"custom"}}}`)
+				f.Patch(f.deployment(id), `{"metadata":{"labels":{"rook-version":"custom"}}}`)
 			}
 		},
 	} {
@@ -163,7 +163,7 @@ func TestPreviewOnlyReads(t *testing.T) {
 		f.Expect(f.ceph.OSDs).To(gomega.Equal(osds))
 	}
 	expect(encryptedOSD, preview.Replace, "Holdfast destroys it")
-	f.patch(f.cluster, `{"spec":{"cleanupPolicy":{"wipeDevicesFromOtherClusters":true}}}`)
+	f.Patch(f.cluster, `{"spec":{"cleanupPolicy":{"wipeDevicesFromOtherClusters":true}}}`)
 	expect(encryptedOSD, preview.Blocked, "wipeDevicesFromOtherClusters")
 	f.ceph.OSDs[0].Metadata = map[string]any{"bluestore_bdev_devices": "loop2"}
 	expect(0, preview.Unknown, "shared with other OSDs")

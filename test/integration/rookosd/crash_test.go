@@ -31,7 +31,7 @@ func (f *fixture) crashAtEachWrite(id int) *crashinject.Injector {
 	var victim *crashinject.Victim
 	f.afterReconcile = func() {
 		var configMaps corev1.ConfigMapList
-		f.must(f.admin.List(f.t.Context(), &configMaps, client.InNamespace(f.name)))
+		f.Must(f.Client.List(f.Context(), &configMaps, client.InNamespace(f.name)))
 		injector.Begin(fmt.Sprint(f.osd(id), f.ceph.OSDs[id].Slot, len(f.jobs()), digest.Of(configMaps.Items)))
 		if victim != nil && !victim.IsDead() {
 			return
@@ -55,8 +55,8 @@ func (f *fixture) crashAtEachWrite(id int) *crashinject.Injector {
 }
 
 func (f *fixture) expectCrashes(injector *crashinject.Injector, atLeast int) {
-	f.t.Helper()
-	f.t.Log("crashes:", injector.Fired(crashinject.Before)+injector.Fired(crashinject.After))
+	f.Helper()
+	f.Log("crashes:", injector.Fired(crashinject.Before)+injector.Fired(crashinject.After))
 	f.Expect(injector.Fired(crashinject.After)).To(gomega.BeNumerically(">=", atLeast))
 }
 

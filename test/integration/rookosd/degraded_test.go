@@ -36,7 +36,7 @@ func (f *fixture) status(id int) string {
 }
 
 func (f *fixture) rookProgress(message string) {
-	f.patch(f.cluster, fmt.Sprintf(
+	f.Patch(f.cluster, fmt.Sprintf(
 		`{"status":{"conditions":[{"type":"Progressing","status":"True","message":%q}]}}`, message))
 }
 

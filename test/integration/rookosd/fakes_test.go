@@ -57,11 +57,11 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 	}
 	if strings.HasPrefix(command, "osd destroy") && strings.HasSuffix(command, ceph.Name(encryptedOSD)) &&
 		!strings.Contains(f.commands[len(f.commands)-3], `"db":"db"`) {
-		f.t.Error("the controller destroyed an encrypted OSD without closing its mappings")
+		f.Error("the controller destroyed an encrypted OSD without closing its mappings")
 	}
 	out, err := f.ceph.Run(ctx, argv[1:]...)
 	if err != nil {
-		f.t.Errorf("Ceph refused %q: %v", command, err)
+		f.Errorf("Ceph refused %q: %v", command, err)
 	}
 	return out, err
 }
@@ -71,7 +71,7 @@ func (f *fixture) stepFakes() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var list corev1.PodList
-	f.must(f.admin.List(f.t.Context(), &list, client.InNamespace(f.name)))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.name)))
 	unused := map[string]corev1.Pod{}
 	for _, pod := range list.Items {
 		unused[pod.Name] = pod
@@ -92,7 +92,7 @@ func (f *fixture) stepFakes() {
 		}
 	}
 	for _, pod := range unused {
-		f.must(f.admin.Delete(f.t.Context(), &pod))
+		f.Must(f.Client.Delete(f.Context(), &pod))
 	}
 }
 
@@ -108,7 +108,7 @@ func (f *fixture) stepOSD(id int) bool {
 		osd.PGs = max(0, osd.PGs-4)
 	}
 	if deployment.InProgress && !hasPod && osd.PGs > 0 && !f.ceph.ThreeReplicas {
-		f.t.Errorf("osd.%d was stopped before it was drained", id)
+		f.Errorf("osd.%d was stopped before it was drained", id)
 	}
 	return hasPod
 }
@@ -117,7 +117,7 @@ func (f *fixture) createPod(name string, labels map[string]string, owners ...met
 	pod := &corev1.Pod{ObjectMeta: f.named(name)}
 	pod.Labels, pod.OwnerReferences = labels, owners
 	pod.Spec.Containers = []corev1.Container{{Name: jobs.Container, Image: "ceph"}}
-	f.must(f.admin.Create(f.t.Context(), pod))
+	f.Must(f.Client.Create(f.Context(), pod))
 	return pod
 }
 
@@ -132,14 +132,14 @@ func (f *fixture) runJob(job *batchv1.Job) {
 	}
 	if command := job.Spec.Template.Spec.Containers[0].Command; command[1] == agent.CommandPrepare {
 		var request agent.PrepareRequest
-		f.must(json.Unmarshal([]byte(command[2]), &request))
+		f.Must(json.Unmarshal([]byte(command[2]), &request))
 		message, err := json.Marshal(f.prepare(request))
-		f.must(err)
+		f.Must(err)
 		pod.Status.ContainerStatuses[1].State = corev1.ContainerState{
 			Terminated: &corev1.ContainerStateTerminated{Message: string(message)},
 		}
 	}
-	f.must(f.admin.Status().Update(f.t.Context(), pod))
+	f.Must(f.Client.Status().Update(f.Context(), pod))
 }
 
 // prepare fails the test for a request that the real agent would have to refuse.

@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/transport"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -55,11 +54,9 @@ var (
 // A fixture is a CephCluster with three OSDs on one node. Tests alternate between one reconcile and one step of the
 // fakes, on a fake clock, so nothing depends on timing.
 type fixture struct {
-	*gomega.WithT
-	t *testing.T
+	env.Fixture
 	// name is the name of both the namespace and the node.
 	name       string
-	admin      client.Client
 	cluster    *unstructured.Unstructured
 	clock      *clocktesting.FakeClock
 	registry   *prometheus.Registry
@@ -99,17 +96,18 @@ func newFixture(t *testing.T) *fixture {
 	e := env.Start(t)
 	setupOnce.Do(func() { install(t, e) })
 	f := &fixture{
-		WithT: env.NewGomega(t, 2*time.Minute), t: t, name: e.Namespace(t), admin: e.Client,
-		clock: clocktesting.NewFakeClock(time.Now()), ceph: cephfake.Cluster{FSID: "fsid"},
+		Fixture: env.NewFixture(t, 2*time.Minute),
+		clock:   clocktesting.NewFakeClock(time.Now()), ceph: cephfake.Cluster{FSID: "fsid"},
 	}
-	f.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.name}}, `{"metadata":{"labels":null}}`)
-	f.must(f.admin.Create(t.Context(), &corev1.Node{
+	f.name = f.Namespace
+	f.Patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.name}}, `{"metadata":{"labels":null}}`)
+	f.Must(f.Client.Create(t.Context(), &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: f.name, Labels: map[string]string{corev1.LabelHostname: "host-" + f.name}},
 	}))
 	f.cluster = env.Decode(t, []byte("apiVersion: ceph.rook.io/v1\nkind: CephCluster\nmetadata: {name: ceph}\n"+
 		"spec: {storage: {useAllNodes: true, deviceFilter: ^sd}}"))[0]
 	f.cluster.SetNamespace(f.name)
-	f.Eventually(func() error { return f.admin.Create(t.Context(), f.cluster) }).Should(gomega.Succeed())
+	f.Eventually(func() error { return f.Client.Create(t.Context(), f.cluster) }).Should(gomega.Succeed())
 	for id := range f.ceph.OSDs {
 		f.addOSD(id)
 	}
@@ -138,15 +136,15 @@ func (f *fixture) createDeployment(id int, path, mode string) {
 		ID: id, Namespace: f.name, Node: "host-" + f.name, Image: "ceph", UUID: f.ceph.OSDs[id].UUID,
 		BlockPath: path, Mode: mode,
 	}
-	f.must(f.admin.Create(f.t.Context(), osd.Deployment(f.cluster)))
+	f.Must(f.Client.Create(f.Context(), osd.Deployment(f.cluster)))
 }
 
 // restart replaces the controller with one that has no memory and no cache.
 func (f *fixture) restart(wrap transport.WrapperFunc) {
 	config := rest.CopyConfig(shipped)
 	config.Wrap(wrap)
-	c, err := client.New(config, client.Options{Mapper: f.admin.RESTMapper()})
-	f.must(err)
+	c, err := client.New(config, client.Options{Mapper: f.Client.RESTMapper()})
+	f.Must(err)
 	f.registry = prometheus.NewRegistry()
 	f.reconciler = &controller.Reconciler{
 		Client: c, Live: c, Exec: f.exec, Events: events.Recorder{Events: f}, Metrics: metrics.New(f.registry, "rook"),
@@ -156,8 +154,8 @@ func (f *fixture) restart(wrap transport.WrapperFunc) {
 
 // Eventf implements events.EventRecorder.
 func (f *fixture) Eventf(regarding, _ runtime.Object, _, reason, _, note string, args ...any) {
-	kind, err := f.admin.GroupVersionKindFor(regarding)
-	f.must(err)
+	kind, err := f.Client.GroupVersionKindFor(regarding)
+	f.Must(err)
 	f.events = append(f.events, kind.Kind+" "+reason+" "+fmt.Sprintf(note, args...))
 }
 
@@ -165,9 +163,9 @@ func (f *fixture) Eventf(regarding, _ runtime.Object, _, reason, _, note string,
 func (f *fixture) step() time.Duration {
 	f.stepFakes()
 	request := reconcile.Request{NamespacedName: client.ObjectKey{Namespace: f.name}}
-	result, err := f.reconciler.Reconcile(f.t.Context(), request)
+	result, err := f.reconciler.Reconcile(f.Context(), request)
 	if f.afterReconcile == nil {
-		f.must(err)
+		f.Must(err)
 	} else if f.afterReconcile(); err != nil {
 		result.RequeueAfter = time.Second
 	}
@@ -176,19 +174,19 @@ func (f *fixture) step() time.Duration {
 }
 
 func (f *fixture) until(what string, reached func() bool) {
-	f.t.Helper()
+	f.Helper()
 	for range maxSteps {
 		if reached() {
 			return
 		}
 		f.step()
 	}
-	f.t.Fatalf("never reached: %s\n%s", what, strings.Join(f.events, "\n"))
+	f.Fatalf("never reached: %s\n%s", what, strings.Join(f.events, "\n"))
 }
 
 // untilEvent steps until both the Deployment and the CephCluster get a new event, and returns its note.
 func (f *fixture) untilEvent(id int, reason string) (note string) {
-	f.t.Helper()
+	f.Helper()
 	from, prefix := len(f.events), fmt.Sprintf("OSDReplace%s osd.%d: ", reason, id)
 	f.until(prefix, func() bool {
 		return slices.ContainsFunc(f.events[from:], func(event string) (found bool) {
@@ -202,7 +200,7 @@ func (f *fixture) untilEvent(id int, reason string) (note string) {
 
 // expectNoChange checks that further reconciles write nothing and emit no event.
 func (f *fixture) expectNoChange() {
-	f.t.Helper()
+	f.Helper()
 	f.step()
 	f.requests.Take()
 	emitted, osds := len(f.events), f.ceph.OSDs
@@ -218,7 +216,7 @@ func (f *fixture) expectNoChange() {
 
 // expectIdle checks that the controller stops polling and leaves nothing behind.
 func (f *fixture) expectIdle() {
-	f.t.Helper()
+	f.Helper()
 	f.until("idle", func() bool { return f.step() == 0 })
 	f.Expect(f.leftovers()).To(gomega.BeZero())
 	f.commands = nil
@@ -228,7 +226,7 @@ func (f *fixture) expectIdle() {
 
 func (f *fixture) leftovers() int {
 	var configMaps corev1.ConfigMapList
-	f.must(f.admin.List(f.t.Context(), &configMaps, client.InNamespace(f.name)))
+	f.Must(f.Client.List(f.Context(), &configMaps, client.InNamespace(f.name)))
 	count := len(configMaps.Items) + len(f.jobs())
 	if f.isFenced() {
 		count++
@@ -237,7 +235,7 @@ func (f *fixture) leftovers() int {
 }
 
 func (f *fixture) expectRunning(id int, uuid string) {
-	f.t.Helper()
+	f.Helper()
 	d := f.deployment(id)
 	f.Expect(d.Annotations).To(gomega.BeEmpty())
 	f.Expect(d.Labels).NotTo(gomega.HaveKey(rookapi.LabelDoNotReconcile))
@@ -246,13 +244,13 @@ func (f *fixture) expectRunning(id int, uuid string) {
 
 func (f *fixture) jobs() []batchv1.Job {
 	var list batchv1.JobList
-	f.must(f.admin.List(f.t.Context(), &list, client.InNamespace(f.name), client.HasLabels{jobs.LabelComponent}))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.name), client.HasLabels{jobs.LabelComponent}))
 	return list.Items
 }
 
 func (f *fixture) node() *corev1.Node {
 	node := &corev1.Node{}
-	f.must(f.admin.Get(f.t.Context(), client.ObjectKey{Name: f.name}, node))
+	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Name: f.name}, node))
 	return node
 }
 
@@ -264,8 +262,8 @@ func (f *fixture) isFenced() bool {
 // deployment returns nil if the Deployment does not exist.
 func (f *fixture) deployment(id int) *appsv1.Deployment {
 	d := &appsv1.Deployment{ObjectMeta: f.named(rookapi.DeploymentName(id))}
-	if err := f.admin.Get(f.t.Context(), client.ObjectKeyFromObject(d), d); err != nil {
-		f.must(client.IgnoreNotFound(err))
+	if err := f.Client.Get(f.Context(), client.ObjectKeyFromObject(d), d); err != nil {
+		f.Must(client.IgnoreNotFound(err))
 		return nil
 	}
 	return d
@@ -277,12 +275,8 @@ func (f *fixture) named(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: f.name, Name: name}
 }
 
-func (f *fixture) patch(object client.Object, patch string) {
-	f.must(f.admin.Patch(f.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
-}
-
 func (f *fixture) annotate(id int, key, jsonValue string) {
-	f.patch(f.deployment(id), fmt.Sprintf(`{"metadata":{"annotations":{%q:%s}}}`, key, jsonValue))
+	f.Patch(f.deployment(id), fmt.Sprintf(`{"metadata":{"annotations":{%q:%s}}}`, key, jsonValue))
 }
 
 func (f *fixture) request(id int) {
@@ -290,10 +284,3 @@ func (f *fixture) request(id int) {
 }
 
 func (f *fixture) cancel(id int) { f.annotate(id, "osd.rook.io/replace", "null") }
-
-func (f *fixture) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
-}

@@ -48,11 +48,11 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 
 	expect("replace osd.1", "y", cli.ExitNo, "Type osd.1 to continue")
 	f.Expect(f.osd(1).Requested).To(gomega.BeFalse())
-	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true},"status":{"ceph":{"health":"HEALTH_OK"}}}`)
+	f.Patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true},"status":{"ceph":{"health":"HEALTH_OK"}}}`)
 	expect("plan osd.1", "", cli.ExitNo, "Blocked.*removeOSDsIfOutAndSafeToRemove")
 	expect("replace osd.1 --yes", "", cli.ExitNo, "(?s)removeOSDsIfOutAndSafeToRemove.*nothing was changed")
 	f.Expect(f.deployment(1).Annotations).To(gomega.BeEmpty())
-	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
+	f.Patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
 	expect("plan osd.1", "", cli.ExitUnknown, "toolbox .* is not running")
 	f.mu.Lock()
 	f.ceph.OSDs[1].Metadata = map[string]any{"bluefs_dedicated_wal": "1"}

@@ -26,13 +26,13 @@ import (
 )
 
 func (f *fixture) requestUntilReady(id int) string {
-	f.t.Helper()
+	f.Helper()
 	f.request(id)
 	return f.untilEvent(id, "ReadyForSwap")
 }
 
 func (f *fixture) swapAndComplete(id int) {
-	f.t.Helper()
+	f.Helper()
 	f.swap(id, "sdnew")
 	f.untilEvent(id, "Completed")
 	f.expectRunning(id, "uuid-sdnew")
@@ -85,10 +85,10 @@ func TestRejectedRequestChangesNothing(t *testing.T) {
 	for want, arrange := range map[string]func(*fixture){
 		"must have the value": func(f *fixture) { f.annotate(1, rookapi.AnnotationReplace, `"yes-really-replace-osd-0"`) },
 		"under maintenance": func(f *fixture) {
-			f.patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"}}}`)
+			f.Patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"}}}`)
 		},
 		"tolerate the taint": func(f *fixture) {
-			f.patch(f.cluster, `{"spec":{"placement":{"all":{"tolerations":[{"operator":"Exists"}]}}}}`)
+			f.Patch(f.cluster, `{"spec":{"placement":{"all":{"tolerations":[{"operator":"Exists"}]}}}}`)
 		},
 		"does not exist in Ceph": func(f *fixture) { f.ceph.OSDs[1].Exists = false },
 	} {
@@ -109,10 +109,10 @@ func TestRejectedRequestChangesNothing(t *testing.T) {
 
 func TestRejectionLastsUntilTheAnnotationIsAddedAgain(t *testing.T) {
 	f := newFixture(t)
-	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true}}`)
+	f.Patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true}}`)
 	f.request(1)
 	f.untilEvent(1, "Rejected")
-	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
+	f.Patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
 	f.restart(f.requests.Through)
 	f.annotate(1, "unrelated", `"change"`)
 	f.expectIdle()
@@ -130,7 +130,7 @@ func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 	rookJob.Labels = map[string]string{"app": "rook-ceph-osd-prepare"}
 	rookJob.Spec.Template.Spec = f.deployment(1).Spec.Template.Spec
 	rookJob.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
-	f.must(f.admin.Create(t.Context(), rookJob))
+	f.Must(f.Client.Create(t.Context(), rookJob))
 	f.request(1)
 	f.untilEvent(1, "Draining")
 	f.clock.Step(1000 * time.Hour)
@@ -146,7 +146,7 @@ func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 	f.Expect(f.osd(1).Replicas).To(gomega.BeEquivalentTo(1))
 
 	f.rookProgress("Processing OSD 0")
-	f.patch(rookJob, `{"metadata":{"labels":{"app":"gone"}}}`)
+	f.Patch(rookJob, `{"metadata":{"labels":{"app":"gone"}}}`)
 	f.untilEvent(1, "Stopping")
 	f.expectNoChange()
 
@@ -192,12 +192,12 @@ func TestReplacementSurvivesInterferenceAfterDestroy(t *testing.T) {
 	f.cancel(encryptedOSD)
 	f.untilEvent(encryptedOSD, "CancelRefused")
 
-	f.patch(f.node(), `{"spec":{"taints":null}}`)
-	f.patch(f.deployment(encryptedOSD), `{"metadata":{"annotations":null},"spec":{"replicas":1}}`)
+	f.Patch(f.node(), `{"spec":{"taints":null}}`)
+	f.Patch(f.deployment(encryptedOSD), `{"metadata":{"annotations":null},"spec":{"replicas":1}}`)
 	f.untilEvent(encryptedOSD, "ReadyForSwap")
 	f.Expect(f.osd(encryptedOSD).Replicas).To(gomega.BeZero())
 
-	f.must(f.admin.Delete(t.Context(), &corev1.ConfigMap{ObjectMeta: f.named(controller.JournalName)}))
+	f.Must(f.Client.Delete(t.Context(), &corev1.ConfigMap{ObjectMeta: f.named(controller.JournalName)}))
 	f.reconciler.AgentImage = "upgraded" // rebuilding the record has to wait for new Jobs
 	for range 4 {
 		f.step()
@@ -246,7 +246,7 @@ func TestRookRecreatesAnUnknownPodTemplate(t *testing.T) {
 	f := newFixture(t)
 	d := f.deployment(1)
 	d.Spec.Template.Spec.Volumes[0].HostPath.Path = "/elsewhere"
-	f.must(f.admin.Update(t.Context(), d))
+	f.Must(f.Client.Update(t.Context(), d))
 	f.requestUntilReady(1)
 	f.swap(1, "sdnew")
 	f.until("deleted", func() bool { return !f.osd(1).Exists })
@@ -262,7 +262,7 @@ func TestPurgedOSDReleasesTheNode(t *testing.T) {
 	f.ceph.OSDs[1].Slot = ceph.Slot{}
 	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("Delete the Deployment"))
 	f.Expect(f.deployment(1).Annotations).NotTo(gomega.HaveKey(rookapi.AnnotationReadyForSwap))
-	f.must(f.admin.Delete(t.Context(), f.deployment(1)))
+	f.Must(f.Client.Delete(t.Context(), f.deployment(1)))
 	f.untilEvent(1, "Abandoned")
 	f.expectIdle()
 }

@@ -12,12 +12,12 @@ import (
 )
 
 func (f *fixture) listDevice(reference string) {
-	f.patch(f.cluster, fmt.Sprintf(`{"spec":{"storage":{"devices":[{"name":%q}]}}}`, reference))
+	f.Patch(f.cluster, fmt.Sprintf(`{"spec":{"storage":{"devices":[{"name":%q}]}}}`, reference))
 }
 
 func TestWipePolicyRejectsOnlyAnOSDWithADBVolume(t *testing.T) {
 	f := newFixture(t)
-	f.patch(f.cluster, `{"spec":{"cleanupPolicy":{"wipeDevicesFromOtherClusters":true}}}`)
+	f.Patch(f.cluster, `{"spec":{"cleanupPolicy":{"wipeDevicesFromOtherClusters":true}}}`)
 	f.request(encryptedOSD)
 	f.Expect(f.untilEvent(encryptedOSD, "Rejected")).To(gomega.ContainSubstring("wipeDevicesFromOtherClusters"))
 	f.requestUntilReady(1)
