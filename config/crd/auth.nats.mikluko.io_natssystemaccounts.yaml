@@ -430,6 +430,117 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              waits:
+                description: waits lists what the resource is waiting for, and whether
+                  the user must act.
+                items:
+                  description: A Wait is one reason why an operation has not finished.
+                  properties:
+                    cause:
+                      description: cause explains the wait to people. Its wording
+                        can change in any release.
+                      maxLength: 2048
+                      type: string
+                    deadline:
+                      description: |-
+                        deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
+                        can take any time, such as copying data.
+                      format: date-time
+                      type: string
+                    done:
+                      description: done is the number of steps that have finished.
+                      format: int32
+                      minimum: 1
+                      type: integer
+                    gate:
+                      description: gate names the check that has not passed. The reference
+                        of waits lists all gates.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                    members:
+                      description: members are the first 64 servers, nodes or OSDs
+                        concerned.
+                      items:
+                        maxLength: 512
+                        type: string
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    needsUser:
+                      description: needsUser is true if only the user can end the
+                        wait, or if it has lasted longer than is normal.
+                      type: boolean
+                    operation:
+                      description: operation is the change that waits, such as Drain
+                        or Rollout.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: reason is the reason of the conditions that report
+                        this wait, if it differs from the gate.
+                      maxLength: 128
+                      type: string
+                    remedies:
+                      description: remedies are the ways to end the wait, with the
+                        safest first. They apply once needsUser is true.
+                      items:
+                        description: A Remedy is something that the user can do to
+                          end a wait.
+                        properties:
+                          command:
+                            description: command is a program and its arguments, without
+                              shell syntax. Holdfast never runs it.
+                            items:
+                              maxLength: 32768
+                              type: string
+                            maxItems: 1024
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          description:
+                            description: description says what to do, and under which
+                              conditions.
+                            maxLength: 2048
+                            type: string
+                          discards:
+                            description: discards is true if the remedy can discard
+                              data or credentials.
+                            type: boolean
+                          loss:
+                            description: loss names what the remedy can discard.
+                            maxLength: 2048
+                            type: string
+                        required:
+                        - description
+                        - discards
+                        type: object
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    since:
+                      description: since is when this gate closed in this step.
+                      format: date-time
+                      type: string
+                    step:
+                      description: step is the member or phase that the operation
+                        has reached.
+                      maxLength: 512
+                      type: string
+                    total:
+                      description: total is the number of steps, if that is known.
+                      format: int32
+                      minimum: 1
+                      type: integer
+                  required:
+                  - gate
+                  - needsUser
+                  - operation
+                  - since
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec

@@ -5,6 +5,7 @@
 package v1alpha1
 
 import (
+	"github.com/holdfast-dev/holdfast/api/common"
 	"k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -266,6 +267,13 @@ func (in *HoldfastBackupScheduleStatus) DeepCopyInto(out *HoldfastBackupSchedule
 	if in.Conditions != nil {
 		in, out := &in.Conditions, &out.Conditions
 		*out = make([]metav1.Condition, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
 		for i := range *in {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
@@ -594,6 +602,13 @@ func (in *OperationStatus) DeepCopyInto(out *OperationStatus) {
 	if in.Conditions != nil {
 		in, out := &in.Conditions, &out.Conditions
 		*out = make([]metav1.Condition, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
 		for i := range *in {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}

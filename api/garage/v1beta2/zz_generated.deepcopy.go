@@ -6,6 +6,7 @@ package v1beta2
 
 import (
 	"encoding/json"
+	"github.com/holdfast-dev/holdfast/api/common"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -623,6 +624,13 @@ func (in *GarageClusterStatus) DeepCopyInto(out *GarageClusterStatus) {
 	if in.Conditions != nil {
 		in, out := &in.Conditions, &out.Conditions
 		*out = make([]v1.Condition, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
 		for i := range *in {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}

@@ -5,6 +5,7 @@
 package v1beta1
 
 import (
+	"github.com/holdfast-dev/holdfast/api/common"
 	"k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -111,6 +112,13 @@ func (in *AccountStatus) DeepCopyInto(out *AccountStatus) {
 	if in.Conditions != nil {
 		in, out := &in.Conditions, &out.Conditions
 		*out = make([]v1.Condition, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
 		for i := range *in {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
@@ -605,6 +613,13 @@ func (in *NatsOperatorStatus) DeepCopyInto(out *NatsOperatorStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
 	if in.SigningKeys != nil {
 		in, out := &in.SigningKeys, &out.SigningKeys
 		*out = make([]string, len(*in))
@@ -819,6 +834,13 @@ func (in *NatsUserStatus) DeepCopyInto(out *NatsUserStatus) {
 	if in.Conditions != nil {
 		in, out := &in.Conditions, &out.Conditions
 		*out = make([]v1.Condition, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
 		for i := range *in {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}

@@ -55,7 +55,8 @@ const (
 	AnnotationFence = "cluster.nats.mikluko.io/fence"
 	// AnnotationRestartPod records on a StatefulSet the UID of the Pod that the controller has decided to delete.
 	AnnotationRestartPod = "cluster.nats.mikluko.io/restart-pod"
-	// AnnotationForceDelete allows a NatsCluster to be deleted although it still has streams. Its value is ignored.
+	// AnnotationForceDelete allows a NatsCluster to be deleted although it still has streams. Any value but
+	// "false" counts.
 	AnnotationForceDelete = "cluster.nats.mikluko.io/force-delete"
 	// AnnotationDeletionPending is the UID of a NatsCluster whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "cluster.nats.mikluko.io/deletion-pending"

@@ -316,6 +316,12 @@ type ServerStatus struct {
 	// ready reports whether the server's Pod is Ready and the server reports no write error.
 	// +required
 	Ready *bool `json:"ready,omitempty"`
+	// joining is true until a new or spare server has become ready and caught up for the first time.
+	// +optional
+	Joining *bool `json:"joining,omitempty"`
+	// unsettled is true if the finding that makes the Settled condition False concerns this server.
+	// +optional
+	Unsettled *bool `json:"unsettled,omitempty"`
 	// configRevision is the configuration revision that the server reports.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

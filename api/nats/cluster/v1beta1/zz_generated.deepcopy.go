@@ -5,6 +5,7 @@
 package v1beta1
 
 import (
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/api/networking/v1"
@@ -751,6 +752,13 @@ func (in *NatsClusterStatus) DeepCopyInto(out *NatsClusterStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.Waits != nil {
+		in, out := &in.Waits, &out.Waits
+		*out = make(common.Waits, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
 	if in.Replicas != nil {
 		in, out := &in.Replicas, &out.Replicas
 		*out = new(int32)
@@ -1087,6 +1095,16 @@ func (in *ServerStatus) DeepCopyInto(out *ServerStatus) {
 	*out = *in
 	if in.Ready != nil {
 		in, out := &in.Ready, &out.Ready
+		*out = new(bool)
+		**out = **in
+	}
+	if in.Joining != nil {
+		in, out := &in.Joining, &out.Joining
+		*out = new(bool)
+		**out = **in
+	}
+	if in.Unsettled != nil {
+		in, out := &in.Unsettled, &out.Unsettled
 		*out = new(bool)
 		**out = **in
 	}
