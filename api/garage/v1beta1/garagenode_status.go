@@ -24,6 +24,9 @@ type GarageNodeStatus struct {
 	// phase summarizes the status as Pending, Ready, Failed or Deleting.
 	// +optional
 	Phase v1beta2.Phase `json:"phase,omitempty"`
+	// joining is true until a new node has had its first layout role, and absent afterwards.
+	// +optional
+	Joining *bool `json:"joining,omitempty"`
 	// nodeId is the Garage node ID, 64 hexadecimal digits. It is recorded before the node gets its first layout role
 	// and does not change afterwards, unless the metadata was on an EmptyDir and no data remains.
 	// +optional

@@ -816,6 +816,11 @@ func (in *GarageNodeStatus) DeepCopyInto(out *GarageNodeStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.Joining != nil {
+		in, out := &in.Joining, &out.Joining
+		*out = new(bool)
+		**out = **in
+	}
 	if in.Connected != nil {
 		in, out := &in.Connected, &out.Connected
 		*out = new(bool)

@@ -11,7 +11,8 @@ import (
 // +kubebuilder:validation:MinProperties=1
 type GarageClusterStatus struct {
 	// conditions include Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady,
-	// StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance.
+	// StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance, and Stalled while the user
+	// must act.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -20,6 +21,12 @@ type GarageClusterStatus struct {
 	// waits lists what the resource is waiting for, and whether the user must act.
 	// +optional
 	Waits common.Waits `json:"waits,omitempty"`
+	// warnings describe problems that block nothing, such as settings without effect.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=2048
+	Warnings []string `json:"warnings,omitempty"`
 	// observedGeneration is the metadata.generation that this status describes, or 0 before the first reconcile.
 	// +optional
 	// +kubebuilder:validation:Minimum=0

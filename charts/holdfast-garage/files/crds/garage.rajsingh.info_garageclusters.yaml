@@ -5606,7 +5606,8 @@ spec:
               conditions:
                 description: |-
                   conditions include Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady,
-                  StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance.
+                  StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance, and Stalled while the user
+                  must act.
                 items:
                   properties:
                     lastTransitionTime:
@@ -6905,6 +6906,15 @@ spec:
                   - since
                   type: object
                 maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+              warnings:
+                description: warnings describe problems that block nothing, such as
+                  settings without effect.
+                items:
+                  maxLength: 2048
+                  type: string
+                maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
             type: object

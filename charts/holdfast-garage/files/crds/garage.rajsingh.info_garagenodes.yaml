@@ -2155,6 +2155,10 @@ spec:
                 description: inLayout reports whether the node has a role in the applied
                   layout.
                 type: boolean
+              joining:
+                description: joining is true until a new node has had its first layout
+                  role, and absent afterwards.
+                type: boolean
               layoutVersion:
                 description: layoutVersion is the layout version that inLayout, zone,
                   tags and partitions describe.

@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Input is the observed state that Decide works from.
@@ -232,7 +233,7 @@ func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) 
 }
 
 // Run starts or tracks the table sync that sends the restarted node the writes it missed. The cluster must be healthy.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) step.Outcome {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) outcome.Outcome {
 	uid, incarnations := snap.Cluster.UID, snap.Processes.Incarnations()
 	node, _ := snap.Nodes.Get(restarted)
 	process, _ := snap.Processes.Of(restarted).Get()
@@ -253,7 +254,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		if plan.Round.Why == "" {
 			return step.Requeue(step.WhenActed, "the restarted node has caught up")
 		}
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	connect := func(name string, target adminapi.NodeID) (API, error) {
 		api, err := env.Admin.ByName(ctx, snap.Nodes, name)

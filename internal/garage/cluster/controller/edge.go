@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const skipRoleRemoval = ". To leave the gateway roles in the layout instead, set spec.deletionPolicy to Destroy"
@@ -46,6 +47,6 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 	if view, _ := snap.Sites[0].View.Get(); !plan.Wanted && layout.Settled(view.History) {
 		return "", nil
 	}
-	why := cmp.Or(result.Failure, plan.Refused, "the layout is syncing")
+	why := cmp.Or(wait.Describe(result.Waits...), plan.Refused, "the layout is syncing")
 	return blockedBy("the removal of the gateway roles", plan.Gates, why).note + skipRoleRemoval, nil
 }

@@ -34,7 +34,7 @@ func (r *reconciliation) runHandle(ctx context.Context) {
 	r.out.report.HandleReason = reason
 	switch {
 	case err != nil:
-		r.out.proceed(step.Block(err.Error()))
+		r.out.proceed(step.Invalid(err.Error()))
 	case !r.out.proceed(disksettings.SyncHandle(ctx, r.env, r.snap.Cluster)):
 	case hasNodes && !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
 		r.convergeExternalNodes(ctx)
@@ -79,7 +79,7 @@ func (r *reconciliation) observeEndpoint(ctx context.Context, hasNodes bool) (re
 func (r *reconciliation) convergeExternalNodes(ctx context.Context) {
 	plan, err := render.HandlePlan(r.snap.Cluster)
 	if err := cmp.Or(err, checkHandleNodes(r.snap)); err != nil {
-		r.out.proceed(step.Block(err.Error()))
+		r.out.proceed(step.Invalid(err.Error()))
 		return
 	}
 	r.snap.Plan = plan

@@ -21,7 +21,7 @@ func (r *reconciliation) readPools(ctx context.Context) bool {
 		hasZoneFrom := func(node observe.Node) bool { return node.GarageNode.Spec.ZoneFrom.NodeLabel != "" }
 		if nodepool.Used(r.snap.Cluster, r.snap.Nodes) || r.snap.Cluster.Spec.ZoneFrom.NodeLabel != "" ||
 			slices.ContainsFunc(r.snap.Nodes, hasZoneFrom) {
-			return r.out.proceed(step.Block("The spec is not supported: " + needsNodeAccess))
+			return r.out.proceed(step.Invalid("The spec is not supported: " + needsNodeAccess))
 		}
 		return true
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
@@ -115,12 +116,12 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	}
 	objects, ok := r.renderSpec(ctx, secrets, retained)
 	if ok {
-		_, ok = r.checkDiskSettings(ctx, objects, func(holders []disksettings.Holder) step.Outcome {
+		_, ok = r.checkDiskSettings(ctx, objects, func(holders []disksettings.Holder) outcome.Outcome {
 			if inherited := disksettings.Inherit(r.snap.Cluster, holders).FactorMigration; inherited.Running() {
 				steps.Note(preview.Wait, factor.Summary(inherited))
 				return step.Requeue(0, "")
 			}
-			return step.Outcome{}
+			return outcome.Continue()
 		})
 	}
 	if !ok {

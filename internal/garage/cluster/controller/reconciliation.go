@@ -141,7 +141,7 @@ func (r *reconciliation) keepServing(ctx context.Context) bool {
 	if r.snap.Plan == nil {
 		plan, err := render.Listeners(r.snap.Cluster)
 		if err != nil {
-			return r.out.proceed(step.Block(err.Error()))
+			return r.out.proceed(step.Invalid(err.Error()))
 		}
 		r.snap.Plan = plan
 	}
@@ -178,7 +178,7 @@ func (r *reconciliation) checkPodExtras(ctx context.Context) bool {
 		return r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}
 	r.out.report.PodExtras.Checked, r.out.report.PodExtras.Invalid = true, invalid
-	return !isInvalid || r.out.proceed(step.Block(invalid.Error()))
+	return !isInvalid || r.out.proceed(step.Invalid(invalid.Error()))
 }
 
 func (r *reconciliation) renderSpec(
@@ -198,7 +198,7 @@ func (r *reconciliation) renderSpec(
 func (r *reconciliation) restoreHistory(
 	ctx context.Context, want workload.Objects, retained workload.Retained,
 ) ([]disksettings.Holder, bool) {
-	holders, ok := r.checkDiskSettings(ctx, want, func(holders []disksettings.Holder) step.Outcome {
+	holders, ok := r.checkDiskSettings(ctx, want, func(holders []disksettings.Holder) outcome.Outcome {
 		return disksettings.RestoreCluster(ctx, r.env, r.snap.Cluster, holders)
 	})
 	return holders, ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
@@ -209,7 +209,7 @@ func (r *reconciliation) restoreHistory(
 // checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data. inherit runs
 // first, because a migration in the disks' history determines the replication factor.
 func (r *reconciliation) checkDiskSettings(
-	ctx context.Context, want workload.Objects, inherit func([]disksettings.Holder) step.Outcome,
+	ctx context.Context, want workload.Objects, inherit func([]disksettings.Holder) outcome.Outcome,
 ) ([]disksettings.Holder, bool) {
 	holders, err := workload.SettingsHolders(ctx, r.env, r.snap, want.Nodes)
 	if err != nil {
@@ -223,7 +223,7 @@ func (r *reconciliation) checkDiskSettings(
 		return nil, false
 	}
 	problem := disksettings.Check(holders)
-	return holders, problem == "" || r.out.proceed(step.Block(problem))
+	return holders, problem == "" || r.out.proceed(step.Invalid(problem))
 }
 
 // syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.
@@ -236,7 +236,7 @@ func (r *reconciliation) syncPublicEndpoints(ctx context.Context) bool {
 func (r *reconciliation) warnAboutTags() {
 	for _, node := range r.snap.Nodes {
 		for _, tag := range r.snap.Plan.IgnoredTags(node.GarageNode) {
-			r.out.proceed(step.Outcome{Warnings: []string{"Ignoring the tag " + tag + ", whose prefix is reserved"}})
+			r.out.proceed(outcome.Outcome{Warnings: []string{"Ignoring the tag " + tag + ", whose prefix is reserved"}})
 		}
 	}
 }
@@ -312,7 +312,7 @@ func (r *reconciliation) runOperations(ctx context.Context, inputs topology.Inpu
 	return r.out.proceed(result)
 }
 
-func (r *reconciliation) syncServiceMembership(ctx context.Context) step.Outcome {
+func (r *reconciliation) syncServiceMembership(ctx context.Context) outcome.Outcome {
 	r.routing.synced = true
 	return serving.Run(ctx, r.env, r.snap, r.routing.identities, r.routing.leaving)
 }

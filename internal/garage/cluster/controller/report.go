@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // clusterKind and nodeKind select the condition changes that are emitted as events.
@@ -80,7 +81,9 @@ type reporter struct {
 
 	report status.Report
 	// total combines the results of the steps that have run.
-	total step.Outcome
+	total outcome.Outcome
+	// end is the outcome that ends the reconcile.
+	end outcome.Outcome
 	// removing names a node whose status must not be written, because it may no longer exist.
 	removing string
 	// queryTime is how long the members took to respond.
@@ -99,9 +102,9 @@ func newReporter(
 
 // proceed records a step's result and reports whether the next step may run. The first step that stops the
 // reconcile determines its outcome, unless a later one returns the first error.
-func (r *reporter) proceed(result step.Outcome) bool {
-	if !r.total.Stops() || result.Kind() == outcome.KindFailed && r.total.Kind() != outcome.KindFailed {
-		r.total.Outcome = result.Outcome
+func (r *reporter) proceed(result outcome.Outcome) bool {
+	if !r.end.Stops() || result.Kind() == outcome.KindFailed && r.end.Kind() != outcome.KindFailed {
+		r.end = result
 	}
 	r.total.Acted = r.total.Acted || result.Acted
 	r.total.Incomplete = r.total.Incomplete || result.Incomplete
@@ -111,8 +114,8 @@ func (r *reporter) proceed(result step.Outcome) bool {
 		}
 	}
 	r.report.Warning = msgfmt.Clauses(r.total.Warnings)
-	if result.Failure != "" {
-		r.report.Failure.Text, r.report.Retrying = result.Failure, result.Retrying
+	if len(result.Waits) > 0 {
+		r.report.Failure.Text, r.report.Retrying = wait.Describe(result.Waits...), wait.Has(result.Waits, step.GateAdminAPI)
 	}
 	if result.Skipped {
 		r.report.Failure.KeepPrevious()
@@ -125,7 +128,7 @@ func (r *reporter) failed() bool { return r.report.Failure.Text != "" }
 
 // timedOut reports that the steps ran out of time. The status would otherwise not be written, or show no cause.
 func (r *reporter) timedOut() {
-	if r.report.Processes != nil && r.total.Stops() && !r.failed() {
+	if r.report.Processes != nil && r.end.Stops() && !r.failed() {
 		r.report.Failure.Text = "The reconcile timed out because Garage or the Kubernetes API server responds slowly. " +
 			"Check the load on the Garage Pods."
 		r.report.Retrying = true
@@ -137,7 +140,7 @@ func (r *reporter) ineffective(warnings []string) {
 	if r.report.Nodes == nil {
 		return
 	}
-	r.proceed(step.Outcome{Warnings: warnings})
+	r.proceed(outcome.Outcome{Warnings: warnings})
 	note := msgfmt.Clauses(warnings)
 	if note != "" && note != r.blockers.ineffective {
 		r.env.Events.Warning(r.report.Cluster, nil, "SettingsWithoutEffect", "Validate", note)
@@ -178,11 +181,11 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
-	result, err := outcome.Finish(r.total.Outcome, r.report.Failure.Text, func() error {
+	result, err := outcome.Finish(r.end, r.report.Failure.Text, func() error {
 		if err := r.writeStatus(ctx); err != nil {
 			return err
 		}
-		r.blockers.emitChanges(r.env.Events, r.report, !r.total.Stops())
+		r.blockers.emitChanges(r.env.Events, r.report, !r.end.Stops())
 		return nil
 	}, r.requeueAfter)
 	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {

@@ -172,7 +172,7 @@ func testReporter(r *Reconciler, cluster *v1beta2.GarageCluster) *reporter {
 func TestWarningsAccumulate(t *testing.T) {
 	r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
 	for _, warnings := range [][]string{{"secret changed"}, nil, {"peer down", "secret changed"}} {
-		r.proceed(step.Outcome{Warnings: warnings})
+		r.proceed(outcome.Outcome{Warnings: warnings})
 	}
 	if want := "secret changed; peer down"; r.report.Warning != want {
 		t.Errorf("got %q, want %q", r.report.Warning, want)
@@ -183,7 +183,7 @@ func TestActionOverridesDrainInterval(t *testing.T) {
 	for acted, want := range map[bool]time.Duration{true: step.WhenActed, false: step.WhenSettled} {
 		r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
 		r.setDrain(drain.Result{Plan: drain.Plan{RequeueAfter: step.WhenSettled, Journal: &drain.Journal{}}})
-		r.proceed(step.Outcome{Acted: acted})
+		r.proceed(outcome.Outcome{Acted: acted})
 		if got := r.requeueAfter(); got != want {
 			t.Errorf("acted %t: requeued after %s, want %s", acted, got, want)
 		}

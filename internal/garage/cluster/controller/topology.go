@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // changeTopology advances the operations in the arbiter's order, until one ends the reconcile. prepareLayout runs the
@@ -27,7 +28,7 @@ func (r *reconciliation) changeTopology(
 	plan := factor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
 	r.out.setLayout(plan)
 	for _, operation := range arbiter.InProgress(r.snap).Order() {
-		var out step.Outcome
+		var out outcome.Outcome
 		switch operation {
 		case arbiter.Recovery:
 			r.out.report.Recovery, out = recovery.Run(
@@ -57,7 +58,7 @@ func (r *reconciliation) changeTopology(
 	}
 }
 
-func (r *reconciliation) drainNode(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) step.Outcome {
+func (r *reconciliation) drainNode(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) outcome.Outcome {
 	r.out.report.ScaleDown = drain.ScaleDownBlocker(r.snap)
 	in, err := inputs.Drain(ctx, r.snap, layoutPlan)
 	if err != nil {
@@ -73,7 +74,7 @@ func (r *reconciliation) drainNode(ctx context.Context, inputs topology.Inputs, 
 // changeLayout writes the layout. If that needs no change, it updates the S3 Service and the workers.
 func (r *reconciliation) changeLayout(
 	ctx context.Context, inputs topology.Inputs, plan layout.Plan,
-) (layout.Plan, step.Outcome) {
+) (layout.Plan, outcome.Outcome) {
 	plan, out := layout.Run(ctx, r.env, r.snap, plan, inputs.Layout, journal(r.out, r.out.setLayout))
 	r.out.setLayout(plan)
 	if !r.out.proceed(out) || r.snap.Cluster.IsHandle() {
@@ -97,7 +98,7 @@ func (r *reconciliation) spareTime(ctx context.Context) (context.Context, contex
 }
 
 // rollOut replaces at most one Pod, lets a restarted node catch up, and prunes unused configuration.
-func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) step.Outcome {
+func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) outcome.Outcome {
 	in, err := inputs.Rollout(ctx, r.snap, layoutPlan)
 	if err != nil {
 		return step.Fail(r.snap.Cluster, err)

@@ -38,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -281,7 +282,7 @@ func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string
 const maxSteps = 4
 
 // Run creates the missing Secrets, and blocks the reconcile while one is missing, invalid or has another owner.
-func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Plan, step.Outcome) {
+func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Plan, outcome.Outcome) {
 	for range maxSteps {
 		in := buildInput(ctx, env, cluster, func(secret *corev1.Secret) error {
 			_, err := env.Applier.Reclaim(ctx, cluster, secret)
@@ -308,9 +309,9 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Pla
 		"check whether another controller deletes them", cluster.Name, maxSteps))
 }
 
-func (p Plan) outcome() (out step.Outcome) {
+func (p Plan) outcome() (out outcome.Outcome) {
 	if p.Wait != "" {
-		out = step.Block(p.Wait)
+		out = step.Invalid(p.Wait)
 	}
 	if p.Warning != "" {
 		out.Warnings = []string{p.Warning}

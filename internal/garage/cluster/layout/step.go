@@ -176,9 +176,9 @@ type Builder func(context.Context, observe.Snapshot) Input
 // Run journals the plan and applies at most one layout version. The returned plan includes a rejection by Garage.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, build Builder, journal step.Journal[Plan],
-) (Plan, step.Outcome) {
+) (Plan, outcome.Outcome) {
 	if plan.Action == nil {
-		return plan, step.Outcome{}
+		return plan, outcome.Continue()
 	}
 	if err := journal.Intend(ctx, plan); err != nil {
 		return plan, step.Abort(err)
@@ -188,7 +188,7 @@ func Run(
 	switch {
 	case isRejected:
 		plan.Journal.Refused, plan.Refused = rejection.Message, rejection.Message
-		return plan, step.Outcome{Acted: true}
+		return plan, outcome.Outcome{Acted: true}
 	case err != nil:
 		return plan, step.Fail(snap.Cluster, err)
 	case out.Stops():

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Sync creates, updates or deletes the ServiceMonitor. It returns the MonitoringReady condition, or nothing if
@@ -70,8 +71,7 @@ func syncObject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	case !enabled:
 		return nil
 	case live.GetUID() != "" && !owned:
-		return errors.New(step.Fail(cluster, apply.ForeignErrors(live.GetKind(), cluster.Namespace, []string{cluster.Name})).
-			Failure)
+		return errors.New(wait.Describe(step.Fail(cluster, apply.ForeignErrors(live.GetKind(), cluster.Namespace, []string{cluster.Name})).Waits...))
 	}
 	return applyMonitor(ctx, env, cluster, live)
 }

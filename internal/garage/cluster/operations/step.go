@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
@@ -20,11 +21,11 @@ import (
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder,
 	journal step.Journal[*v1beta2.LastOperation],
-) (*v1beta2.LastOperation, step.Outcome) {
+) (*v1beta2.LastOperation, outcome.Outcome) {
 	in := buildInput(ctx, snap, build)
 	plan := Decide(in, env.Clock.Now())
 	if plan.Step == None {
-		return nil, step.Outcome{}
+		return nil, outcome.Continue()
 	}
 	last := plan.Last
 	if err := journal.Record(ctx, last); err != nil {

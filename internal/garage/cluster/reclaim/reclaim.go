@@ -31,11 +31,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Run takes back the cluster's objects. It blocks the reconcile, and takes nothing, while a user must decide on any.
-func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) step.Outcome {
+func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outcome.Outcome {
 	in, err := read(ctx, env, cluster)
 	if err != nil {
 		return step.Fail(cluster, err)
@@ -50,7 +52,7 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) step
 			env.Events.Action(cluster, nil, "Reclaimed", "Reclaim", "Took back "+msgfmt.Names(taken))
 		}
 	}()
-	var result step.Outcome
+	var result outcome.Outcome
 	for _, action := range plan.Actions {
 		switch err := act(ctx, env, in, action); {
 		case err == nil && !action.MarkOnly:
@@ -75,7 +77,7 @@ func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 	}
 	plan := Decide(in)
 	if len(plan.Foreign) > 0 {
-		return preview.Only(preview.Blocked, step.Fail(cluster, errors.Join(plan.Foreign...)).Failure)
+		return preview.Only(preview.Blocked, wait.Describe(step.Fail(cluster, errors.Join(plan.Foreign...)).Waits...))
 	}
 	for _, action := range plan.Actions {
 		if !action.MarkOnly {

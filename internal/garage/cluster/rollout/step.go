@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
@@ -29,10 +30,10 @@ import (
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, in Input, rebuild step.Builder[Input],
 	journal step.Journal[Plan],
-) (Plan, step.Outcome) {
+) (Plan, outcome.Outcome) {
 	plan := Decide(in, env.Clock.Now())
 	if plan.Action == nil {
-		return plan, step.Outcome{}
+		return plan, outcome.Continue()
 	}
 	if err := journal.Intend(ctx, plan); err != nil {
 		return plan, step.Abort(err)

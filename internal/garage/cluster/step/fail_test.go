@@ -9,6 +9,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestOnlyLastingErrorsFailTheCluster(t *testing.T) {
@@ -20,7 +22,7 @@ func TestOnlyLastingErrorsFailTheCluster(t *testing.T) {
 		&adminapi.Error{Class: adminapi.AccessDenied}:          true,
 	} {
 		result := Fail(&v1beta2.GarageCluster{}, fmt.Errorf("step: %w", err))
-		if got := result.Failure != "" && !result.Retrying; got != want || !result.Stops() {
+		if got := wait.Has(result.Waits, apply.GateRequest); got != want || !result.Stops() {
 			t.Errorf("%v: got %+v, want a lasting failure: %t", err, result, want)
 		}
 	}

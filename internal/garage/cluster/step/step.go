@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Requeue intervals. The operator has to poll, because Garage's state and referenced Secrets are not watched.
@@ -63,39 +64,33 @@ type Env struct {
 	Writers *Locks
 }
 
-// An Outcome describes how a step ended. The zero Outcome lets the next step run.
-type Outcome struct {
-	// Outcome determines whether the reconcile continues.
-	outcome.Outcome
-	// Failure is the message for the Ready condition. It is empty for transient errors such as conflicts.
-	Failure string
-	// Retrying means that the failure is expected to pass without the user's help.
-	Retrying bool
-	// Warnings describe problems that do not stop the reconcile.
-	Warnings []string
-	// Skipped means that the re-read no longer supported the action, so a previously reported failure still applies.
-	Skipped bool
-	// Acted means that the step changed something whose effect should be observed promptly.
-	Acted bool
-	// Incomplete means that the step has work left to retry soon.
-	Incomplete bool
-}
+var (
+	// GateSpec waits for the user to correct a spec that the operator cannot apply.
+	GateSpec = wait.Gate{Name: "SpecValid", Reason: v1beta2.ReasonReconcileFailed}
+	// GateAdminAPI waits for a request that Garage did not answer, or not in time, to succeed when it is retried.
+	GateAdminAPI = wait.Gate{Name: "AdminAPIResponds", Patience: wait.Startup, Reason: v1beta2.ReasonReconcileFailed}
+)
 
 // Requeue ends the reconcile and schedules the next one.
-func Requeue(after time.Duration, reason string) Outcome {
-	return Outcome{Outcome: outcome.Retry(after, reason)}
-}
+func Requeue(after time.Duration, reason string) outcome.Outcome { return outcome.Retry(after, reason) }
 
-// Block ends the reconcile with a problem that the user has to fix.
-func Block(message string) Outcome {
-	return Outcome{Outcome: outcome.Retry(WhenUnsettled, message), Failure: message}
+// Block ends the reconcile at closed gates. The Ready condition reports the waits of an outcome as ReconcileFailed, so
+// the ordinary waits of an operation belong in its plan instead.
+func Block(waits ...wait.Wait) outcome.Outcome { return outcome.Blocked(WhenUnsettled, waits...) }
+
+// Invalid ends the reconcile with a problem in the spec.
+func Invalid(cause string) outcome.Outcome {
+	return Block(GateSpec.Closed(cause).With(wait.EditSpec("Correct or revert the spec")))
 }
 
 // Skip ends the reconcile because the state changed between the decision and the action.
-func Skip(out outcome.Outcome) Outcome { return Outcome{Outcome: out, Skipped: true} }
+func Skip(out outcome.Outcome) outcome.Outcome {
+	out.Skipped = true
+	return out
+}
 
 // Abort ends the reconcile with an error and without writing the status.
-func Abort(err error) Outcome { return Outcome{Outcome: outcome.Failed(err)} }
+func Abort(err error) outcome.Outcome { return outcome.Failed(err) }
 
 // ErrStale marks an error that only means that an object changed between a decision and its action.
 var ErrStale = errors.New("changed since it was read")
@@ -110,18 +105,19 @@ func isStale(err error) bool {
 }
 
 // Fail ends the reconcile with an error, which is reported in the status unless it is a transient API server error.
-func Fail(cluster *v1beta2.GarageCluster, err error) Outcome {
+func Fail(cluster *v1beta2.GarageCluster, err error) outcome.Outcome {
 	if isStale(err) {
 		return Abort(err)
 	}
-	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
-	message, out := apply.ClassifyError(err, *owner, WhenUnsettled)
 	if garageErr, ok := errors.AsType[*adminapi.Error](err); ok {
-		// Timeouts are reported too, because a slow member may stay slow.
-		retrying := garageErr.Class == adminapi.Unavailable || garageErr.Class == adminapi.Ambiguous
-		return Outcome{Outcome: out, Failure: garageErr.Error(), Retrying: retrying}
+		gate := apply.GateRequest
+		if garageErr.Class == adminapi.Unavailable || garageErr.Class == adminapi.Ambiguous {
+			gate = GateAdminAPI // timeouts are reported too, because a slow member may stay slow
+		}
+		return outcome.Failed(err).With(gate.Closed(garageErr.Error()).With(wait.Do("Check Garage's load and logs")))
 	}
-	return Outcome{Outcome: out, Failure: message}
+	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
+	return apply.Classify(err, *owner, WhenUnsettled)
 }
 
 // A Journal persists a step's plan in the status during a reconcile. Both functions fail with a conflict if the

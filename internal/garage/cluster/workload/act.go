@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -95,11 +96,11 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 
 // AddMembers creates the GarageNodes that an inherited replication factor migration lacks, without their workloads. It
 // ends the reconcile unless missing is empty.
-func AddMembers(ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, missing []string) step.Outcome {
+func AddMembers(ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, missing []string) outcome.Outcome {
 	if len(missing) == 0 {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
-	result := step.Block(disksettings.MissingMembersMessage(snap.Cluster, missing))
+	result := step.Invalid(disksettings.MissingMembersMessage(snap.Cluster, missing))
 	for _, desired := range want.Nodes {
 		if !slices.Contains(missing, desired.Name) {
 			continue

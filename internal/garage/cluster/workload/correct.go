@@ -15,12 +15,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // correctVolumes applies changed volume settings to the nodes that have never started. Claim templates and PVC specs
 // are immutable, so it deletes those objects, and ends the reconcile if it did. A later reconcile recreates them.
-func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
-	var result step.Outcome
+func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
+	var result outcome.Outcome
 	for _, node := range snap.Nodes {
 		stop, discard := planCorrection(snap, node)
 		if stop {

@@ -13,11 +13,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // RestoreLabels restores the cluster label of each StatefulSet that has a Pod. Without the label, no operation can see,
 // update or stop the StatefulSet. Run restores the labels of a StatefulSet that has no Pod.
-func RestoreLabels(ctx context.Context, env step.Env, snap observe.Snapshot) (result step.Outcome) {
+func RestoreLabels(ctx context.Context, env step.Env, snap observe.Snapshot) (result outcome.Outcome) {
 	for _, node := range snap.Nodes {
 		if node.Workload != nil || node.Pod == nil {
 			continue

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 func TestOnlyOwnStatefulSetIsRelabelled(t *testing.T) {
@@ -47,7 +48,7 @@ func TestOnlyOwnStatefulSetIsRelabelled(t *testing.T) {
 				Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g"}},
 				Nodes:   observe.Nodes{{GarageNode: node, Pod: &corev1.Pod{}}},
 			})
-			g.Expect(result).To(gomega.Equal(step.Outcome{Acted: c.label != c.want}))
+			g.Expect(result).To(gomega.Equal(outcome.Outcome{Acted: c.label != c.want}))
 			g.Expect(api.Get(t.Context(), client.ObjectKeyFromObject(set), set)).To(gomega.Succeed())
 			g.Expect(set.Labels[v1beta2.LabelCluster]).To(gomega.Equal(c.want))
 		})

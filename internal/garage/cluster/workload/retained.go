@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -100,7 +101,7 @@ func holdersOf(
 
 // RestoreRunningNodes restores the statuses of the nodes that could report an ID but have none on record. A node on an
 // empty volume would otherwise be recorded as a new one while the cluster is suspended or blocked.
-func RestoreRunningNodes(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+func RestoreRunningNodes(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
 	running := snap
 	running.Nodes = slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
 		return node.Address() == "" || node.GarageNode.Status.NodeID != ""

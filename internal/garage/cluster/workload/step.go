@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Retained describes the PVCs that may contain data of this GarageCluster or of a previous one with the same name.
@@ -90,7 +91,7 @@ func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) m
 // data. The plan is returned even then, provided that the cluster-wide settings are valid.
 func Render(
 	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
-) (*render.Plan, Objects, step.Outcome) {
+) (*render.Plan, Objects, outcome.Outcome) {
 	in := render.Input{
 		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs,
 		HasMetadata: retained.hasMetadata(snap.Cluster),
@@ -113,18 +114,18 @@ func Render(
 	objects.Adoptable = retained.Adoptable
 	if invalid, ok := errors.AsType[*podextras.Error](err); ok {
 		objects.InvalidExtras = invalid
-		return plan, objects, step.Block(invalid.Error())
+		return plan, objects, step.Invalid(invalid.Error())
 	}
 	if unsupported, ok := errors.AsType[*render.UnsupportedError](err); ok {
-		return plan, objects, step.Block(unsupported.Error())
+		return plan, objects, step.Invalid(unsupported.Error())
 	}
 	if err != nil {
 		return plan, objects, step.Fail(snap.Cluster, err)
 	}
 	if problem := CheckRetained(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem != "" {
-		return plan, objects, step.Block(problem)
+		return plan, objects, step.Invalid(problem)
 	}
-	return plan, objects, step.Outcome{}
+	return plan, objects, outcome.Continue()
 }
 
 func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
@@ -193,7 +194,7 @@ func isBudget(object client.Object) bool {
 // layout change is pending or syncing. keepRunning is the set of deleted nodes that must run until they are drained.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, settled bool, keepRunning map[string]bool,
-) (Plan, step.Outcome) {
+) (Plan, outcome.Outcome) {
 	plan := Decide(Input{
 		Wanted:      snap.DesiredNodes(),
 		Nodes:       snap.Nodes,
@@ -219,7 +220,7 @@ func Run(
 	if err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
-	return plan, step.Outcome{
+	return plan, outcome.Outcome{
 		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0,
 		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), rejected, unapplied),
 	}

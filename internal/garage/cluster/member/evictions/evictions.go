@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
@@ -68,7 +69,7 @@ func (m *Memory) restarted(snap observe.Snapshot, caughtUp bool) []string {
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, memory *Memory,
 	catchUp *catchup.Memory,
-) step.Outcome {
+) outcome.Outcome {
 	healthy := health.Why(health.Members(snap), "") == ""
 	round := catchUp.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), healthy)
 	restarted := memory.restarted(snap, catchup.Missing(round) == "")
@@ -76,7 +77,7 @@ func Run(
 		return step.Fail(snap.Cluster, err)
 	}
 	if len(restarted) == 0 || !healthy || snap.RolloutJournal() != nil {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	result := catchup.Run(ctx, env, snap, catchUp, restarted[0])
 	result.Incomplete = true
@@ -97,14 +98,14 @@ func applyBudget(
 // GuardGateways applies the gateways' budget, unless it is nil. Like Run, it modifies budget.
 func GuardGateways(
 	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget,
-) step.Outcome {
+) outcome.Outcome {
 	if budget == nil {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	if err := applyRestricted(ctx, env, snap, budget, restrictGateways(budget, snap)); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
-	return step.Outcome{}
+	return outcome.Continue()
 }
 
 func applyRestricted(

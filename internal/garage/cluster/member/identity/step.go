@@ -15,13 +15,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Run records the node IDs of new Pods in the GarageNode statuses and returns the plan that applies afterwards.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.Outcome) {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcome.Outcome) {
 	plan := Check(ctx, env, snap)
 	if len(plan.Records) == 0 {
-		return plan, step.Outcome{}
+		return plan, outcome.Continue()
 	}
 	actor := Actor{Client: env.Client, Live: env.Live, Ask: env.Admin.Connect}
 	for _, record := range plan.Records {
@@ -37,7 +38,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.O
 		env.Events.Action(node.GarageNode, node.Pod, "IdentityRecorded", "Record",
 			fmt.Sprintf("Recorded node ID %s for Pod %s", record.ID, node.Pod.Name))
 	}
-	return Check(ctx, env, snap), step.Outcome{Acted: true}
+	return Check(ctx, env, snap), outcome.Outcome{Acted: true}
 }
 
 // Check compares the reported node IDs with the recorded ones. It writes nothing.

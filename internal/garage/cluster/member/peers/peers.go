@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Input is the observed state that Decide works from.
@@ -133,7 +134,7 @@ func connect(ctx context.Context, clientFor func(node string) (API, error), requ
 const defaultRPCPort = 3901
 
 // Run connects members that do not see each other. A failed connection is a warning and does not stop the reconcile.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) step.Outcome {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) outcome.Outcome {
 	var in Input
 	if network := snap.Cluster.Spec.Network; network != nil {
 		in.Static = network.BootstrapPeers
@@ -149,12 +150,12 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 	}
 	requests := Decide(in)
 	if len(requests) == 0 || len(in.Static) == 0 && mustStayApart(snap) {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
 	if err := Act(ctx, clientFor, requests); err != nil {
 		in.Static = nil // a bootstrap peer may be gone permanently, so it does not justify fast retries
-		return step.Outcome{Warnings: []string{err.Error()}, Incomplete: len(Decide(in)) > 0}
+		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: len(Decide(in)) > 0}
 	}
 	var names []string
 	for _, request := range requests {
@@ -164,7 +165,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 		"Connected "+msgfmt.Names(names)+" to missing peers")
 	if snap.RolloutJournal() != nil {
 		// Garage can list a connected peer as down for 30 seconds, during which the rollout must report its wait.
-		return step.Outcome{Acted: true}
+		return outcome.Outcome{Acted: true}
 	}
 	return step.Requeue(step.WhenActed, "members are connecting")
 }
@@ -199,7 +200,7 @@ func mustStayApart(snap observe.Snapshot) bool {
 // the addresses from it.
 func RunThroughEndpoint(
 	ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan,
-) step.Outcome {
+) outcome.Outcome {
 	view, _ := snap.Processes.Of(observe.EndpointName).Get()
 	request := Request{Node: "the Admin API endpoint"}
 	for _, node := range snap.Nodes {
@@ -209,10 +210,10 @@ func RunThroughEndpoint(
 		}
 	}
 	if len(request.To) == 0 {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	if err := Act(ctx, func(string) (API, error) { return env.Admin.Endpoint, nil }, []Request{request}); err != nil {
-		return step.Outcome{Warnings: []string{err.Error()}, Incomplete: true}
+		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: true}
 	}
 	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect", "Connected the Admin API endpoint to missing peers")
 	return step.Requeue(step.WhenActed, "members are connecting")

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Node is the observed state of a node that has a Pod.
@@ -134,9 +135,9 @@ func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) err
 // Run adds Pods to the S3 Service and removes them from it. leaving names the node that is draining, if any.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan, leaving string,
-) step.Outcome {
+) outcome.Outcome {
 	if snap.Cluster.Status.FactorMigration.Offline() {
-		return step.Outcome{} // the migration replaces every Pod, and the new ones must not join yet
+		return outcome.Continue() // the migration replaces every Pod, and the new ones must not join yet
 	}
 	var errs []error
 	update := func(names []string, member bool, action, format string) {
@@ -156,7 +157,7 @@ func Run(
 	if err := errors.Join(errs...); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
-	return step.Outcome{}
+	return outcome.Continue()
 }
 
 func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string) []Node {

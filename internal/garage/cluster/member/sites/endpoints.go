@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Endpoints is the state of the Services for publicEndpoint.
@@ -24,12 +25,12 @@ type Endpoints struct {
 }
 
 // SyncEndpoints creates, updates and deletes the Services for publicEndpoint. It fails only if it cannot list them.
-func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, step.Outcome) {
+func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, outcome.Outcome) {
 	desired, backends := desiredServices(snap)
 	found := Endpoints{Services: len(desired), Addresses: map[string]string{}}
 	if len(desired) == 0 &&
 		meta.FindStatusCondition(snap.Cluster.Status.Conditions, v1beta2.ConditionPublicEndpointReady) == nil {
-		return found, step.Outcome{}
+		return found, outcome.Continue()
 	}
 	var list corev1.ServiceList
 	if err := env.Client.List(ctx, &list, client.InNamespace(snap.Cluster.Namespace), client.MatchingLabels{
@@ -53,7 +54,7 @@ func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (En
 			found.Addresses[nodes[0].Name()] = address
 		}
 	}
-	return found, step.Outcome{}
+	return found, outcome.Continue()
 }
 
 // desiredServices returns the Services, and their nodes by Service name.

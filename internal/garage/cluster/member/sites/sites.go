@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Observe queries the sites of a GarageCluster.
@@ -59,8 +60,8 @@ func clientOf(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster)
 }
 
 // Connect opens the missing RPC connections in both directions. A failure is a warning.
-func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) step.Outcome {
-	var result step.Outcome
+func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) outcome.Outcome {
+	var result outcome.Outcome
 	for _, site := range snap.Sites {
 		requests := missingConnections(snap, site, identities)
 		err := peers.Act(ctx, func(name string) (peers.API, error) {

@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
@@ -131,12 +132,12 @@ func Act(ctx context.Context, clientFor func(node string) (API, error), plan Pla
 
 // Run applies spec.workers to the responding nodes concurrently, so that a slow node does not delay the others.
 // Failures are warnings and do not stop the reconcile.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
 	desired := desiredVariables(snap.Cluster)
 	warnings := observe.Concurrently(snap.Nodes, func(node observe.Node) []string {
 		return tuneNode(ctx, env, snap, node, desired)
 	})
-	return step.Outcome{Warnings: slices.Concat(warnings...)}
+	return outcome.Outcome{Warnings: slices.Concat(warnings...)}
 }
 
 func tuneNode(

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Input is the observed state that Decide works from.
@@ -153,7 +154,7 @@ func deleteSecret(ctx context.Context, applier *apply.Applier, namespace, name s
 // tokenSecret names the current token Secret. rollingOut is true while a rollout is pending or in progress.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, tokenSecret string, rollingOut bool,
-) ([]string, step.Outcome) {
+) ([]string, outcome.Outcome) {
 	in, err := buildInput(ctx, env, snap)
 	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
@@ -172,7 +173,7 @@ func Run(
 		env.Events.Action(snap.Cluster, nil, "RevisionsPruned", "Prune",
 			"Pruned unused configuration and token revisions: "+msgfmt.Names(names))
 	}
-	return dropped, step.Outcome{}
+	return dropped, outcome.Continue()
 }
 
 func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (Input, error) {

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // A Kind is a type of action.
@@ -148,8 +149,8 @@ func nextRemovalAction(snap observe.Snapshot, node observe.Node) Kind {
 }
 
 // Run takes at most one action that advances or cancels a cycle.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot, settled bool) (Plan, step.Outcome) {
-	plan, result := Decide(snap, settled), step.Outcome{}
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, settled bool) (Plan, outcome.Outcome) {
+	plan, result := Decide(snap, settled), outcome.Continue()
 	for _, name := range slices.Sorted(maps.Keys(plan)) {
 		state := plan[name]
 		if state.Action == "" {

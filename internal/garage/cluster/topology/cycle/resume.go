@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Interrupted returns the sources of the cycles that a recreation has separated from their siblings. The sibling then
@@ -39,7 +40,7 @@ func Interrupted(snap observe.Snapshot, undrained []corev1.PersistentVolumeClaim
 // annotations, and is cancelled with a drain otherwise.
 func Resume(
 	ctx context.Context, env step.Env, snap observe.Snapshot, undrained []corev1.PersistentVolumeClaim,
-) (result step.Outcome) {
+) (result outcome.Outcome) {
 	for _, source := range Interrupted(snap, undrained) {
 		var err error
 		if sibling, exists := snap.Nodes.Get(render.SiblingName(source.GarageNode)); exists {

@@ -36,7 +36,7 @@ func (r Result) Leaving() string {
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, in Input, rebuild step.Builder[Input],
 	journal step.Journal[Result],
-) (Result, step.Outcome) {
+) (Result, outcome.Outcome) {
 	plan, actor := Decide(in, env.Clock.Now()), newActor(env, snap, rebuild)
 	result := Result{Plan: plan, Source: planSource(in, plan)}
 	if err := actor.DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal); err != nil {
@@ -77,7 +77,7 @@ func planSource(in Input, plan Plan) string {
 
 func act(
 	ctx context.Context, env step.Env, snap observe.Snapshot, result Result, actor *Actor, journal step.Journal[Result],
-) (Result, step.Outcome) {
+) (Result, outcome.Outcome) {
 	action, persisted := *result.Plan.Action, snap.Cluster.Status.StorageDrain
 	confirmed, out, err := actLocked(ctx, env, snap, actor, action)
 	switch {
@@ -121,7 +121,7 @@ func actLocked(
 }
 
 // reportAbandoned warns that data may have been lost.
-func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) step.Outcome {
+func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) outcome.Outcome {
 	if _, lost := observe.Lost(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
 		env.Events.Action(cluster, nil, EventReason, string(Abandon),
 			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
@@ -134,7 +134,7 @@ func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.S
 	return step.Requeue(step.WhenActed, "the drain was abandoned")
 }
 
-func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, actor *Actor) step.Outcome {
+func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, actor *Actor) outcome.Outcome {
 	blocked := ScaleDownBlocker(snap) != ""
 	allowed := func(plan Plan, node observe.Node) bool { return mayDelete(snap.Cluster, plan, node) }
 	for _, node := range surplusNodes(snap) {
@@ -151,7 +151,7 @@ func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, pla
 			return step.Requeue(step.WhenActed, "a node is being deleted")
 		}
 	}
-	return step.Outcome{Acted: awaitsPersistedProof(snap, plan)}
+	return outcome.Outcome{Acted: awaitsPersistedProof(snap, plan)}
 }
 
 func newActor(env step.Env, snap observe.Snapshot, rebuild step.Builder[Input]) *Actor {

@@ -45,7 +45,7 @@ type Memory struct {
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder, memory *Memory,
 	journal step.Journal[Plan],
-) (*Plan, step.Outcome) {
+) (*Plan, outcome.Outcome) {
 	before := snap.Cluster.Status.FactorMigration
 	if memory.phase != before.Phase {
 		*memory = Memory{Health: memory.Health, Resync: memory.Resync, phase: before.Phase}
@@ -63,7 +63,7 @@ func Run(
 		}
 	}
 	confirmed := Pending(snap.Cluster) && Input{Snapshot: snap}.unconfirmed() == ""
-	return &plan, step.Outcome{Incomplete: confirmed || before.Running()}
+	return &plan, outcome.Outcome{Incomplete: confirmed || before.Running()}
 }
 
 func advances(before, after v1beta2.FactorMigration) bool {
@@ -72,7 +72,7 @@ func advances(before, after v1beta2.FactorMigration) bool {
 
 func confirmAndAct(
 	ctx context.Context, env step.Env, snap observe.Snapshot, decide step.Builder[Plan], journal step.Journal[Plan],
-) (*Plan, step.Outcome) {
+) (*Plan, outcome.Outcome) {
 	plan, nodes, err := step.Reread(ctx, env, snap, decide)
 	if err != nil {
 		return nil, step.Skip(outcome.Stale(err.Error()))

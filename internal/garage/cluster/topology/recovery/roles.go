@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // declaredRole returns the node ID that the GarageCluster's annotation declares lost, or "".
@@ -174,10 +175,10 @@ func (d *decision) removeRoleCommand(id adminapi.NodeID) string {
 }
 
 // refuseRunningRole is RefuseRunning for the declaration on the GarageCluster.
-func refuseRunningRole(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+func refuseRunningRole(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
 	id := PendingRole(snap.Cluster)
 	if id == "" || isRoleRefused(snap.Cluster, id) || !isInUse(snap, id) {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	if err := apply.Edit(ctx, env.Client, snap.Cluster, func(cluster *v1beta2.GarageCluster) {
 		cluster.Annotations[v1beta2.AnnotationLostSourceRefused] = string(id)
@@ -186,7 +187,7 @@ func refuseRunningRole(ctx context.Context, env step.Env, snap observe.Snapshot)
 	}
 	env.Events.Warning(snap.Cluster, nil, eventReason, "Refuse",
 		"Node "+shortID(id)+" is declared lost, but is in use. The declaration does not apply to a later outage")
-	return step.Outcome{}
+	return outcome.Continue()
 }
 
 // recordLostPin gives a recreated pool member the ID that it was waiting for, once that ID is recorded as lost. The

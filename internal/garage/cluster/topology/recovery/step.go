@@ -29,7 +29,7 @@ const eventReason = "StorageRecovery"
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan, build layout.Builder,
 	progress *rebuild.Progress, journal step.Journal[Plan],
-) (*Plan, step.Outcome) {
+) (*Plan, outcome.Outcome) {
 	if err := prepare(ctx, env, snap); err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
@@ -54,12 +54,12 @@ func Run(
 	if len(plan.Actions) > 0 || !equality.Semantic.DeepEqual(plan.Lost, snap.Cluster.Status.LostNodes) {
 		return &plan, step.Requeue(step.WhenActed, "the recovery advanced") // later steps read the persisted records
 	}
-	return &plan, step.Outcome{Incomplete: snap.Recovering() != ""}
+	return &plan, outcome.Outcome{Incomplete: snap.Recovering() != ""}
 }
 
 // RefuseRunning marks the nodes that are declared lost but still run, so that the declaration does not apply to a later
 // outage. It must also run while the cluster is suspended, blocked or migrating.
-func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) step.Outcome {
+func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
 	for _, node := range snap.Nodes {
 		if !mustRefuse(snap, node) {
 			continue
@@ -113,7 +113,7 @@ func markPVCs(ctx context.Context, env step.Env, node observe.Node) error {
 func confirmAndAct(
 	ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, action Action, build layout.Builder,
 	journal step.Journal[Plan],
-) (*Plan, step.Outcome) {
+) (*Plan, outcome.Outcome) {
 	fresh, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Plan, error) {
 		return Decide(Input{Snapshot: live, Layout: layout.Decide(build(ctx, live)), Now: env.Clock.Now()}), nil
 	})

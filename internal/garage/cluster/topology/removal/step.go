@@ -38,7 +38,7 @@ type Result struct {
 }
 
 // Run adds missing finalizers and takes at most one action to finalize a deleted node.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, step.Outcome) {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
 	build := func(ctx context.Context, snap observe.Snapshot) (observed, error) { return collect(ctx, env, snap) }
 	current, err := build(ctx, snap)
 	if err != nil {
@@ -57,7 +57,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, step
 	}
 	result := Result{Plan: plan, KeepRunning: current.input.KeepRunning()}
 	if plan.Action == nil {
-		return result, step.Outcome{}
+		return result, outcome.Continue()
 	}
 	if err := actAndEmit(ctx, env, actor, current, *plan.Action); err != nil {
 		return result, step.Fail(snap.Cluster, err)

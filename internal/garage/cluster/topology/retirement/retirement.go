@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 // Input is the observed state that Decide works from.
@@ -172,11 +173,11 @@ func (in Input) remaining(plan Plan) string {
 }
 
 // Run persists any change to the retirement and then ends the reconcile, so that other steps see only persisted state.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot, journal step.Journal[Plan]) (Plan, step.Outcome) {
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, journal step.Journal[Plan]) (Plan, outcome.Outcome) {
 	in := buildInput(snap)
 	plan := Decide(in, env.Clock.Now())
 	if equality.Semantic.DeepEqual(plan.Record, in.Record) && !plan.CloseDrain {
-		return plan, step.Outcome{}
+		return plan, outcome.Continue()
 	}
 	if err := journal.Record(ctx, plan); err != nil {
 		return plan, step.Abort(err)

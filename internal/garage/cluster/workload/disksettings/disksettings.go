@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -180,8 +181,8 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 // the same objects with an outdated resourceVersion. incomplete is the result of HistoryLost.
 func Record(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder, incomplete bool,
-) step.Outcome {
-	var result step.Outcome
+) outcome.Outcome {
+	var result outcome.Outcome
 	joined := members(holders)
 	for _, h := range holders {
 		if h.Next.OwnerID = env.Applier.Identity(cluster).ID; h.Next.Migration.Running() {

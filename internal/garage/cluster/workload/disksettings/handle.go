@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -24,13 +25,13 @@ const (
 
 // SyncHandle keeps the lost nodes of a management handle, which has no disks, in a ConfigMap that outlives it. It ends
 // the reconcile if it has restored the status from the record of an earlier GarageCluster.
-func SyncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) step.Outcome {
+func SyncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outcome.Outcome {
 	restored, err := syncHandle(ctx, env, cluster)
 	if err != nil {
 		return step.Fail(cluster, fmt.Errorf("keeping the record of lost nodes: %w", err))
 	}
 	if !restored {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	env.Events.Action(cluster, nil, "HistoryRestored", "Restore", "Restored the lost nodes of an earlier GarageCluster")
 	return step.Requeue(step.WhenActed, "the status was restored")

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -161,10 +162,10 @@ func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClu
 }
 
 // RestoreCluster writes the result of Inherit, and ends the reconcile if it differs from the status.
-func RestoreCluster(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) step.Outcome {
+func RestoreCluster(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) outcome.Outcome {
 	next := cluster.DeepCopy()
 	if next.Status = Inherit(cluster, holders); equality.Semantic.DeepEqual(next.Status, cluster.Status) {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	if err := env.Client.Status().Update(ctx, next); err != nil {
 		return step.Fail(cluster, fmt.Errorf("restoring the status from the disks: %w", err))
@@ -223,8 +224,8 @@ func (h Holder) formerVersion() string {
 
 // RestoreNodes gives recreated GarageNodes their former IDs, so that a node on an empty or wrong volume is not taken
 // for a new one, and their newest versions. Call it after Check, because an ID makes a node's volumes immutable.
-func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, holders []Holder) step.Outcome {
-	var result step.Outcome
+func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, holders []Holder) outcome.Outcome {
+	var result outcome.Outcome
 	for _, h := range holders {
 		id, version := h.formerID(snap), h.formerVersion()
 		if id+version == "" {

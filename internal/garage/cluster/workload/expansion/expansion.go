@@ -35,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 )
@@ -287,8 +288,8 @@ func (s Result) input(snap observe.Snapshot) Input {
 }
 
 // Run raises the storage requests of at most one node's PVCs to the size in the spec.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, step.Outcome) {
-	var result step.Outcome
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+	var result outcome.Outcome
 	state := Result{classes: pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap))), rejected: map[string]string{}}
 	in, actor := state.input(snap), Actor{Client: env.Client, Live: env.Live}
 	for _, resize := range Decide(in).Grow {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/gateprobe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
@@ -50,22 +51,22 @@ func Read(ctx context.Context, env step.Env, snap observe.Snapshot) (*State, err
 
 // AdmitPods removes the scheduling gates of the Pods that may start. It needs neither a valid spec nor Garage, and
 // must run even while the cluster is suspended or blocked: an evicted Pod would otherwise never return.
-func (s *State) AdmitPods(ctx context.Context, env step.Env) step.Outcome {
+func (s *State) AdmitPods(ctx context.Context, env step.Env) outcome.Outcome {
 	if s == nil {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	planned := membership.AdmitPods(s.input())
 	if len(planned) == 0 {
-		return step.Outcome{}
+		return outcome.Continue()
 	}
 	live, err := readLive(ctx, env, s.cluster)
 	if err == nil {
 		err = actor{State: live, env: env}.takeAll(ctx, confirmed(planned, membership.AdmitPods(live.input())))
 	}
 	if err != nil { // the other steps can still run
-		return step.Outcome{Incomplete: true, Failure: step.Fail(s.cluster, err).Failure}
+		return outcome.Outcome{Incomplete: true, Waits: step.Fail(s.cluster, err).Waits}
 	}
-	return step.Outcome{Incomplete: true}
+	return outcome.Outcome{Incomplete: true}
 }
 
 func confirmed(planned, live []membership.Action) []membership.Action {
@@ -88,9 +89,9 @@ type Others struct {
 // if nothing of any pool remains, and nil if it could not be evaluated.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
-) (*metav1.Condition, step.Outcome) {
+) (*metav1.Condition, outcome.Outcome) {
 	if state == nil || len(state.pools) == 0 {
-		return &metav1.Condition{}, step.Outcome{}
+		return &metav1.Condition{}, outcome.Continue()
 	}
 	state.explain(ctx, env)
 	var err error
@@ -102,7 +103,7 @@ func Run(
 
 func changeMembership(
 	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
-) (*metav1.Condition, step.Outcome) {
+) (*metav1.Condition, outcome.Outcome) {
 	plan, err := decide(env, snap, state, others)
 	if err == nil {
 		err = state.updateMembers(ctx, env.Applier, snap.Plan)
@@ -112,7 +113,7 @@ func changeMembership(
 	}
 	ready := condition(plan.Reason, plan.Message)
 	if len(plan.Actions) == 0 {
-		return ready, step.Outcome{}
+		return ready, outcome.Continue()
 	}
 	if !hasCondition(snap.Cluster) { // without it, a pool that is removed again at once would never be cleaned up
 		return ready, step.Requeue(step.WhenActed, "the first node-local pool was added")
@@ -120,7 +121,7 @@ func changeMembership(
 	if failure := memory.probe(ctx, env, snap, plan.Actions); failure != nil {
 		ready, plan.Actions = condition(failure.Reason, failure.Message), slices.DeleteFunc(plan.Actions, needsGates)
 		if len(plan.Actions) == 0 {
-			return ready, step.Outcome{Incomplete: failure.Reason == v1beta2.ReasonSchedulingGateProbePending}
+			return ready, outcome.Outcome{Incomplete: failure.Reason == v1beta2.ReasonSchedulingGateProbePending}
 		}
 	}
 	if err := act(ctx, env, snap, others, plan.Actions); err != nil {
