@@ -43,9 +43,9 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 	r.Effect = "Ceph moves the data to the other OSDs, which can take days. Do not insert the new disk before that ends."
 	r.Danger = "The OSD is destroyed once Ceph reports that this is safe. You can cancel only until then."
 	r.Outcome = "Swap the disk now. " + name + " is then created on the new disk."
-	annotations := fields{rookapi.AnnotationReplace: rookapi.Confirmation(id)}
+	annotations := fields{rookapi.AnnotationReplace: rookapi.Consent(d, rookapi.AnnotationReplace).Token}
 	if o.Degraded || rookapi.Describe(d).AllowDegraded {
-		annotations[rookapi.AnnotationAllowDegraded] = name
+		annotations[rookapi.AnnotationAllowDegraded] = rookapi.Consent(d, rookapi.AnnotationAllowDegraded).Token
 		if err := r.describeDegraded(ctx, s, d); err != nil {
 			return nil, err
 		}

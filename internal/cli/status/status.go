@@ -20,6 +20,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
@@ -56,15 +57,17 @@ type Report struct {
 
 // A Cluster is the summary of a GarageCluster, NatsCluster or CephCluster.
 type Cluster struct {
-	Kind       string      `json:"kind"`
-	Namespace  string      `json:"namespace"`
-	Name       string      `json:"name"`
-	Health     Health      `json:"health"`
-	Summary    string      `json:"summary"`
-	Endpoint   string      `json:"endpoint,omitempty"`
-	Members    []Member    `json:"members"`
-	Operations []Operation `json:"operations,omitempty"`
-	Warnings   []string    `json:"warnings,omitempty"`
+	Kind      string   `json:"kind"`
+	Namespace string   `json:"namespace"`
+	Name      string   `json:"name"`
+	Health    Health   `json:"health"`
+	Summary   string   `json:"summary"`
+	Endpoint  string   `json:"endpoint,omitempty"`
+	Members   []Member `json:"members"`
+	// Waits are those of the operator. Operations groups them.
+	Waits      common.Waits `json:"waits,omitempty"`
+	Operations []Operation  `json:"operations,omitempty"`
+	Warnings   []string     `json:"warnings,omitempty"`
 	// Next lists what to do next, in order.
 	Next []Advice `json:"next,omitempty"`
 

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -23,10 +24,11 @@ func (o *operation) act(ctx context.Context, plan replace.Plan) error {
 	if err := o.run(ctx, plan); err != nil {
 		return err
 	}
-	change := deploymentChange(plan)
-	err := o.patchDeployment(ctx, plan.Status, change)
+	change, waits := deploymentChange(plan), o.publish(plan.Wait)
+	err := o.patchDeployment(ctx, waits, change)
 	if err == nil || change == nil { // the action has happened even if the status annotation could not be written
-		o.report(plan.Status)
+		o.report(waits)
+		o.emit(NoticeAction, plan.Notice)
 	}
 	if err == nil && plan.Action == replace.Forget {
 		return o.journal.forget(ctx, o.id)
@@ -121,25 +123,22 @@ func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 
 // patchDeployment writes the optional change and the status in one request. It fails if the Deployment is no longer
 // the one that was observed.
-func (o *operation) patchDeployment(ctx context.Context, status replace.Status, change func(*appsv1.Deployment)) error {
-	if _, accepted := o.journal.records[o.id]; !accepted || o.deployment == nil {
+func (o *operation) patchDeployment(ctx context.Context, waits common.Waits, change func(*appsv1.Deployment)) error {
+	_, recorded := o.journal.records[o.id]
+	hasLostRecord := o.support == rookapi.Supported && rookapi.Describe(o.deployment).InProgress
+	if accepted := recorded || hasLostRecord; !accepted || o.deployment == nil {
 		return nil
 	}
 	next := o.deployment.DeepCopy()
 	if change != nil {
 		change(next)
 	}
-	if status.Reason != "" && (rookapi.Describe(next).InProgress || o.showsStatusUnmarked(status)) {
-		metav1.SetMetaDataAnnotation(&next.ObjectMeta, rookapi.AnnotationStatus, status.Reason+": "+status.Message)
+	// A Rook with its own flow can drop a request if the Deployment changes before it has accepted it.
+	if mayWrite := rookapi.Describe(next).InProgress || o.support == rookapi.Supported; mayWrite && len(waits) > 0 {
+		rookapi.SetWaits(next, waits)
 	}
 	if equality.Semantic.DeepEqual(next, o.deployment) {
 		return nil
 	}
 	return o.Client.Patch(ctx, next, client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{}))
-}
-
-// showsStatusUnmarked reports whether the status belongs on a Deployment that is not marked. These states can last
-// longer than their event.
-func (o *operation) showsStatusUnmarked(status replace.Status) bool {
-	return o.support == rookapi.Supported && !status.IsFinal()
 }

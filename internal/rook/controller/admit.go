@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -37,15 +38,17 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 		return nextStep, o.accept(ctx, record)
 	case o.support == rookapi.Native:
 		// A write to the Deployment could make Rook drop the request.
-		status := replace.LeftToRook(rookapi.Describe(o.deployment), rejection)
-		o.report(status)
-		if status.Reason == replace.ReasonRejected {
+		w := replace.LeftToRook(o.deployment, rejection)
+		o.report(o.publish(w))
+		if w.Gate.Reason == replace.ReasonRejected {
 			return 0, nil
 		}
 		return nextStep, nil
 	case rookapi.Describe(o.deployment).InProgress:
-		o.report(replace.Statusf(replace.ReasonBlocked, "The journal record cannot be rebuilt. %s", rejection))
-		return o.PollPeriod, nil
+		waits := o.publish(gateRecordRebuilt.Closed("The journal record cannot be rebuilt. " + rejection).
+			With(wait.Do("Correct that, or delete the Deployment", wait.Kubectl("delete", o.deployment)...)))
+		o.report(waits)
+		return o.PollPeriod, o.patchDeployment(ctx, waits, nil)
 	}
 	return nextStep, o.reject(ctx, rejection) // the next step deletes the Jobs
 }
@@ -54,11 +57,11 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 func (o *operation) isDeclined() bool {
 	switch reason, rejected := rookapi.Rejection(o.deployment); {
 	case rejected && !rookapi.Describe(o.deployment).InProgress:
-		o.remember(replace.Rejected(reason))
+		o.remember(o.publish(replace.Rejected(o.deployment, reason)))
 	case o.support == rookapi.Unknown:
-		o.report(replace.UnknownRook)
+		o.report(o.publish(replace.UnknownRook(o.deployment)))
 	default:
-		return o.support == rookapi.Native && o.reported[o.id].Reason == replace.ReasonLeftToRook
+		return o.support == rookapi.Native && wait.Reason(o.reported[o.id].waits) == replace.ReasonLeftToRook
 	}
 	return true
 }
@@ -69,7 +72,7 @@ func (o *operation) accept(ctx context.Context, record replace.Record) error {
 	}
 	_, err := o.journal.save(ctx, record)
 	if err == nil {
-		o.report(replace.SelectorWarning(record.Disk, o.cluster.Selector(record.Node, record.Hostname)))
+		o.emit(NoticeAction, replace.SelectorWarning(record.Disk, o.cluster.Selector(record.Node, record.Hostname)))
 	}
 	return err
 }
@@ -81,7 +84,7 @@ func (o *operation) reject(ctx context.Context, reason string) error {
 	err := o.Client.Patch(ctx, next, client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{}))
 	if err == nil {
 		delete(o.reported, o.id) // every request gets its own event
-		o.report(replace.Rejected(reason))
+		o.report(o.publish(replace.Rejected(o.deployment, reason)))
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 	switch {
 	case err != nil:
 	case rejection != "":
-		in.Hazard = rejection + " To cancel, remove the annotation " + rookapi.AnnotationReplace + "."
+		in.Hazard = rejection
 	default:
 		in.Record.Disk, in.Record.Layout, in.Record.Uninspected = inspected.Disk, inspected.Layout, false
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -25,13 +24,10 @@ import (
 )
 
 // A jobPendingError means that a Job has no running agent yet.
-type jobPendingError struct{ namespace, name string }
+type jobPendingError struct{ name string }
 
 // Error returns the status message.
-func (e jobPendingError) Error() string {
-	return fmt.Sprintf("Waiting for a Pod to start. If this lasts, run: kubectl describe -n %s job %s",
-		e.namespace, e.name)
-}
+func (e jobPendingError) Error() string { return "Waiting for the Pod of Job " + e.name + " to start." }
 
 // startJobs creates the Jobs in which the controller runs commands for the OSD.
 func (o *operation) startJobs(ctx context.Context, record replace.Record) error {
@@ -145,12 +141,12 @@ func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte
 		switch container := pods.Container(&pod, jobs.Container); {
 		case job == nil || !metav1.IsControlledBy(&pod, job) || pod.DeletionTimestamp != nil || container == nil:
 		case container.State.Terminated != nil: // a sidecar would keep the Job from failing
-			return nil, cmp.Or(s.deleteJob(ctx, job), error(jobPendingError{s.namespace, name}))
+			return nil, cmp.Or(s.deleteJob(ctx, job), error(jobPendingError{name}))
 		case container.State.Running != nil && !hasTerminated(pod):
 			return s.Exec(ctx, &pod, argv)
 		}
 	}
-	return nil, jobPendingError{s.namespace, name}
+	return nil, jobPendingError{name}
 }
 
 func (o *operation) ceph() ceph.Client {
@@ -166,7 +162,7 @@ func (o *operation) ceph() ceph.Client {
 type hungDiskError struct{ record replace.Record }
 
 // Error returns the status message.
-func (e hungDiskError) Error() string { return replace.HungDisk(e.record) }
+func (e hungDiskError) Error() string { return replace.HungDisk(e.record).Cause }
 
 // timedOut matches the time limit of a command in the agent, and that of the whole exec, which kills the agent.
 var timedOut = regexp.MustCompile(`context deadline exceeded|exit code 137`)
@@ -192,7 +188,7 @@ func (o *operation) release(ctx context.Context, request agent.ReleaseRequest) e
 }
 
 // agentCommand returns the command with which the user can run the agent on the OSD's node.
-func (o *operation) agentCommand() string {
-	return fmt.Sprintf("kubectl -n %s exec job/%s -c %s -- %s",
-		o.namespace, o.builder.Host().Name, jobs.Container, agent.Program)
+func (o *operation) agentCommand() []string {
+	job := "job/" + o.builder.Host().Name
+	return []string{"kubectl", "-n", o.namespace, "exec", job, "-c", jobs.Container, "--", agent.Program}
 }

@@ -58,14 +58,11 @@ func (o *operation) readCluster(ctx context.Context, name string) error {
 
 // plan observes an accepted replacement and decides its next step.
 func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Plan, error) {
-	in := replace.Input{Record: record, OSD: rookapi.Describe(o.deployment), Now: o.Clock.Now()}
+	in := replace.Input{Namespace: o.namespace, Record: record, OSD: rookapi.Describe(o.deployment), Now: o.Clock.Now()}
 	if err := o.observeKubernetes(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
-	end := replace.Plan{
-		Record: record, Action: replace.Forget,
-		Status: replace.Statusf(replace.ReasonAbandoned, "The Ceph cluster was deleted or recreated. No disk was erased."),
-	}
+	end := in.End(replace.ReasonAbandoned, "The Ceph cluster was deleted or recreated. No disk was erased.")
 	if o.cluster == nil {
 		return end, nil
 	}

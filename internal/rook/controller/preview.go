@@ -28,10 +28,10 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 		return preview.Only(preview.None, "The OSD is already being replaced."), nil
 	}
 	if o.support == rookapi.Unknown {
-		return preview.Only(preview.Unknown, replace.UnknownRook.Message), nil
+		return preview.Only(preview.Unknown, replace.UnknownRook(d).Cause), nil
 	}
 	o.toolbox = toolbox
-	in := replace.Input{OSD: rookapi.Describe(d)}
+	in := replace.Input{Namespace: d.Namespace, OSD: rookapi.Describe(d)}
 	record, rejection, err := o.validate(ctx)
 	if err == nil && rejection == "" {
 		in.Placement, err = toolbox.Placement(ctx)
@@ -51,7 +51,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 func previewRejection(o *operation, record replace.Record, rejection string) preview.Steps {
 	switch {
 	case o.support == rookapi.Native:
-		return preview.Only(preview.Unknown, replace.LeftToRook(rookapi.Describe(o.deployment), rejection).Message)
+		return preview.Only(preview.Unknown, replace.LeftToRook(o.deployment, rejection).Cause)
 	case record.Uninspected && rejection != o.cluster.hazard(record):
 		return preview.Only(preview.Unknown, "Unless a scan of the node contradicts Ceph's metadata, the request is "+
 			"rejected. "+rejection)

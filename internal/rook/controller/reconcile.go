@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
@@ -29,6 +30,15 @@ const (
 	rookOperator = "rook-ceph-operator"
 )
 
+var (
+	// gateStepSucceeded waits for a failed command or API request to succeed.
+	gateStepSucceeded = wait.Gate{Name: "StepSucceeded", Patience: wait.Brief, Reason: replace.ReasonRetrying}
+	// gateJobRunning waits for a Pod of the controller's Jobs to start.
+	gateJobRunning = wait.Gate{Name: "JobRunning", Patience: wait.Startup, Reason: replace.ReasonWaitingForJob}
+	// gateRecordRebuilt waits for you to correct what keeps a lost journal record from being rebuilt.
+	gateRecordRebuilt = wait.Gate{Name: "RecordRebuilt", Reason: replace.ReasonBlocked}
+)
+
 // A scope is the state that the replacements of one namespace share during a reconcile.
 type scope struct {
 	*Reconciler
@@ -38,7 +48,7 @@ type scope struct {
 	jobs        []batchv1.Job
 	journal     *journal
 	support     rookapi.Support
-	reported    map[int]replace.Status
+	reported    map[int]report
 	// neededJobs has the names of the Jobs that this reconcile used.
 	neededJobs map[string]bool
 }
@@ -90,12 +100,12 @@ func (r *Reconciler) load(ctx context.Context, namespace string) (*scope, error)
 	); err != nil {
 		return nil, err
 	}
-	reported, _ := r.reports.LoadOrStore(namespace, map[int]replace.Status{})
+	reported, _ := r.reports.LoadOrStore(namespace, map[int]report{})
 	journal, err := loadJournal(ctx, r.Live, r.Client, namespace)
 	return &scope{
 		Reconciler: r, namespace: namespace, deployments: deployments.Items, nodes: nodes.Items, jobs: jobList.Items,
 		journal: journal, support: rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items)),
-		reported: reported.(map[int]replace.Status), neededJobs: map[string]bool{},
+		reported: reported.(map[int]report), neededJobs: map[string]bool{},
 	}, err
 }
 
@@ -148,12 +158,13 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 	if changed || plan.Action != replace.None {
 		return nextStep, err
 	}
-	return o.pollPeriod(plan.Status), err
+	return o.pollPeriod(plan.Wait), err
 }
 
-func (o *operation) pollPeriod(status replace.Status) time.Duration {
-	long := []string{replace.ReasonDraining, replace.ReasonReadyForSwap, replace.ReasonBackfilling}
-	if status.IsWarning() || slices.Contains(long, status.Reason) || o.journal.records[o.id].Assisted {
+func (o *operation) pollPeriod(w wait.Wait) time.Duration {
+	long := []string{replace.ReasonDraining, replace.ReasonBackfilling, replace.ReasonRetrying, replace.ReasonBlocked}
+	isOpenEnded := w.Gate.Patience == 0 || w.Gate.Patience == wait.Unlimited
+	if isOpenEnded || slices.Contains(long, w.Gate.Reason) || o.journal.records[o.id].Assisted {
 		return o.PollPeriod
 	}
 	return min(shortPoll, o.PollPeriod)
@@ -168,14 +179,17 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nextStep // the controller is shutting down
 	}
-	status := replace.Statusf(replace.ReasonRetrying, "The last step failed and will be retried: %v", err)
+	w := gateStepSucceeded.Closedf("The last step failed and will be retried: %v", err).
+		With(wait.Do("Check the OSD's Kubernetes node, and Ceph's monitors and manager", "ceph", "status"))
 	if pending, ok := errors.AsType[jobPendingError](err); ok {
-		status = replace.Statusf(replace.ReasonWaitingForJob, "%s", pending)
+		w = gateJobRunning.Closed(pending.Error()).With(wait.Do("Check the node, image pulls and resource quotas",
+			"kubectl", "describe", "-n", o.namespace, "job", pending.name))
 	}
 	if hung, ok := errors.AsType[hungDiskError](err); ok {
-		status = replace.Statusf(replace.ReasonBlocked, "%s", hung)
+		w = replace.HungDisk(hung.record)
 	}
-	o.report(status)
-	_ = o.patchDeployment(ctx, status, nil) // the event has the same text, and the next step writes the status again
-	return o.pollPeriod(status)
+	waits := o.publish(w)
+	o.report(waits)
+	_ = o.patchDeployment(ctx, waits, nil) // the event has the same text, and the next step writes the status again
+	return o.pollPeriod(w)
 }

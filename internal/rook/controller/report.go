@@ -1,12 +1,15 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -15,53 +18,85 @@ import (
 const (
 	// EventPrefix precedes the status reason in the reason of an event.
 	EventPrefix = "OSDReplace"
-	metricKind  = "Deployment"
+	// NoticeAction is the action of the events that report no wait. The others have the name of their gate.
+	NoticeAction = "Replace"
+	metricKind   = "Deployment"
 )
 
-// report updates the metric, and emits an event on the Deployment and the CephCluster if the status is new.
-func (o *operation) report(status replace.Status) {
-	if status.Reason == "" {
+// A report is what the controller last published for an OSD. The Deployment cannot always hold it.
+type report struct {
+	waits common.Waits
+	// decided has the waits of the last step that did not fail, so that an error does not restart their clock.
+	decided common.Waits
+}
+
+func (o *operation) regarding() *appsv1.Deployment {
+	return cmp.Or(o.deployment, rookapi.Ref(o.namespace, o.id))
+}
+
+func (o *operation) publish(w wait.Wait) common.Waits {
+	last := o.reported[o.id]
+	return replace.Publish(o.id, slices.Concat(rookapi.Waits(o.regarding()), last.waits, last.decided), o.Clock.Now(), w)
+}
+
+// report updates the metrics, and emits an event if the wait is new.
+func (o *operation) report(waits common.Waits) {
+	if len(waits) == 0 {
 		return
 	}
-	d := o.deployment
-	if d == nil {
-		d = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: o.namespace, Name: rookapi.DeploymentName(o.id)}}
+	last := o.reported[o.id].waits
+	o.remember(waits)
+	if next := waits[0]; needsEvent(last, waits) {
+		o.emit(next.Gate, replace.Notice{Reason: next.Reason, Note: wait.Message(waits), Warning: isWarning(next)})
 	}
-	last := o.reported[o.id]
-	o.remember(status)
-	if !needsEvent(last, status) {
+}
+
+// isWarning excludes the swap, which every replacement needs.
+func isWarning(w common.Wait) bool { return w.NeedsUser && w.Reason != replace.ReasonReadyForSwap }
+
+// emit emits the notice, if there is one, on the Deployment and the CephCluster.
+func (o *operation) emit(action string, notice replace.Notice) {
+	if notice.Reason == "" {
 		return
 	}
 	emit := events.Recorder.Action
-	if status.IsWarning() {
+	if notice.Warning {
 		emit = events.Recorder.Warning
 	}
-	reason, note := EventPrefix+status.Reason, ceph.Name(o.id)+": "+status.Message
-	emit(o.Events, d, nil, reason, "Replace", note)
+	reason, note := EventPrefix+notice.Reason, ceph.Name(o.id)+": "+notice.Note
+	emit(o.Events, o.regarding(), nil, reason, action, note)
 	if o.cluster != nil {
 		unlogged := events.Recorder{Events: o.Events.Events}
-		emit(unlogged, &o.cluster.object, d, reason, "Replace", note)
+		emit(unlogged, &o.cluster.object, o.regarding(), reason, action, note)
 	}
 }
 
-// remember updates the metric without emitting an event.
-func (o *operation) remember(status replace.Status) {
-	o.reported[o.id] = status
-	progressing := metav1.ConditionTrue
-	if status.IsWarning() {
-		progressing = metav1.ConditionFalse
+// remember updates the metrics without emitting an event.
+func (o *operation) remember(waits common.Waits) {
+	next := report{waits: waits, decided: waits}
+	if gate := waits[0].Gate; gate == gateStepSucceeded.Name || gate == gateJobRunning.Name {
+		next.decided = o.reported[o.id].decided
 	}
-	o.Metrics.Conditions(metricKind, o.key(rookapi.DeploymentName(o.id)),
-		[]metav1.Condition{{Type: "Progressing", Status: progressing, Reason: status.Reason}})
+	o.reported[o.id] = next
+	progressing := metav1.Condition{Type: "Progressing", Status: metav1.ConditionTrue, Reason: wait.Reason(waits)}
+	if isWarning(waits[0]) {
+		progressing.Status = metav1.ConditionFalse
+	}
+	key := o.key(rookapi.DeploymentName(o.id))
+	o.Metrics.Conditions(metricKind, key, []metav1.Condition{progressing})
+	o.Metrics.Waits(metricKind, key, waits)
 }
 
-func needsEvent(last, next replace.Status) bool {
-	switch next.Reason {
+func needsEvent(last, next common.Waits) bool {
+	if wait.Reason(last) != wait.Reason(next) || wait.NeedsUser(last) != wait.NeedsUser(next) {
+		return true
+	}
+	switch wait.Reason(next) {
 	case replace.ReasonDraining, replace.ReasonRetrying, replace.ReasonCheckingReplicas, replace.ReasonBackfilling,
 		replace.ReasonNoRoom:
-		return last.Reason != next.Reason // these messages change with every poll
+		return false // these messages follow Ceph's progress
 	}
-	return last != next
+	return wait.Message(last) != wait.Message(next)
 }
 
 func (s *scope) forgetReportsExcept(active []int) {

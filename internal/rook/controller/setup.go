@@ -49,7 +49,7 @@ type Reconciler struct {
 	// PollPeriod is the interval between checks during a long wait, such as a drain.
 	PollPeriod time.Duration
 
-	// reports maps a namespace to its map[int]replace.Status.
+	// reports maps a namespace to its map[int]report.
 	reports sync.Map
 }
 
@@ -104,5 +104,5 @@ func requestChanged(e event.UpdateEvent) bool {
 		return true
 	}
 	return before.Generation != after.Generation &&
-		before.Annotations[rookapi.AnnotationStatus] == after.Annotations[rookapi.AnnotationStatus]
+		before.Annotations[rookapi.AnnotationWaits] == after.Annotations[rookapi.AnnotationWaits]
 }

@@ -36,6 +36,8 @@ type Match struct {
 	Leftover *Disk
 	// Refused explains why disks that look like replacements were not chosen.
 	Refused []string
+	// Smaller is true if AllowSmaller would accept one of them.
+	Smaller bool
 }
 
 // Pair assigns blank, selected disks to the open vacancies of one Kubernetes node, and returns the matches by OSD ID.
@@ -73,12 +75,15 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	if inBay, found := find(present, v.isInBay); found {
 		free = append([]Disk{inBay}, free...)
 	}
+	lenient := v
+	lenient.AllowSmaller = true
 	for _, d := range free {
 		refusal := v.refusal(d, selector)
 		if refusal == "" {
 			return Match{Disk: &d}
 		}
 		match.Refused = append(match.Refused, d.Path()+" "+refusal)
+		match.Smaller = match.Smaller || lenient.refusal(d, selector) == ""
 		if match.Leftover == nil && d.Leftover && v.misfit(d, selector) == "" &&
 			(v.isInBay(d) || selector.Selects(d)) {
 			match.Leftover = &d

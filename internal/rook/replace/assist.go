@@ -1,9 +1,11 @@
 package replace
 
 import (
-	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
@@ -12,17 +14,30 @@ const (
 	// maxTriggers is the number of reconciles that Rook gets to use a disk, and triggerDelay the time for each.
 	maxTriggers  = 3
 	triggerDelay = 5 * time.Minute
-
-	rookLog = "the Rook operator's log"
+	// rookRetry covers the longest delay before Rook repeats a failed reconcile.
+	rookRetry = 30 * time.Minute
 )
 
-// LeftToRook returns the status of a request that Rook handles itself and the controller cannot follow.
-func LeftToRook(osd rookapi.OSD, rejection string) Status {
-	if !osd.Requested && !osd.InProgress {
-		return Rejected(rejection)
+var (
+	// gateLeftToRook waits for you to follow a replacement by Rook that Holdfast does not support.
+	gateLeftToRook = wait.Gate{Name: "LeftToRook", Reason: ReasonLeftToRook}
+	// gateRookResponded waits for Rook 1.21 or later to accept or cancel the request.
+	gateRookResponded = wait.Gate{Name: "RookResponded", Patience: rookRetry, Reason: ReasonWaitingForRook}
+	// gateRookDestroyed waits for Rook 1.21 or later to destroy the stopped OSD.
+	gateRookDestroyed = wait.Gate{Name: "RookDestroyed", Patience: wait.Startup, Reason: ReasonStopping}
+	// gateScaledDown waits for you to stop the Deployment of an OSD that Rook has destroyed.
+	gateScaledDown = wait.Gate{Name: "ScaledDown", Reason: ReasonBlocked}
+	// gateRookUsedDisk waits for you to find out why Rook has ignored the new disk in three reconciles.
+	gateRookUsedDisk = wait.Gate{Name: "RookUsedDisk", Reason: ReasonProvisionFailed}
+)
+
+// LeftToRook returns the wait of a request that Rook handles itself and the controller cannot follow.
+func LeftToRook(d *appsv1.Deployment, rejection string) wait.Wait {
+	if osd := rookapi.Describe(d); !osd.Requested && !osd.InProgress {
+		return Rejected(d, rejection)
 	}
-	return Statusf(ReasonLeftToRook, "%s Holdfast does not assist, but this version of Rook may act on the request: "+
-		"read %s.", strings.TrimSuffix(rejection, manualProcedure), rookLog)
+	return gateLeftToRook.Closedf("%s Holdfast does not assist, but this version of Rook may act on the request.",
+		rejection).With(readRookLog)
 }
 
 // Assist returns a new record as that of a replacement that Rook carries out.
@@ -56,47 +71,48 @@ func (in Input) followDrain() Plan {
 	case in.OSD.ReadyForSwap:
 		return in.falselyAnnounced()
 	case !in.OSD.Requested:
-		return in.report(None, ReasonWaitingForRook, "Waiting for Rook to cancel the replacement. "+
-			"If this lasts, read %s.", rookLog)
+		return in.report(None, gateRookResponded, "Waiting for Rook to cancel the replacement.").with(readRookLog)
 	case in.Hazard != "":
-		return in.report(None, ReasonBlocked, "%s", in.Hazard)
+		return in.hazard(None)
 	case verdict.Problem() != "":
-		return in.report(None, ReasonNoRoom, "%s Rook does not check this, and its drain does not end. Add an OSD or free "+
-			"space, or remove the annotation %s and replace the OSD by hand.", verdict.Problem(), rookapi.AnnotationReplace)
+		return in.report(None, gateRoom, "%s Rook does not check this, and its drain does not end.", verdict.Problem()).
+			with(makeRoom, in.withdraw())
 	case !in.OSD.InProgress:
-		return in.report(None, ReasonWaitingForRook, "Waiting for Rook to accept the request for the disk on %s (%s). "+
-			"If this lasts, read %s.", in.Record.Node, in.Record.Disk.Details(), rookLog)
+		return in.report(None, gateRookResponded, "Waiting for Rook to accept the request for the disk on %s (%s).",
+			in.Record.Node, in.Record.Disk.Details()).with(readRookLog)
 	case in.Slot.In:
-		return in.report(None, ReasonStarted, "Rook is replacing a disk on %s (%s). Do not remove it yet.",
-			in.Record.Node, in.Record.Disk.Details())
-	case in.OSD.Replicas == 0:
-		return in.report(None, ReasonStopping, "Rook has stopped the OSD, and destroys it once that is safe.")
+		return in.report(None, gateStarted, "Rook is replacing a disk on %s (%s). Do not remove it yet.",
+			in.Record.Node, in.Record.Disk.Details()).with(readRookLog)
+	case in.OSD.Replicas == 0 && !in.Drain.Moving:
+		return in.report(None, gateRookDestroyed, "Rook has stopped the OSD, and destroys it once that is safe.").
+			with(checkCeph, readRookLog)
 	}
 	// The message has nothing that changes after the drain, when a write could collide with Rook's.
-	return in.report(None, ReasonDraining, "%d PGs remain on the OSD, and Rook waits until it is safe to destroy. "+
-		"To cancel, remove the annotation %s.", in.Drain.Stored, rookapi.AnnotationReplace)
+	return in.report(None, in.drainGate(), "%d PGs remain on the OSD, and Rook waits until it is safe to destroy.",
+		in.Drain.Stored).with(checkCeph, readRookLog, in.withdraw())
 }
 
 func (in Input) falselyAnnounced() Plan {
-	return in.report(None, ReasonBlocked, "Do not pull the disk: the OSD is not destroyed, although the Deployment has "+
-		"the annotation %s. If the Deployment was rolled back, undo that. Otherwise delete it, and Rook recreates it.",
-		rookapi.AnnotationReadyForSwap)
+	return in.report(None, gateOSDUnchanged, "Do not pull the disk: the OSD is not destroyed, although the Deployment "+
+		"has the annotation %s.", rookapi.AnnotationReadyForSwap).
+		with(wait.Do("If the Deployment was rolled back, undo that"), in.deleteDeployment())
 }
 
 func (in Input) followSwap() Plan {
 	switch {
 	case in.OSD.Replicas > 0:
-		return in.report(None, ReasonBlocked, "The OSD is destroyed, but its Deployment still runs. Do not pull the disk "+
-			"before you scale %s to 0.", rookapi.DeploymentName(in.Record.OSD))
+		return in.report(None, gateScaledDown, "The OSD is destroyed, but its Deployment still runs.").
+			with(wait.Do("Stop it before you pull the disk", wait.Kubectl("scale", in.ref(), "--replicas=0")...))
 	case in.Pods > 0:
-		return in.report(None, ReasonStopping, "Waiting for the OSD's Pods on %s to terminate.", in.Record.Node)
+		plan, _ := in.stop()
+		return plan
 	case !in.isAnnounced():
-		return in.report(None, ReasonDestroyed, "Rook has destroyed the OSD. Wait for the annotation %s.",
-			rookapi.AnnotationReadyForSwap)
+		return in.report(None, gateSwapAnnounced, "Rook has destroyed the OSD. Wait for the annotation %s.",
+			rookapi.AnnotationReadyForSwap).with(readRookLog)
 	case in.Match.Disk == nil || in.DBMissing:
 		plan := in.waitForDisk()
-		if plan.Status.Reason == ReasonDiskRefused {
-			plan.Status.Message = "Rook's next reconcile can still use a disk that it selects. " + plan.Status.Message
+		if plan.Wait.Gate == gateSuitableDisk {
+			plan.Wait.Cause = "Rook's next reconcile can still use a disk that it selects. " + plan.Wait.Cause
 		}
 		return plan
 	}
@@ -111,12 +127,15 @@ func (in Input) trigger() Plan {
 	}
 	if in.Record.Triggers == 0 || in.Now.Sub(in.Record.TriggeredAt) >= triggerDelay {
 		if in.Record.Triggers >= maxTriggers {
-			return in.report(None, ReasonProvisionFailed, "Rook has not used %s. Read the log of its prepare Job on %s. "+
-				"To retry, restart the Rook operator.", disk, in.Record.Node)
+			return in.report(None, gateRookUsedDisk, "Rook has not used %s.", disk).with(in.readPrepareLog(), restartRook)
 		}
 		action, in.Record.Triggers, in.Record.TriggeredAt = Trigger, in.Record.Triggers+1, in.Now
 	}
-	return in.report(action, ReasonProvisioning, "Found %s, and triggered a reconcile so that Rook prepares it.", disk)
+	return in.report(action, gateDiskPrepared, "Found %s, and triggered a reconcile so that Rook prepares it.", disk)
+}
+
+func (in Input) readPrepareLog() wait.Remedy {
+	return in.kubectl("Read the logs of Rook's prepare Jobs", "logs", "-l", "app=rook-ceph-osd-prepare", "--prefix")
 }
 
 // followStart handles an OSD ID that a new disk has claimed.
@@ -129,8 +148,8 @@ func (in Input) followStart() Plan {
 	case in.OSD.ReadyForSwap && !in.Slot.New:
 		return in.falselyAnnounced()
 	}
-	return in.report(None, ReasonProvisioning, "Rook is preparing the new disk and then recreates the Deployment. "+
-		"If this lasts, read the log of its prepare Job on %s.", in.Record.Node)
+	return in.report(None, gateDiskPrepared, "Rook is preparing the new disk and then recreates the Deployment.").
+		with(in.readPrepareLog())
 }
 
 // NeedsNewDisk reports whether Decide reads Record.NewDisk as the disk on which Rook has started the OSD. That can

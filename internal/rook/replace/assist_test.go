@@ -65,7 +65,7 @@ func TestAssistTriggersThreeReconcilesPerDisk(t *testing.T) {
 		g.Expect(step(triggerDelay - time.Second).Action).To(gomega.Equal(None))
 	}
 	g.Expect(step(time.Hour)).To(gomega.And(
-		gomega.HaveField("Action", None), gomega.HaveField("Status.Reason", ReasonProvisionFailed)))
+		gomega.HaveField("Action", None), gomega.HaveField("Wait.Gate.Reason", ReasonProvisionFailed)))
 	in.Match.Disk = &disks.Disk{ID: "another"}
 	g.Expect(step(0).Action).To(gomega.Equal(Trigger))
 }
@@ -77,8 +77,8 @@ func TestAssistNeverOffersOrStartsADegradedReplacement(t *testing.T) {
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	in.Record.OSD, in.Drain, in.OSD.AllowDegraded = 1, Drain{}, true
 	plan := Decide(in)
-	g.Expect(plan).To(gomega.And(gomega.HaveField("Action", None), gomega.HaveField("Status.Reason", ReasonNoRoom)))
-	g.Expect(plan.Status.Message).NotTo(gomega.ContainSubstring("degraded"))
+	g.Expect(plan).To(gomega.And(gomega.HaveField("Action", None), gomega.HaveField("Wait.Gate.Reason", ReasonNoRoom)))
+	g.Expect(message(plan)).NotTo(gomega.ContainSubstring("degraded"))
 }
 
 func TestPreview(t *testing.T) {

@@ -1,11 +1,18 @@
 package replace
 
 import (
-	"fmt"
 	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
-// The reasons of a Status. The reason of the corresponding event has the prefix "OSDReplace".
+// The reasons of waits and notices. The reason of the corresponding event has the prefix "OSDReplace".
 const (
 	ReasonStarted          = "Started"
 	ReasonWaitingForJob    = "WaitingForJob"
@@ -33,23 +40,42 @@ const (
 	ReasonAbandoned       = "Abandoned"
 )
 
-// A Status describes the state of a replacement to the user.
-type Status struct{ Reason, Message string }
+// phases are the main reasons of a replacement, in order.
+var phases = []string{ReasonDraining, ReasonStopping, ReasonReadyForSwap, ReasonProvisioning, ReasonStarting}
 
-// Statusf returns a Status with a formatted message.
-func Statusf(reason, format string, args ...any) Status {
-	return Status{reason, fmt.Sprintf(format, args...)}
+// Publish returns the wait of an OSD's replacement in the format of status.waits.
+func Publish(id int, previous common.Waits, now time.Time, w wait.Wait) common.Waits {
+	operation := wait.Operation{Name: "Replace", Step: ceph.Name(id)}
+	if i := slices.Index(phases, w.Gate.Reason); i >= 0 {
+		operation.Done, operation.Total = i, len(phases)
+	}
+	return wait.Publish(nil, previous, now, operation.Waits(w.On(ceph.Name(id))), nil)
 }
 
-// IsWarning reports whether the user may have to act.
-func (s Status) IsWarning() bool {
-	return slices.Contains([]string{
-		ReasonRejected, ReasonBlocked, ReasonRetrying, ReasonCancelRefused, ReasonDiskRefused, ReasonProvisionFailed,
-		ReasonAbandoned, ReasonNotSelected, ReasonNoRoom, ReasonLeftToRook,
-	}, s.Reason)
+// A Notice is an event that nothing waits for.
+type Notice struct {
+	Reason, Note string
+	Warning      bool
 }
 
-// IsFinal reports whether the status ends a replacement.
-func (s Status) IsFinal() bool {
-	return slices.Contains([]string{ReasonCompleted, ReasonCancelled, ReasonAbandoned}, s.Reason)
+var (
+	checkCeph   = wait.Do("Check the OSDs, the PGs and the flags", "ceph", "health", "detail")
+	readRookLog = wait.Do("Read the Rook operator's log")
+	restartRook = wait.Do("Restart the Rook operator")
+)
+
+func (in Input) ref() *appsv1.Deployment { return rookapi.Ref(in.Namespace, in.Record.OSD) }
+
+func (in Input) kubectl(text, verb string, args ...string) wait.Remedy {
+	return wait.Do(text, append([]string{"kubectl", verb, "-n", in.Namespace}, args...)...)
+}
+
+func (in Input) allow(text, key string) wait.Remedy {
+	return rookapi.Consent(in.ref(), key).Remedy(text)
+}
+
+func (in Input) withdraw() wait.Remedy { return withdraw(in.ref(), "Or cancel the replacement") }
+
+func withdraw(d *appsv1.Deployment, text string) wait.Remedy {
+	return rookapi.Consent(d, rookapi.AnnotationReplace).Withdraw(text)
 }

@@ -1,20 +1,38 @@
 package replace
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
+var (
+	// gateSafeSettings waits for you to correct a setting or a layout that makes the replacement unsafe.
+	gateSafeSettings = wait.Gate{Name: "SafeSettings", Reason: ReasonBlocked}
+	// gateOSDStopped waits for the OSD's Pods to terminate.
+	gateOSDStopped = wait.Gate{Name: "OSDStopped", Patience: wait.Startup, Reason: ReasonStopping}
+	// gateOSDUnchanged waits for you to end a replacement whose OSD was purged, recreated or rolled back.
+	gateOSDUnchanged = wait.Gate{Name: "OSDUnchanged", Reason: ReasonBlocked}
+	// gateNodeReleased waits for the other replacements on the Kubernetes node to get their disks.
+	gateNodeReleased = wait.Gate{Name: "NodeReleased", Patience: wait.Unlimited, Reason: ReasonWaitingForRook}
+	// gateDeploymentRecreated waits for Rook to create the Deployment of the new OSD.
+	gateDeploymentRecreated = wait.Gate{Name: "DeploymentRecreated", Patience: rookRetry, Reason: ReasonWaitingForRook}
+	// gateOSDStarted waits for the new OSD to be up and in.
+	gateOSDStarted = wait.Gate{Name: "OSDStarted", Patience: wait.Startup, Reason: ReasonStarting}
+)
+
 // Input is the observed state of one replacement. If any part cannot be read, the controller does not call Decide.
 type Input struct {
-	Record Record
-	OSD    rookapi.OSD
-	Slot   ceph.Slot
+	Namespace string
+	Record    Record
+	OSD       rookapi.OSD
+	Slot      ceph.Slot
 	// Pods is the number of the OSD's Pods that have not terminated.
 	Pods int
 	// Tainted is true if the node has the fence taint of this CephCluster.
@@ -40,7 +58,7 @@ type Input struct {
 	// Selector is the CephCluster's device selection for the node.
 	Selector disks.Selector
 	// Agent is the command with which the user can run the agent on the node.
-	Agent string
+	Agent []string
 	// Match and DBMissing are set if NeedsScan returns true.
 	Match     disks.Match
 	DBMissing bool
@@ -97,19 +115,38 @@ const (
 	Forget Action = "Forget"
 )
 
-// A Plan is a record to save, then an action to take, then a status to report. An empty status keeps the previous one.
+// A Plan is a record to save, then an action to take, then what to report. The zero Wait keeps the previous one.
 type Plan struct {
 	Record Record
 	Action Action
-	Status Status
+	Wait   wait.Wait
+	Notice Notice
 	// Loss is what ForceDestroy discards.
 	Loss loss.Loss
 }
 
 func (in Input) do(action Action) Plan { return Plan{Record: in.Record, Action: action} }
 
-func (in Input) report(action Action, reason, format string, args ...any) Plan {
-	return Plan{Record: in.Record, Action: action, Status: Statusf(reason, format, args...)}
+func (in Input) report(action Action, gate wait.Gate, format string, args ...any) Plan {
+	return in.await(action, gate.Closedf(format, args...))
+}
+
+func (in Input) await(action Action, w wait.Wait) Plan {
+	return Plan{Record: in.Record, Action: action, Wait: w}
+}
+
+func (p Plan) with(remedies ...wait.Remedy) Plan {
+	p.Wait = p.Wait.With(remedies...)
+	return p
+}
+
+func (in Input) hazard(action Action) Plan {
+	plan := in.await(action, gateSafeSettings.Closed(in.Hazard)).
+		with(in.kubectl("If a setting is the cause, correct it", "edit", "cephcluster", in.Record.Cluster))
+	if in.isIntact() {
+		return plan.with(in.withdraw())
+	}
+	return plan
 }
 
 // isIntact reports whether the slot still holds the old OSD.
@@ -148,8 +185,8 @@ func (in Input) next() Plan {
 
 // stop returns the plan that stops the OSD, and false if it is already stopped.
 func (in Input) stop() (Plan, bool) {
-	plan := in.report(None, ReasonStopping, "Waiting for the OSD's Pods on %s to terminate. "+
-		"If a hung disk prevents that, reboot the node.", in.Record.Node)
+	plan := in.report(None, gateOSDStopped, "Waiting for the OSD's Pods on %s to terminate.", in.Record.Node).
+		with(wait.Do("If a hung disk prevents that, reboot the node"))
 	if in.OSD.Replicas > 0 {
 		plan.Action = Stop
 	}
@@ -176,12 +213,17 @@ func (in Input) handleClaim() Plan {
 	case !in.OSD.InProgress:
 		return in.abandoned()
 	}
-	plan := in.report(None, ReasonBlocked, "The OSD was purged or recreated outside this replacement, or the "+
-		"Deployment was rolled back. Delete the Deployment to end the replacement and return the node to Rook.")
+	plan := in.report(None, gateOSDUnchanged, "The OSD was purged or recreated outside this replacement, or the "+
+		"Deployment was rolled back.").with(in.deleteDeployment())
 	if in.OSD.ReadyForSwap {
 		plan.Action = Retract
 	}
 	return plan
+}
+
+func (in Input) deleteDeployment() wait.Remedy {
+	return wait.Do("Delete the Deployment to end the replacement. Rook recreates it if the OSD exists",
+		wait.Kubectl("delete", in.ref())...)
 }
 
 func (in Input) handBack() Plan {
@@ -192,17 +234,21 @@ func (in Input) handBack() Plan {
 		return in.starting(HandBack)
 	}
 	in.Record.Fenced = false
-	plan := in.report(None, ReasonWaitingForRook, "The new disk is prepared. Rook recreates the Deployment once no "+
-		"other OSD on %s is waiting for a disk.", in.Record.Node)
-	if in.OSD.Exists && !in.Tainted {
+	if in.Tainted {
+		return in.report(None, gateNodeReleased, "The new disk is prepared. Rook recreates the Deployment once no "+
+			"other OSD on %s is waiting for a disk.", in.Record.Node)
+	}
+	plan := in.report(None, gateDeploymentRecreated, "Waiting for Rook to recreate the Deployment.").
+		with(readRookLog, restartRook)
+	if in.OSD.Exists {
 		plan.Action = Recreate
 	}
 	return plan
 }
 
 func (in Input) starting(action Action) Plan {
-	return in.report(action, ReasonStarting,
-		"Waiting for the OSD to be up and in. If this lasts, check its Pod and the noup and noin flags.")
+	return in.report(action, gateOSDStarted, "Waiting for the OSD to be up and in.").with(
+		in.kubectl("Check its Pod", "describe", "pod", "-l", fmt.Sprint(rookapi.LabelOSD, "=", in.Record.OSD)), checkCeph)
 }
 
 // awaitNewOSD handles a Deployment that refers to the new disk.

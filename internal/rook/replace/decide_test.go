@@ -6,6 +6,7 @@ import (
 
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
@@ -59,6 +60,10 @@ func running() Input {
 	return in
 }
 
+func reason(p Plan) string { return p.Wait.Gate.Reason + p.Notice.Reason }
+
+func message(p Plan) string { return wait.Describe(p.Wait) + p.Notice.Note }
+
 type cases map[string]struct {
 	change func(*Input)
 	action Action
@@ -81,8 +86,8 @@ func (c cases) check(t *testing.T, base func() Input) {
 		if !in.NeedsScan() {
 			in.Match = disks.Match{}
 		}
-		if plan := Decide(in); plan.Action != tc.action || plan.Status.Reason != tc.reason {
-			t.Errorf("%s: got %q, %+v; want %q, %s", name, plan.Action, plan.Status, tc.action, tc.reason)
+		if plan := Decide(in); plan.Action != tc.action || reason(plan) != tc.reason {
+			t.Errorf("%s: got %q, %+v; want %q, %s", name, plan.Action, reason(plan)+": "+message(plan), tc.action, tc.reason)
 		}
 	}
 }
@@ -151,7 +156,7 @@ func TestPrepareNeedsEveryPrecondition(t *testing.T) {
 		"Rook's Job runs": {func(in *Input) { in.RookJob = "job" }, None, ReasonWaitingForRook},
 		"Rook busy":       {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
 		"purged":          {func(in *Input) { in.Slot = ceph.Slot{} }, Retract, ReasonBlocked},
-		"node busy":       {func(in *Input) { in.NodeBusy = true }, None, ""},
+		"node busy":       {func(in *Input) { in.NodeBusy = true }, None, ReasonWaitingForJob},
 		"taint removed":   {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
 		"unsafe setting":  {func(in *Input) { in.Match.Disk, in.Hazard = nil, "x" }, None, ReasonBlocked},
 		"late cancel":     {func(in *Input) { in.Match.Disk, in.OSD.Requested = nil, false }, None, ReasonCancelRefused},
@@ -222,7 +227,7 @@ func TestRestoredMarkWaitsForRookAgain(t *testing.T) {
 	in.OSD.Paused = false
 	in.Record = Decide(in).Record
 	in.OSD.Paused = true
-	g.Expect(Decide(in).Status.Reason).To(gomega.Equal(ReasonWaitingForRook))
+	g.Expect(reason(Decide(in))).To(gomega.Equal(ReasonWaitingForRook))
 }
 
 func TestDestroyingTheNewOSDReopensTheSlot(t *testing.T) {
@@ -234,16 +239,16 @@ func TestDestroyingTheNewOSDReopensTheSlot(t *testing.T) {
 
 	in.OSD.InProgress, in.OSD.Paused, in.OSD.ReadyForSwap = true, true, true
 	in.Match = disks.Match{Stale: &disks.Disk{OSDs: []string{"new"}}}
-	g.Expect(Decide(in).Status.Reason).To(gomega.Equal(ReasonReadyForSwap), "the user did not cancel")
-	g.Expect(Decide(in).Status.Message).To(gomega.ContainSubstring("Wipe or replace"))
+	g.Expect(reason(Decide(in))).To(gomega.Equal(ReasonReadyForSwap), "the user did not cancel")
+	g.Expect(message(Decide(in))).To(gomega.ContainSubstring("Or wipe it"))
 }
 
 func TestSwapInstructionUsesTheCurrentKernelName(t *testing.T) {
 	g, in := gomega.NewWithT(t), swapped()
 	in.Record.Disk, in.Match = disks.Disk{ID: "a", Name: "sdb"}, disks.Match{Stale: &disks.Disk{ID: "a", Name: "sdc"}}
-	g.Expect(Decide(in).Status.Message).To(gomega.MatchRegexp(`^Replace /dev/sdc .* blank disk\.$`))
+	g.Expect(message(Decide(in))).To(gomega.MatchRegexp(`Replace /dev/sdc .* blank disk\.$`))
 	in.Match.Stale = nil
-	g.Expect(Decide(in).Status.Message).To(gomega.ContainSubstring("no longer visible"))
+	g.Expect(message(Decide(in))).To(gomega.ContainSubstring("no longer visible"))
 }
 
 func TestPlanRecordsWhatLaterStepsRelyOn(t *testing.T) {
@@ -268,9 +273,9 @@ func TestPlanRecordsWhatLaterStepsRelyOn(t *testing.T) {
 func TestStalledDrainNamesTheCause(t *testing.T) {
 	g, in := gomega.NewWithT(t), drained()
 	in.Drain = Drain{Stored: 5}
-	g.Expect(Decide(in).Status.Message).To(gomega.ContainSubstring("too few OSDs"))
+	g.Expect(message(Decide(in))).To(gomega.ContainSubstring("too few OSDs"))
 	in.Drain.Unclean = 2
-	g.Expect(Decide(in).Status.Message).To(gomega.HavePrefix("5 PGs remain on the OSD, and 2 PGs"))
+	g.Expect(message(Decide(in))).To(gomega.HavePrefix("5 PGs remain on the OSD, and some PGs"))
 }
 
 func TestDeletingTheDeploymentCancels(t *testing.T) {
@@ -279,5 +284,5 @@ func TestDeletingTheDeploymentCancels(t *testing.T) {
 	g.Expect(Decide(in).Action).To(gomega.Equal(MarkIn))
 	in.Slot.In = true
 	g.Expect(Decide(in).Action).To(gomega.Equal(Forget))
-	g.Expect(Decide(in).Status.Message).To(gomega.HavePrefix("The Deployment was deleted"))
+	g.Expect(message(Decide(in))).To(gomega.HavePrefix("The Deployment was deleted"))
 }

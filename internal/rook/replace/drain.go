@@ -1,20 +1,47 @@
 package replace
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
-// verifyTime is how long PGs may take to peer and report after the stop before the status becomes a warning.
-const verifyTime = 5 * time.Minute
+var (
+	// gateNotPaused waits for you to remove a do-not-reconcile label that the controller did not set.
+	gateNotPaused = wait.Gate{Name: "NotPaused", Reason: ReasonBlocked}
+	// gateRoom waits for room for the OSD's data, or for your consent to a degraded replacement.
+	gateRoom = wait.Gate{Name: "Room", Reason: ReasonNoRoom}
+	// gateRoomKnown waits for the OSDs that are down to be up or out, so that free space can be estimated.
+	gateRoomKnown = wait.Gate{Name: "RoomKnown", Patience: 15 * time.Minute, Reason: ReasonBlocked}
+	// gateStarted waits for the first step of an accepted request.
+	gateStarted = wait.Gate{Name: "Started", Patience: wait.Startup, Reason: ReasonStarted}
+	// gateDrained waits for Ceph to move the OSD's data.
+	gateDrained = wait.Gate{Name: "Drained", Patience: wait.Unlimited, Reason: ReasonDraining}
+	// gateDrainMoving waits for a drain in which no PG is moving to continue or end.
+	gateDrainMoving = wait.Gate{Name: "DrainMoving", Patience: wait.Startup, Reason: ReasonDraining}
+	// gateDisksRespond waits for you to remove a disk that makes the scan of its Kubernetes node hang.
+	gateDisksRespond = wait.Gate{Name: "DisksRespond", Reason: ReasonBlocked}
+	// gateFenced waits for Rook to see the label and the taint, and to end its prepare Job.
+	gateFenced = wait.Gate{Name: "Fenced", Patience: rookRetry, Reason: ReasonWaitingForRook}
+	// gateSwapAnnounced waits for the step that follows the destroy.
+	gateSwapAnnounced = wait.Gate{Name: "SwapAnnounced", Patience: wait.Startup, Reason: ReasonDestroyed}
+	// gateReplicasVerified waits for PGs to peer and report in a degraded replacement.
+	gateReplicasVerified = wait.Gate{Name: "ReplicasVerified", Patience: wait.Brief, Reason: ReasonCheckingReplicas}
+	// gateReplicasRecovered waits for PGs to recover before a degraded replacement.
+	gateReplicasRecovered = wait.Gate{Name: "ReplicasRecovered", Patience: wait.Unlimited, Reason: ReasonCheckingReplicas}
+	// gateDegradedSafe waits for you to correct what makes a degraded replacement unsafe.
+	gateDegradedSafe = wait.Gate{Name: "DegradedSafe", Reason: ReasonBlocked}
+	// gateBackfilled waits for Ceph to fill the new OSD.
+	gateBackfilled = wait.Gate{Name: "Backfilled", Patience: wait.Unlimited, Reason: ReasonBackfilling}
+)
+
+var makeRoom = wait.Do("Add an OSD or free space, and the replacement continues")
 
 // Drain is the progress of moving data off the OSD.
 type Drain struct {
@@ -67,10 +94,10 @@ func (in Input) retire() Plan {
 	case !in.OSD.Requested:
 		return in.cancel()
 	case in.OSD.Paused && !in.OSD.InProgress:
-		return in.report(None, ReasonBlocked, "Another tool or user set the label %s. Remove it to continue.",
-			rookapi.LabelDoNotReconcile)
+		return in.report(None, gateNotPaused, "Another tool or user set the label %s.", rookapi.LabelDoNotReconcile).
+			with(wait.Do("Remove it to continue", wait.Kubectl("label", in.ref(), rookapi.LabelDoNotReconcile+"-")...))
 	case in.Hazard != "":
-		return in.report(in.restart(), ReasonBlocked, "%s", in.Hazard)
+		return in.hazard(in.restart())
 	case !in.isRetiring():
 		return in.waitForRook()
 	}
@@ -85,8 +112,8 @@ func (in Input) retire() Plan {
 // drainIfMeasured keeps the OSD in, with its noout flag, while the forecast is unreliable.
 func (in Input) drainIfMeasured(verdict room.Verdict) Plan {
 	if in.Slot.In && len(verdict.Down) > 0 {
-		return in.report(in.restart(), ReasonBlocked, "The free space cannot be estimated while other OSDs are down "+
-			"but in: %s. The replacement continues once they are up or out.", msgfmt.Names(verdict.Down))
+		return in.report(in.restart(), gateRoomKnown, "The free space cannot be estimated while other OSDs are down "+
+			"but in: %s.", msgfmt.Names(verdict.Down)).with(wait.Do("Start those OSDs, or mark them out"), in.withdraw())
 	}
 	in.Record.Degraded, in.Record.KeepIn = false, false
 	return in.drain()
@@ -108,23 +135,30 @@ func (in Input) drain() Plan {
 }
 
 func (in Input) mark() Plan {
-	return in.report(Mark, ReasonStarted, "Replacing a disk on %s (%s). Do not remove it yet.",
+	return in.report(Mark, gateStarted, "Replacing a disk on %s (%s). Do not remove it yet.",
 		in.Record.Node, in.Record.Disk.Details())
 }
 
 func (in Input) markOut() Plan {
 	in.Record.MarkedOut = true
-	return in.report(MarkOut, ReasonDraining, "The OSD is marked out, and Ceph is moving its data.%s", in.obstacles())
+	return in.report(MarkOut, gateDrained, "The OSD is marked out, and Ceph is moving its data.%s", in.obstacles())
+}
+
+func (in Input) drainGate() wait.Gate {
+	if in.Drain.Moving {
+		return gateDrained
+	}
+	return gateDrainMoving
 }
 
 func (in Input) waitForDrain() Plan {
-	progress := fmt.Sprintf("and %d PGs in the cluster are not clean.", in.Drain.Unclean)
+	progress, remedy := "and some PGs in the cluster are not clean.", checkCeph
 	if in.Drain.Stored > 0 && in.Drain.Unclean == 0 {
 		// A PG for which CRUSH finds no other OSD stays active+clean+remapped.
-		progress = "but none is moving. If this lasts, too few OSDs are in: add one, or replace one OSD at a time."
+		progress, remedy = "but none is moving.", wait.Do("If too few OSDs are in, add one, or replace one OSD at a time")
 	}
-	return in.report(None, ReasonDraining, "%d PGs remain on the OSD, %s To cancel, remove the annotation %s.%s",
-		in.Drain.Stored, progress, rookapi.AnnotationReplace, in.obstacles())
+	return in.report(None, in.drainGate(), "%d PGs remain on the OSD, %s%s", in.Drain.Stored, progress, in.obstacles()).
+		with(remedy, in.withdraw())
 }
 
 // obstacles returns sentences, each with a leading space, about what would delay the steps after the drain.
@@ -141,9 +175,10 @@ func (in Input) obstacles() (text string) {
 }
 
 // HungDisk describes a scan of the node's disks that timed out.
-func HungDisk(record Record) string {
-	return fmt.Sprintf("A disk on %s does not respond, probably the OSD's (%s). Identify it in the kernel log, and "+
-		"remove it or reboot the node, but do not insert the new disk yet.", record.Node, record.Disk.Details())
+func HungDisk(record Record) wait.Wait {
+	return gateDisksRespond.
+		Closedf("A disk on %s does not respond, probably the OSD's (%s).", record.Node, record.Disk.Details()).
+		With(wait.Do("Identify it in the kernel log, and remove it or reboot the node, but do not insert the new disk yet"))
 }
 
 func (in Input) stopAndDestroy(destroy Action) Plan {
@@ -152,27 +187,28 @@ func (in Input) stopAndDestroy(destroy Action) Plan {
 	case !in.isSettled():
 		return in.waitForRook()
 	case in.Hung:
-		return in.report(None, ReasonBlocked, "%s", HungDisk(in.Record))
+		return in.await(None, HungDisk(in.Record))
 	case in.Record.Uninspected:
 		return in.do(None)
 	}
 	if plan, running := in.stop(); running {
 		return plan
 	}
-	return in.report(destroy, ReasonDestroyed, "The OSD is destroyed. Its ID and CRUSH position are reserved.")
+	return in.report(destroy, gateSwapAnnounced, "The OSD is destroyed. Its ID and CRUSH position are reserved.")
 }
 
 func (in Input) waitForRook() Plan {
 	switch {
 	case in.Record.Fenced && !in.Tainted:
-		return in.report(None, ReasonWaitingForRook, "Adding the taint %s to %s, so that Rook ignores the new disk.",
-			rookapi.FenceTaint, in.Record.Node)
+		return in.report(None, gateFenced, "Adding the taint %s to %s, so that Rook ignores the new disk.",
+			rookapi.FenceTaint, in.Record.Node).with(wait.Do("If the taint names another namespace, finish its replacement"))
 	case in.RookJob != "":
-		return in.report(None, ReasonWaitingForRook, "Waiting for Rook's Job %s on %s, which could take the new disk. "+
-			"If a failed disk makes it hang, delete the Job.", in.RookJob, in.Record.Node)
+		return in.report(None, gateFenced, "Waiting for Rook's Job %s on %s, which could take the new disk.",
+			in.RookJob, in.Record.Node).
+			with(in.kubectl("If a failed disk makes it hang, delete the Job", "delete", "job", in.RookJob))
 	}
-	return in.report(None, ReasonWaitingForRook, "Waiting for Rook to end its current reconcile or begin the next. "+
-		"If Rook keeps retrying, this takes about 20 minutes. Restarting the Rook operator is quicker.")
+	return in.report(None, gateFenced, "Waiting for Rook to end its current reconcile or begin the next. "+
+		"If Rook keeps retrying, this takes about 20 minutes.").with(restartRook)
 }
 
 // restart returns Start if the controller has stopped an OSD that still has data, and otherwise None.
@@ -189,14 +225,13 @@ func (in Input) isCommitted() bool {
 	return in.Record.Degraded && in.OSD.AllowDegraded && in.OSD.Replicas == 0 && !in.Drain.Safe
 }
 
-// NoRoom returns the status of a request that cannot be drained, with the user's options.
-func NoRoom(id int, verdict room.Verdict) Status {
-	const add = "Add an OSD or free space, and the replacement continues"
+// noRoom returns the wait of a request that cannot be drained, with the user's options.
+func (in Input) noRoom(verdict room.Verdict) wait.Wait {
 	if shortfall := degraded.Shortfall(verdict); shortfall != "" {
-		return Statusf(ReasonNoRoom, "%s %s. A degraded replacement is not possible: %s.", verdict.Problem(), add, shortfall)
+		return gateRoom.Closedf("%s A degraded replacement is not possible: %s.", verdict.Problem(), shortfall).With(makeRoom)
 	}
-	return Statusf(ReasonNoRoom, "%s %s. Or run with one replica fewer until the new disk is filled: annotate the "+
-		"Deployment with %s=%s.", verdict.Problem(), add, rookapi.AnnotationAllowDegraded, ceph.Name(id))
+	allow := in.allow("Or run with one replica fewer until the new disk is filled", rookapi.AnnotationAllowDegraded)
+	return gateRoom.Closed(verdict.Problem()).With(makeRoom, allow.Discarding(degraded.Loss(verdict)...))
 }
 
 // degrade handles an OSD whose data has nowhere to go. Record.Degraded excludes every other OSD from doing the same.
@@ -207,14 +242,13 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 	if in.isCommitted() {
 		verdict.Overfull = verdict.Overfull || in.Record.KeepIn
 	}
-	unverifiedSince := in.Record.UnverifiedSince
-	in.Record.Degraded, in.Record.UnverifiedSince = false, time.Time{}
+	in.Record.Degraded = false
 	switch conflict := request.Conflict(); {
 	case in.OSD.AllowDegraded && conflict != "":
 		return in.refuse(conflict) // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
 	case !in.OSD.AllowDegraded || degraded.Shortfall(verdict) != "":
 		in.Record.KeepIn = false
-		return Plan{Record: in.Record, Action: in.restart(), Status: NoRoom(in.Record.OSD, verdict)}
+		return in.await(in.restart(), in.noRoom(verdict))
 	}
 	in.Record.Degraded, in.Record.KeepIn = true, verdict.Overfull && in.Slot.In
 	if plan, pending := in.prepareDegraded(); pending {
@@ -224,7 +258,7 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 	case rule.Refusal != "":
 		return in.refuse(rule.Refusal)
 	case !rule.Allowed:
-		return in.waitForReplicas(rule.Pending, unverifiedSince)
+		return in.waitForReplicas(rule.Pending)
 	}
 	plan := in.stopAndDestroy(ForceDestroy)
 	plan.Loss = degraded.Loss(verdict)
@@ -233,17 +267,13 @@ func (in Input) degrade(verdict room.Verdict) Plan {
 
 // waitForReplicas warns if the wait lasts while the OSD is stopped. It does not start the OSD, because the rule would
 // then pass and stop it again, and each turn would interrupt I/O and reset the alert.
-func (in Input) waitForReplicas(cause string, since time.Time) Plan {
-	if in.OSD.Replicas == 0 {
-		in.Record.UnverifiedSince = cmp.Or(since, in.Now)
-		if in.Now.Sub(in.Record.UnverifiedSince) >= verifyTime {
-			return in.report(None, ReasonBlocked, "The OSD is stopped but not destroyed, because %s. Check ceph status, "+
-				"and do not remove the disk. To cancel and restore the OSD, remove the annotation %s.",
-				cause, rookapi.AnnotationReplace)
-		}
+func (in Input) waitForReplicas(cause string) Plan {
+	gate := gateReplicasVerified
+	if in.OSD.Replicas > 0 && in.Drain.Moving {
+		gate = gateReplicasRecovered
 	}
-	return in.report(None, ReasonCheckingReplicas, "The degraded replacement is waiting, because %s. "+
-		"To cancel, remove the annotation %s.%s", cause, rookapi.AnnotationReplace, in.obstacles())
+	return in.report(None, gate, "The degraded replacement is waiting, because %s.%s", cause, in.obstacles()).
+		with(checkCeph, in.withdraw())
 }
 
 // prepareDegraded returns the next step before the rule applies, and false if there is none. Marking the OSD out moves
@@ -263,8 +293,8 @@ func (in Input) prepareDegraded() (Plan, bool) {
 
 // refuse also starts the OSD again, because its replicas may now be needed.
 func (in Input) refuse(cause string) Plan {
-	return in.report(in.restart(), ReasonBlocked, "A degraded replacement is not safe: %s. Nothing is destroyed "+
-		"until that is corrected. To cancel, remove the annotation %s.", cause, rookapi.AnnotationReplace)
+	return in.report(in.restart(), gateDegradedSafe, "A degraded replacement is not safe: %s.", cause).
+		with(checkCeph, in.withdraw())
 }
 
 func (in Input) redundancy() degraded.Redundancy {
@@ -281,7 +311,7 @@ func (in Input) backfill() Plan {
 		return in.completed()
 	}
 	in.Record.Fenced, in.Record.KeepIn = false, false
-	return in.report(None, ReasonBackfilling, "The OSD is up and in, and %d PGs still lack a replica. "+
+	return in.report(None, gateBackfilled, "The OSD is up and in, and %d PGs still lack a replica. "+
 		"Do not stop another OSD yet.", short)
 }
 
@@ -294,8 +324,8 @@ func (in Input) withDegraded(plan Plan) Plan {
 		}
 		plan.Record.SetNoOut = false
 	}
-	if plan.Status.Reason != "" && (in.ReportsRedundancy() && plan.Action != Forget || plan.Action == ForceDestroy) {
-		plan.Status.Message = strings.TrimSpace(in.redundancy().Summary + " " + plan.Status.Message)
+	if isShort := in.ReportsRedundancy() || plan.Action == ForceDestroy; isShort && plan.Wait.Blocks() {
+		plan.Wait.Cause = strings.TrimSpace(in.redundancy().Summary + " " + plan.Wait.Cause)
 	}
 	return plan
 }

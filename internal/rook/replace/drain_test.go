@@ -7,6 +7,7 @@ import (
 
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
@@ -79,10 +80,10 @@ func TestNothingChangesWithoutRoom(t *testing.T) {
 
 func TestNoRoomNamesOnlyOptionsThatWork(t *testing.T) {
 	g, in := gomega.NewWithT(t), requested()
-	g.Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("osd.rook.io/replace-allow-degraded=osd.1."))
+	g.Expect(message(Decide(in))).To(gomega.HaveSuffix("osd.rook.io/replace-allow-degraded=osd.1"))
 	in.Placement.Pools[0].MinSize = 3
-	g.Expect(Decide(in).Status.Message).To(
-		gomega.HaveSuffix("not possible: pool test would keep 2 of 3 replicas, and needs 3."))
+	g.Expect(message(Decide(in))).To(
+		gomega.ContainSubstring("not possible: pool test would keep 2 of 3 replicas, and needs 3."))
 }
 
 func TestConsentDoesNotForceADrainThatCanFinish(t *testing.T) {
@@ -120,27 +121,19 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 	gomega.NewWithT(t).Expect(Decide(stoppedWithData()).Loss.String()).To(gomega.Equal("1 replica of pool test"))
 }
 
-func TestStuckPGBecomesAWarningOnlyWhileTheOSDIsStopped(t *testing.T) {
-	after := func(wait time.Duration) func(*Input) { return func(in *Input) { in.Now = in.Now.Add(wait) } }
-	waiting := func() Input {
-		in := stoppedWithData()
-		in.Placement.Pools[0].PGs[0].States = []string{"activating"}
-		for range 2 {
-			in.Record = Decide(in).Record
-			in.Now = in.Now.Add(time.Minute)
+func TestOnlyMovingDataMayTakeAnyTime(t *testing.T) {
+	for _, moving := range []bool{false, true} {
+		draining, stopped := drained(), stoppedWithData()
+		draining.Drain, stopped.Drain = Drain{Stored: 5, Moving: moving}, Drain{Moving: moving}
+		stopped.Placement.Pools[0].PGs[0].States = []string{"activating"}
+		for in, want := range map[*Input]bool{&draining: !moving, &stopped: true} {
+			first := Publish(1, nil, in.Now, Decide(*in).Wait)
+			later := Publish(1, first, in.Now.Add(time.Hour), Decide(*in).Wait)
+			if wait.NeedsUser(first) || wait.NeedsUser(later) != want {
+				t.Errorf("moving=%t: got %+v, then %+v", moving, first, later)
+			}
 		}
-		return in
 	}
-	cases{
-		"four minutes": {after(2 * time.Minute), None, ReasonCheckingReplicas},
-		"five minutes": {after(3 * time.Minute), None, ReasonBlocked},
-		"running":      {all(after(time.Hour), started), None, ReasonCheckingReplicas},
-		"PG recovers":  {all(after(time.Hour), see(cephfake.Dead)), ForceDestroy, ReasonDestroyed},
-		"cancelled":    {all(after(time.Hour), func(in *Input) { in.OSD.Requested = false }), MarkIn, ""},
-	}.check(t, waiting)
-	in := waiting()
-	started(&in)
-	gomega.NewWithT(t).Expect(Decide(in).Record.UnverifiedSince).To(gomega.BeZero())
 }
 
 func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {
@@ -183,7 +176,7 @@ func TestSlowScanDoesNotAdvisePullingADiskWithData(t *testing.T) {
 		in := requested()
 		all(consent, marked, see(scenario))(&in)
 		in.Record.Uninspected = true
-		gomega.NewWithT(t).Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("Do not remove the OSD's disk yet."))
+		gomega.NewWithT(t).Expect(message(Decide(in))).To(gomega.ContainSubstring("Do not remove the OSD's disk yet."))
 	}
 }
 
@@ -222,6 +215,6 @@ func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
 		in := stoppedWithData()
 		all(started, see(scenario))(&in)
 		in.Record.Uninspected, in.Hung = true, true
-		gomega.NewWithT(t).Expect(Decide(in).Status.Message).To(gomega.ContainSubstring(want))
+		gomega.NewWithT(t).Expect(message(Decide(in))).To(gomega.ContainSubstring(want))
 	}
 }

@@ -5,36 +5,61 @@ import (
 	"math"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
-	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
 // sizeTolerance is the relative difference in size up to which the CRUSH weight still suits the new disk.
 const sizeTolerance = 0.05
 
-// Rejected returns the final status of a rejected request.
-func Rejected(reason string) Status {
-	return Statusf(ReasonRejected, "%s To retry, remove the annotation and add it again.", reason)
+var (
+	// gateValidated waits for the controller to validate a request.
+	gateValidated = wait.Gate{Name: "Validated", Patience: wait.Startup, Reason: "Requested"}
+	// gateValidRequest waits for you to withdraw a request that failed validation.
+	gateValidRequest = wait.Gate{Name: "ValidRequest", Reason: ReasonRejected}
+	// gateRookVersion waits for a Rook image with a version tag.
+	gateRookVersion = wait.Gate{Name: "RookVersion", Reason: ReasonBlocked}
+)
+
+// Requested returns the wait of a request on which the controller has not reported.
+func Requested(d *appsv1.Deployment) wait.Wait {
+	return gateValidated.Closed("Waiting for the controller to report on the request.").With(
+		wait.Do("Check that the controller runs and watches the namespace, and read its log"),
+		withdraw(d, "Or withdraw the request"))
 }
 
-// UnknownRook is the status of a request while it is not known whether Rook acts on it.
-var UnknownRook = Status{ReasonBlocked, "The Rook version is unknown, so Holdfast takes no action. " +
-	"Use a Rook image with a version tag, or remove the annotation."}
+// Rejected returns the wait of a rejected request.
+func Rejected(d *appsv1.Deployment, reason string) wait.Wait {
+	return gateValidRequest.Closed(reason).With(withdraw(d, "Withdraw the request, and repeat it if you fix the cause"))
+}
+
+// UnknownRook returns the wait of a request while it is not known whether Rook acts on it.
+func UnknownRook(d *appsv1.Deployment) wait.Wait {
+	return gateRookVersion.Closed("The Rook version is unknown, so Holdfast takes no action.").
+		With(wait.Do("Use a Rook image with a version tag"), withdraw(d, "Or withdraw the request"))
+}
 
 // SelectorWarning returns the warning for an accepted request whose new disk may need an edit of the CephCluster, or
-// an empty status.
-func SelectorWarning(old disks.Disk, selector disks.Selector) Status {
+// the zero Notice.
+func SelectorWarning(old disks.Disk, selector disks.Selector) Notice {
 	if selector.SelectsSuccessor(old) {
-		return Status{}
+		return Notice{}
 	}
-	return Statusf(ReasonNotSelected, "%s of the CephCluster may not select a new disk in place of the old one (%s). "+
+	note := fmt.Sprintf("%s of the CephCluster may not select a new disk in place of the old one (%s). "+
 		"If it does not, the status names the entry to commit after the swap.", selector.Field, old.Details())
+	return Notice{Reason: ReasonNotSelected, Note: note, Warning: true}
 }
 
-func (in Input) completed() Plan {
-	return in.report(Forget, ReasonCompleted, "%s", strings.Join(in.aftermath(), " "))
+// End returns the plan that ends the replacement.
+func (in Input) End(reason, note string) Plan {
+	notice := Notice{Reason: reason, Note: note, Warning: reason == ReasonAbandoned}
+	return Plan{Record: in.Record, Action: Forget, Notice: notice}
 }
+
+func (in Input) completed() Plan { return in.End(ReasonCompleted, strings.Join(in.aftermath(), " ")) }
 
 // aftermath returns the sentences that describe a replaced OSD and what is left to do.
 func (in Input) aftermath() []string {
@@ -67,15 +92,15 @@ func (in Input) aftermath() []string {
 
 func (in Input) cancelled() Plan {
 	text := "The request was removed, and the disk is unchanged. If you did not cancel, Rook overwrote the " +
-		"Deployment: add the annotation " + rookapi.AnnotationReplace + " again."
+		"Deployment: repeat the request."
 	if !in.OSD.Exists {
 		text = "The Deployment was deleted, and the disk is unchanged. " +
-			"Once Rook has recreated the Deployment, add the annotation " + rookapi.AnnotationReplace + " again."
+			"Once Rook has recreated the Deployment, repeat the request."
 	}
 	if !in.Slot.In {
 		text += " The OSD is still out. If its disk is healthy, run: ceph osd in " + ceph.Name(in.Record.OSD)
 	}
-	return in.report(Forget, ReasonCancelled, "%s", text)
+	return in.End(ReasonCancelled, text)
 }
 
 func (in Input) abandoned() Plan {
@@ -87,5 +112,5 @@ func (in Input) abandoned() Plan {
 			text += fmt.Sprintf(" Delete its DB volume on %s, which has the LVM UUID %s, if it remains.", in.Record.Node, db)
 		}
 	}
-	return in.report(Forget, ReasonAbandoned, "%s", text)
+	return in.End(ReasonAbandoned, text)
 }

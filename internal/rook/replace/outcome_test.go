@@ -25,7 +25,7 @@ func TestCompletionNamesWhatIsLeftToDo(t *testing.T) {
 		change(&disk)
 		in.Record.Disk, in.Record.NewDisk, in.Record.Class = old, &disk, "hdd"
 		in.Selector.Devices = []disks.Device{{Reference: "sdb"}}
-		message := Decide(in).Status.Message
+		message := message(Decide(in))
 		for note := range all {
 			g.Expect(gomega.ContainSubstring(note).Match(message)).To(gomega.Equal(note == want), "%s in %s", note, message)
 		}
@@ -35,12 +35,12 @@ func TestCompletionNamesWhatIsLeftToDo(t *testing.T) {
 func TestCancellationAndAbandonmentNameWhatIsLeftToDo(t *testing.T) {
 	g, in := gomega.NewWithT(t), cancelled()
 	in.OSD.InProgress, in.Record.MarkedOut = false, false
-	g.Expect(Decide(in).Status.Message).To(gomega.HaveSuffix("ceph osd in osd.0"))
+	g.Expect(message(Decide(in))).To(gomega.HaveSuffix("ceph osd in osd.0"))
 	in.Slot.In = true
-	g.Expect(Decide(in).Status.Message).NotTo(gomega.ContainSubstring("ceph osd in"))
+	g.Expect(message(Decide(in))).NotTo(gomega.ContainSubstring("ceph osd in"))
 
 	in.OSD, in.Slot, in.Record.Layout.DB = rookapi.OSD{}, ceph.Slot{}, "db-uuid"
-	g.Expect(Decide(in).Status.Message).To(gomega.MatchRegexp("wipe the old disk.*DB volume.*db-uuid"))
+	g.Expect(message(Decide(in))).To(gomega.MatchRegexp("wipe the old disk.*DB volume.*db-uuid"))
 	in.Slot = ceph.Slot{Exists: true, UUID: "other"}
-	g.Expect(Decide(in).Status.Message).NotTo(gomega.MatchRegexp("wipe|DB volume"), "the new OSD may use both")
+	g.Expect(message(Decide(in))).NotTo(gomega.MatchRegexp("wipe|DB volume"), "the new OSD may use both")
 }

@@ -42,6 +42,6 @@ func Preview(in Input) (steps preview.Steps) {
 	}
 	steps.Add(preview.Replace, fmt.Sprintf("%s destroys it, and creates it again with the same ID and CRUSH weight once "+
 		"you have swapped the disk on %s (%s).", actor, in.Record.Node, in.Record.Disk.Details()), ceph.Name(id))
-	steps.Note(preview.Wait, SelectorWarning(in.Record.Disk, in.Selector).Message)
+	steps.Note(preview.Wait, SelectorWarning(in.Record.Disk, in.Selector).Note)
 	return steps
 }

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
 const (
@@ -19,6 +21,21 @@ const (
 	settleTime = 4 * time.Second
 	// retryDelay is added for each earlier failure on the same disk.
 	retryDelay = 30 * time.Second
+)
+
+var (
+	// gateDiskSwapped waits for you to swap the disk.
+	gateDiskSwapped = wait.Gate{Name: "DiskSwapped", Reason: ReasonReadyForSwap}
+	// gateCancelRefused waits for you to swap the disk of an OSD that was destroyed before you cancelled.
+	gateCancelRefused = wait.Gate{Name: "CancelRefused", Reason: ReasonCancelRefused}
+	// gateSuitableDisk waits for a disk that is blank, selected, large enough and working.
+	gateSuitableDisk = wait.Gate{Name: "SuitableDisk", Reason: ReasonDiskRefused}
+	// gateDBVolume waits for you to restore the OSD's DB volume.
+	gateDBVolume = wait.Gate{Name: "DBVolume", Reason: ReasonBlocked}
+	// gateNodeIdle waits for the prepare Job of another OSD on the same Kubernetes node.
+	gateNodeIdle = wait.Gate{Name: "NodeIdle", Patience: wait.Unlimited, Reason: ReasonWaitingForJob}
+	// gateDiskPrepared waits for a Job to create the OSD on the new disk.
+	gateDiskPrepared = wait.Gate{Name: "DiskPrepared", Patience: rookRetry, Reason: ReasonProvisioning}
 )
 
 // refill handles a destroyed OSD.
@@ -40,49 +57,53 @@ func (in Input) refill() Plan {
 	case in.Job.Result != nil:
 		return in.recordFailure()
 	case in.NodeBusy:
-		return in.do(None)
+		return in.report(None, gateNodeIdle, "The disk of another OSD on %s is being prepared.", in.Record.Node)
 	case in.isAnnounced():
 		return in.chooseDisk()
 	case in.Hazard != "":
-		return in.report(None, ReasonBlocked, "%s", in.Hazard)
+		return in.hazard(None)
 	case !in.isFenced():
 		return in.waitForRook()
 	}
 	in.Record.Failures = nil // removing the annotation is how the user retries a disk
-	return in.report(Announce, ReasonReadyForSwap, "%s", in.swapInstruction())
+	return in.await(Announce, in.askForSwap(gateDiskSwapped, "The OSD is destroyed."))
 }
 
-// swapInstruction names the disk to pull only by its current kernel name. An earlier name may now belong to a healthy
+// askForSwap names the disk to pull only by its current kernel name. An earlier name may now belong to a healthy
 // disk.
-func (in Input) swapInstruction() string {
-	if stale := in.Match.Stale; stale != nil {
-		if slices.ContainsFunc(stale.OSDs, in.Record.hasFailedUUID) {
-			return fmt.Sprintf("A failed attempt left an unusable OSD on %s on %s. Wipe or replace that disk. %s",
-				stale, in.Record.Node, in.wipeInstruction(stale))
-		}
-		if stale.Leftover {
-			return fmt.Sprintf("%s on %s still has copies of the old OSD's BlueStore label. Wipe or replace that disk. %s",
-				stale, in.Record.Node, in.wipeInstruction(stale))
-		}
-		return fmt.Sprintf("Replace %s on %s with a blank disk.", stale, in.Record.Node)
+func (in Input) askForSwap(gate wait.Gate, state string) wait.Wait {
+	stale, node := in.Match.Stale, in.Record.Node
+	if stale == nil {
+		return gate.Closedf("%s The old disk (%s) is no longer visible.", state, in.Record.Disk.Details()).
+			With(wait.Do("Insert a blank disk into " + node))
 	}
-	return fmt.Sprintf("Insert a blank disk into %s. The old disk (%s) is no longer visible.",
-		in.Record.Node, in.Record.Disk.Details())
+	swap := wait.Do(fmt.Sprintf("Replace %s on %s with a blank disk", stale, node))
+	switch {
+	case slices.ContainsFunc(stale.OSDs, in.Record.hasFailedUUID):
+		return gate.Closedf("%s A failed attempt left an unusable OSD on %s.", state, stale.Path()).With(swap, in.wipe(stale))
+	case stale.Leftover:
+		return gate.Closedf("%s %s still has copies of its BlueStore label.", state, stale.Path()).With(swap, in.wipe(stale))
+	}
+	return gate.Closed(state).With(swap)
 }
 
-func (in Input) wipeInstruction(disk *disks.Disk) string {
-	return fmt.Sprintf("To wipe %s, run: %s %s %[1]s %[4]s",
-		disk.Path(), in.Agent, agent.CommandWipe, strings.Join(disk.OSDs, " "))
+func (in Input) wipe(disk *disks.Disk) wait.Remedy {
+	command := slices.Concat(in.Agent, []string{agent.CommandWipe, disk.Path()}, disk.OSDs)
+	return wait.Do("Or wipe it", command...).Discarding(loss.Whole("the data on", disk.Path()))
 }
 
 // refused explains why the disks that look like replacements were not chosen.
 func (in Input) refused() Plan {
-	next := "Correct that, or insert another blank disk."
-	if leftover := in.Match.Leftover; leftover != nil {
-		next = in.wipeInstruction(leftover)
+	plan := in.report(None, gateSuitableDisk, "No disk on %s can replace the old one (%s): %s.",
+		in.Record.Node, in.Record.Disk.Details(), msgfmt.Reasons(in.Match.Refused)).
+		with(wait.Do("Correct that, or insert another blank disk"))
+	if in.Match.Smaller {
+		plan = plan.with(in.allow("Or accept a smaller disk", rookapi.AnnotationAllowSmaller))
 	}
-	return in.report(None, ReasonDiskRefused, "No disk on %s can replace the old one (%s): %s. %s",
-		in.Record.Node, in.Record.Disk.Details(), msgfmt.Reasons(in.Match.Refused), next)
+	if leftover := in.Match.Leftover; leftover != nil {
+		return plan.with(in.wipe(leftover))
+	}
+	return plan
 }
 
 func (in Input) chooseDisk() Plan {
@@ -111,22 +132,25 @@ func (in Input) chooseDisk() Plan {
 func (in Input) waitForDisk() Plan {
 	switch {
 	case in.Hazard != "":
-		return in.report(None, ReasonBlocked, "%s", in.Hazard)
+		return in.hazard(None)
 	case in.DBMissing:
-		return in.report(None, ReasonBlocked, "The OSD's DB volume with LVM UUID %s is missing on %s. "+
-			"Restore the metadata device, or purge the OSD and delete its Deployment.", in.Record.Layout.DB, in.Record.Node)
+		return in.report(None, gateDBVolume, "The OSD's DB volume with LVM UUID %s is missing on %s.",
+			in.Record.Layout.DB, in.Record.Node).
+			with(wait.Do("Restore the metadata device, or purge the OSD and delete its Deployment"))
 	case len(in.Match.Refused) > 0:
 		return in.refused()
 	case !in.OSD.Requested && !in.Record.hasFailedUUID(in.OSD.UUID): // an earlier HandBack also removes the request
-		return in.report(None, ReasonCancelRefused, "The OSD is already destroyed, so the replacement continues. %s",
-			in.swapInstruction())
+		return in.await(None,
+			in.askForSwap(gateCancelRefused, "The OSD is already destroyed, so the replacement continues."))
 	}
-	return in.report(None, ReasonReadyForSwap, "%s", in.swapInstruction())
+	return in.await(None, in.askForSwap(gateDiskSwapped, "The OSD is destroyed."))
 }
 
 func (in Input) provisioning(action Action) Plan {
 	attempt := in.Record.Attempt
-	return in.report(action, ReasonProvisioning, "Preparing %s in Job %s.", attempt.Disk, attempt.Job)
+	return in.report(action, gateDiskPrepared, "Preparing %s in Job %s.", attempt.Disk, attempt.Job).with(
+		in.kubectl("Check the Job", "describe", "job", attempt.Job),
+		in.kubectl("Or end the attempt", "delete", "job", attempt.Job))
 }
 
 // isClaimedByAttempt reports whether the slot holds an OSD that has never been up, and that appeared once the attempt
@@ -165,6 +189,7 @@ func (in Input) recordFailure() Plan {
 		failures[attempt.Disk.ID] = maxFailures
 	}
 	in.Record.Attempt, in.Record.Failures = nil, failures
-	return in.report(None, ReasonProvisionFailed, "Job %s could not prepare %s. The OSD ID remains reserved. Cause: %s",
+	note := fmt.Sprintf("Job %s could not prepare %s. The OSD ID remains reserved. Cause: %s",
 		attempt.Job, attempt.Disk, in.Job.Result.Error)
+	return Plan{Record: in.Record, Notice: Notice{Reason: ReasonProvisionFailed, Note: note, Warning: true}}
 }

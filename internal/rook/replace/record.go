@@ -49,8 +49,6 @@ type Record struct {
 	Drained bool `json:"drained,omitempty"`
 	// Degraded is true if the OSD is, or is about to be, destroyed without a drain.
 	Degraded bool `json:"degraded,omitempty"`
-	// UnverifiedSince is the time since which the OSD has been stopped while the rule waits for a PG.
-	UnverifiedSince time.Time `json:"unverifiedSince,omitzero"`
 	// KeepIn is true if the OSD must not be marked out, because that would fill another OSD. SetNoOut is true if the
 	// controller has set the OSD's noout flag for that purpose.
 	KeepIn   bool `json:"keepIn,omitempty"`

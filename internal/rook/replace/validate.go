@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
-const manualProcedure = " Follow Rook's manual procedure to remove the OSD."
+const manualProcedure = " Rook's manual procedure can remove the OSD."
 
 // A Request is what Kubernetes knows about a replacement that has no Record.
 type Request struct {

@@ -1,6 +1,7 @@
 package rookapi
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,6 +12,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // The annotations of an OSD's Deployment. The first three have the same meaning in Rook 1.21.
@@ -23,7 +28,9 @@ const (
 	AnnotationReadyForSwap = "osd.rook.io/replace-ready-for-swap"
 	// AnnotationStatus holds the current reason and message.
 	AnnotationStatus = "osd.rook.io/replace-status"
-	// AnnotationAllowSmaller accepts a smaller disk if the user sets it to "true".
+	// AnnotationWaits holds the same as JSON, in the format of status.waits.
+	AnnotationWaits = "osd.rook.io/replace-waits"
+	// AnnotationAllowSmaller accepts a smaller disk if the user sets it to the OSD's name.
 	AnnotationAllowSmaller = "osd.rook.io/replace-allow-smaller-disk"
 	// AnnotationAllowDegraded permits a replacement without a drain if the user sets it to the OSD's name.
 	AnnotationAllowDegraded = "osd.rook.io/replace-allow-degraded"
@@ -55,6 +62,37 @@ func Confirmation(id int) string { return "yes-really-replace-osd-" + strconv.It
 func IDOf(d metav1.Object) (int, bool) {
 	id, err := strconv.Atoi(d.GetLabels()[LabelOSD])
 	return id, err == nil && d.GetName() == DeploymentName(id)
+}
+
+// Ref returns an OSD's Deployment with only its identity, for events and commands.
+func Ref(namespace string, id int) *appsv1.Deployment {
+	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+		Namespace: namespace, Name: DeploymentName(id), Labels: map[string]string{LabelOSD: strconv.Itoa(id)},
+	}}
+}
+
+// Consent returns the request or the permission that an annotation of an OSD's Deployment gives.
+func Consent(d *appsv1.Deployment, key string) consent.Consent {
+	id, _ := IDOf(d)
+	if key == AnnotationReplace {
+		return consent.Consent{On: d, Key: key, Token: Confirmation(id)}
+	}
+	return consent.Consent{On: d, Key: key, Token: "osd." + strconv.Itoa(id)}
+}
+
+// Waits returns the value of AnnotationWaits, or nil if it is absent or invalid.
+func Waits(d *appsv1.Deployment) (waits common.Waits) {
+	if json.Unmarshal([]byte(d.Annotations[AnnotationWaits]), &waits) != nil {
+		return nil
+	}
+	return waits
+}
+
+// SetWaits sets AnnotationWaits and AnnotationStatus.
+func SetWaits(d *appsv1.Deployment, waits common.Waits) {
+	encoded, _ := json.Marshal(waits) // the type has no value that fails
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, AnnotationWaits, string(encoded))
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, AnnotationStatus, wait.Reason(waits)+": "+wait.Message(waits))
 }
 
 // HasRequest reports whether the Deployment has a replacement request, valid or not, or one in progress.
@@ -102,7 +140,6 @@ func Describe(d *appsv1.Deployment) OSD {
 	if d == nil {
 		return OSD{}
 	}
-	id, _ := IDOf(d)
 	daemon := Daemon(d)
 	uuid := envOf(daemon, envUUID)
 	hasDataDir := slices.ContainsFunc(d.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool {
@@ -110,10 +147,10 @@ func Describe(d *appsv1.Deployment) OSD {
 	})
 	return OSD{
 		Exists:       true,
-		Requested:    d.Annotations[AnnotationReplace] == Confirmation(id),
+		Requested:    Consent(d, AnnotationReplace).Given(),
 		InProgress:   metav1.HasAnnotation(d.ObjectMeta, AnnotationInProgress),
 		ReadyForSwap: metav1.HasAnnotation(d.ObjectMeta, AnnotationReadyForSwap),
-		AllowSmaller: d.Annotations[AnnotationAllowSmaller] == "true",
+		AllowSmaller: Consent(d, AnnotationAllowSmaller).Given(),
 		Paused:       metav1.HasLabel(d.ObjectMeta, LabelDoNotReconcile),
 		Replicas:     ptr.Deref(d.Spec.Replicas, 1),
 		UUID:         uuid,
@@ -122,7 +159,7 @@ func Describe(d *appsv1.Deployment) OSD {
 		OnPVC:        metav1.HasLabel(d.ObjectMeta, LabelPVC),
 		Rewritable:   uuid != "" && hasDataDir && envOf(daemon, envBlockPath) != "",
 
-		AllowDegraded: d.Annotations[AnnotationAllowDegraded] == "osd."+strconv.Itoa(id),
+		AllowDegraded: Consent(d, AnnotationAllowDegraded).Given(),
 	}
 }
 
@@ -155,7 +192,7 @@ func Mark(d *appsv1.Deployment) {
 func Unmark(d *appsv1.Deployment, replicas int32) {
 	for _, key := range []string{
 		AnnotationReplace, AnnotationInProgress, AnnotationReadyForSwap, AnnotationStatus, AnnotationAllowSmaller,
-		AnnotationAllowDegraded,
+		AnnotationAllowDegraded, AnnotationWaits,
 	} {
 		delete(d.Annotations, key)
 	}
@@ -170,6 +207,7 @@ func Tidy(d *appsv1.Deployment) {
 		return
 	}
 	delete(d.Annotations, AnnotationStatus)
+	delete(d.Annotations, AnnotationWaits)
 	if !Describe(d).Requested {
 		delete(d.Annotations, AnnotationAllowDegraded)
 	}

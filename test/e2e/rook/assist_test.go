@@ -62,7 +62,7 @@ func (f fixture) wipeAndSwap(id, bay int) {
 	f.waitForStatus(id, "still has copies of the old OSD's BlueStore label")
 	d, err := f.env.Deployment(f.ctx, id)
 	f.must(err)
-	_, command, found := strings.Cut(d.Annotations[rookapi.AnnotationStatus], "run: kubectl ")
+	_, command, found := strings.Cut(d.Annotations[rookapi.AnnotationStatus], "): kubectl ")
 	if !found {
 		f.Fatalf("no wipe command in %q", d.Annotations[rookapi.AnnotationStatus])
 	}

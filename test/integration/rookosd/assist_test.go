@@ -89,7 +89,7 @@ func TestAssistsRooksOwnFlow(t *testing.T) {
 	f.ceph.OSDs[1].Slot = ceph.Slot{Exists: true, Destroyed: true}
 	f.untilEvent(1, "Destroyed")
 	f.annotate(1, rookapi.AnnotationReadyForSwap, `"true"`)
-	f.Expect(f.untilEvent(1, "ReadyForSwap")).To(gomega.HavePrefix("Replace /dev/sd1"))
+	f.Expect(f.untilEvent(1, "ReadyForSwap")).To(gomega.ContainSubstring("Replace /dev/sd1"))
 	f.rookProvisions(1)
 }
 

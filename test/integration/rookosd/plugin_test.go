@@ -64,12 +64,12 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 	f.ceph.ThreeReplicas, f.ceph.OSDs[1].Metadata = true, nil
 	f.mu.Unlock()
 	expect("replace osd.1", "osd.1", cli.ExitNo, "repeat it with --degraded")
-	expect("status", "", cli.ExitNo, "replace osd.1 -n .* --degraded")
+	expect("status", "", cli.ExitNo, "replace-allow-degraded=osd.1")
 	expect("replace osd.1 --degraded", "y", cli.ExitNo, `(?s)up to 1 replica of each pool on osd.1.*Type osd.1`)
 	expect("replace osd.1 --degraded --yes", "", cli.ExitNo, "--accept-loss osd.1")
 	f.Expect(f.osd(1).AllowDegraded).To(gomega.BeFalse())
 	expect("replace osd.1 --degraded", "osd.1", 0, "Swap the disk now")
 	f.Expect(f.osd(1).ReadyForSwap).To(gomega.BeTrue())
-	expect("status", "", cli.ExitNo, `(?s)HEALTH_OK.*Replacing osd.1.*osd.1 +no +ReadyForSwap`)
+	expect("status", "", cli.ExitNo, `(?s)HEALTH_OK.*Replace.*osd.1.*osd.1 +no +ReadyForSwap`)
 	expect("replace osd.1 --cancel", "", cli.ExitNo, "already destroyed")
 }

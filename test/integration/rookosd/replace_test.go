@@ -45,7 +45,7 @@ func TestReplacementKeepsLayoutAndAddsLessThanAMinute(t *testing.T) {
 	started, sibling, taints := f.clock.Now(), f.deployment(0), f.node().Spec.Taints
 	f.Expect(f.requestUntilReady(encryptedOSD)).To(gomega.ContainSubstring("serial S-sd2, /dev/disk/by-path/bay-2"))
 	f.Expect(f.isFenced()).To(gomega.BeTrue())
-	f.Expect(testutil.CollectAndCount(f.registry)).To(gomega.Equal(1))
+	f.Expect(testutil.CollectAndCount(f.registry, "rook_condition", "rook_wait")).To(gomega.Equal(2))
 	f.step() // the worst case: the disk arrives just after a scan
 	f.swapAndComplete(encryptedOSD)
 
@@ -116,7 +116,7 @@ func TestRejectionLastsUntilTheAnnotationIsAddedAgain(t *testing.T) {
 	f.restart(f.requests.Through)
 	f.annotate(1, "unrelated", `"change"`)
 	f.expectIdle()
-	f.Expect(testutil.CollectAndCount(f.registry)).To(gomega.Equal(1))
+	f.Expect(testutil.CollectAndCount(f.registry, "rook_condition", "rook_wait")).To(gomega.Equal(2))
 	f.cancel(1)
 	f.request(1)
 	f.untilEvent(1, "Started")
@@ -139,6 +139,9 @@ func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 
 	f.stallDrain = false
 	f.until("fenced", f.isFenced)
+	f.Expect(rookapi.Waits(f.deployment(1))).To(gomega.ConsistOf(gomega.HaveField("NeedsUser", false)))
+	f.restart(f.requests.Through) // the wait keeps its start
+	f.clock.Step(time.Hour)
 	f.expectNoChange()
 	f.Expect(f.status(1)).To(gomega.MatchRegexp("^WaitingForRook: .* Job hung .* delete the Job"))
 	f.rookProgress("Configuring Ceph Mons") // Rook is never idle, but begins another reconcile
@@ -235,7 +238,7 @@ func TestTwoOSDsOnOneNodeShareTheFence(t *testing.T) {
 	f.inventory.Disks[1].Bytes /= 2
 	f.Expect(f.untilEvent(0, "DiskRefused")).To(gomega.ContainSubstring("it is mounted"))
 	f.expectNoChange()
-	f.annotate(1, "osd.rook.io/replace-allow-smaller-disk", `"true"`)
+	f.annotate(1, "osd.rook.io/replace-allow-smaller-disk", `"osd.1"`)
 	f.untilEvent(1, "Completed")
 	f.expectRunning(1, "uuid-sdsmall")
 	f.Expect(f.isFenced()).To(gomega.BeTrue())
