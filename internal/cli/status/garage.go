@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func describeGarage(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {
@@ -268,7 +269,7 @@ func (c *Cluster) waitsForUser(message string) bool {
 		}
 	}
 	return garageNeedsUser.MatchString(message) ||
-		drainNeedsUser.MatchString(message) && !strings.Contains(message, drain.GateAnswers+" (")
+		drainNeedsUser.MatchString(message) && !strings.Contains(message, layout.GateAnswers.Name+" (")
 }
 
 // garageWaitReasons are the reasons of an operation whose next step waits for something else.
@@ -298,7 +299,7 @@ func (c *Cluster) addGarageOperations(cluster v1beta2.GarageClusterStatus) {
 	case ready.Reason == v1beta2.ReasonFactorMigration || cluster.FactorMigration.Running():
 		migration := cluster.FactorMigration
 		c.Operations = append(c.Operations, Operation{
-			Name: v1beta2.ReasonFactorMigration, Message: factor.Summary(migration), Blocked: factor.NeedsUser(migration),
+			Name: v1beta2.ReasonFactorMigration, Message: factor.Summary(migration), Blocked: wait.NeedsUser(cluster.Waits),
 			overdue: hasLasted(migration.PhaseStartedAt),
 		})
 	default:
@@ -343,7 +344,7 @@ var describeStuckPod = regexp.MustCompile(`The Pod cannot start: check kubectl\s
 func garageProgress(cluster v1beta2.GarageClusterStatus, found metav1.Condition) Operation {
 	o := Operation{Step: found.Reason, Message: found.Message}
 	o.overdue = hasLasted(&found.LastTransitionTime) &&
-		(slices.Contains(garageWaitReasons, found.Reason) || strings.Contains(found.Message, drain.GateErrors+" ("))
+		(slices.Contains(garageWaitReasons, found.Reason) || strings.Contains(found.Message, layout.GateErrors.Name+" ("))
 	switch {
 	case found.Type == v1beta2.ConditionStorageDrainReady && found.Reason == v1beta2.ReasonDraining:
 		o.Step = strings.TrimSpace(cluster.StorageDrain.GarageNodeName + " " + cluster.StorageDrain.Step)

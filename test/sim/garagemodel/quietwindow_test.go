@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
 // quiet is Garage's block deletion delay plus one minute.
@@ -28,7 +27,7 @@ func quietWindowRule(w drain.Input, now time.Time) drain.Plan {
 	for i := range scope {
 		action, why := ensureRepair(plan.Journal, &scope[i], now)
 		if why != "" {
-			plan.Gates = append(plan.Gates, gates.Gate{Name: "Repair", Why: why})
+			plan.Gates = append(plan.Gates, drain.GateCopied.Closed(why))
 		}
 		if plan.Action == nil {
 			plan.Action = action

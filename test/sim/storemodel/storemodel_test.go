@@ -55,14 +55,11 @@ func TestClusterConvergesUnderFaults(t *testing.T) {
 	for _, what := range slices.Sorted(maps.Keys(seen)) {
 		t.Logf("%5d  %s", seen[what], what)
 	}
-	if seen["histories"] < fullRun {
-		return // too few histories to check coverage
-	}
 	for _, what := range []string{
 		"Pods replaced", "layout versions", "second leaders", "duels", "late calls", "stale caches",
 		"crashes", "lost replies",
 	} {
-		if seen[what] < fullRun/4 {
+		if seen[what] < max(min(seen["histories"], fullRun)/4, 1) {
 			t.Errorf("%s: %d in %d histories", what, seen[what], seen["histories"])
 		}
 	}
@@ -96,8 +93,11 @@ func runHistory(ctx context.Context, rt *rapid.T, seen map[string]int, wrap Wrap
 	defer history.Stop()
 	h := &runner{T: rt, History: history, seen: seen}
 	h.Start(ctx)
-	if rapid.Bool().Draw(rt, "made before") && !h.converges(40) {
-		h.abort(stuck)
+	if rapid.Bool().Draw(rt, "made before") {
+		if !h.converges(40) {
+			h.abort(stuck)
+		}
+		h.Edit(Edits[0]) // the faults then hit a rollout, which random edits rarely start in a short run
 	}
 	for range rapid.IntRange(10, 60).Draw(rt, "rounds") {
 		h.round(ctx)

@@ -9,8 +9,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A blockerLog emits an event when an operation starts waiting for something else. Condition events do not cover
@@ -58,7 +58,7 @@ func currentBlockers(report status.Report, complete bool) map[string]blocker {
 		current["Drain"] = blockedBy(fmt.Sprintf("The drain of %s (%s)", plan.Source, plan.Step), plan.Gates, "")
 	}
 	if plan := report.Rollout; plan != nil {
-		current["Rollout"] = blockedBy("The rollout of "+plan.Next, plan.Gates, plan.WaitingFor)
+		current["Rollout"] = blockedBy("The rollout of "+plan.Next, plan.Gates, plan.WaitingFor.Cause)
 	}
 	if plan := report.Factor; plan != nil && plan.Record.CompletedAt == nil {
 		current["FactorMigration"] = blockedBy("The replication factor migration", plan.Gates, plan.Record.Message)
@@ -74,13 +74,13 @@ func currentBlockers(report status.Report, complete bool) map[string]blocker {
 	return current
 }
 
-func blockedBy(subject string, closed []gates.Gate, otherwise string) blocker {
+func blockedBy(subject string, closed []wait.Wait, otherwise string) blocker {
 	if len(closed) > 0 {
 		var details []string
 		for _, gate := range closed {
-			details = append(details, gate.Name+" ("+gate.Why+")")
+			details = append(details, gate.Gate.Name+" ("+gate.Cause+")")
 		}
-		return blocker{fmt.Sprint(subject, gates.Names(closed)), subject + " is waiting for " + msgfmt.Clauses(details)}
+		return blocker{fmt.Sprint(subject, wait.Names(closed)), subject + " is waiting for " + msgfmt.Clauses(details)}
 	}
 	if otherwise != "" {
 		return blocker{subject + withoutNumbers(otherwise), subject + " is waiting: " + otherwise}

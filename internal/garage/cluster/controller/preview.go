@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Preview returns what reconciling the cluster would do. edited, if not nil, replaces or adds one of its GarageNodes.
@@ -78,7 +79,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	previewMembers(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
 	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
-		steps.Note(preview.Wait, layout.ReadOnlyReason)
+		steps.Note(preview.Wait, wait.Describe(layout.Writable(true)))
 	}
 	for _, add := range []func(context.Context, *preview.Steps, topology.Inputs, observe.Snapshot, layout.Plan) error{
 		previewRollout, previewDrain, previewCycleDrain,
@@ -201,7 +202,7 @@ func previewRollout(
 	}
 	behind := rollout.Decide(in, inputs.Env.Clock.Now()).Behind
 	for _, node := range in.Nodes {
-		switch problem := cmp.Or(node.PVCProblem, node.LimitProblem, node.IdentityConflict); {
+		switch problem := cmp.Or(wait.Describe(node.PVCProblem, node.LimitProblem), node.IdentityConflict); {
 		case !slices.Contains(behind, node.Name):
 		case problem != "":
 			steps.Add(preview.Blocked, problem, node.Name)
@@ -214,12 +215,6 @@ func previewRollout(
 		}
 	}
 	return nil
-}
-
-// lastingGates are the preconditions of a drain that only the user can satisfy.
-var lastingGates = []string{
-	drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine, drain.GateSurvivors, drain.GateFreeSpace,
-	drain.GateStaging, layout.GateMinHealthy, layout.GateWritable,
 }
 
 func previewDrain(
@@ -241,19 +236,19 @@ func previewDrain(
 	}
 	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
 		switch {
-		case gate.Name == drain.GateHealthy: // needs two observations
-		case gate.Name == drain.GateDirectories: // tries the disk-scan Pod, which needs the operator's permissions
-		case slices.Contains(lastingGates, gate.Name):
-			steps.Note(preview.Blocked, gate.Why)
+		case gate.Gate == health.GateHealthy: // needs two observations
+		case gate.Gate == drain.GateDirectories: // tries the disk-scan Pod, which needs the operator's permissions
+		case gate.Gate.Patience == 0:
+			steps.Note(preview.Blocked, wait.Describe(gate))
 		default:
-			steps.Note(preview.Wait, gate.Why)
+			steps.Note(preview.Wait, gate.Cause)
 		}
 	}
 	return nil
 }
 
 // cycleGates are the preconditions of a drain that adding a node does not satisfy.
-var cycleGates = []string{drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine}
+var cycleGates = []wait.Gate{drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine}
 
 // previewCycleDrain reports what would block the drain that ends a new cycle. By then the replacement has joined, and
 // cancelling needs a drain too.
@@ -273,8 +268,8 @@ func previewCycleDrain(
 		return err
 	}
 	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
-		if slices.Contains(cycleGates, gate.Name) {
-			steps.Note(preview.Blocked, "The replacement ends with a drain: "+gate.Why)
+		if slices.Contains(cycleGates, gate.Gate) {
+			steps.Note(preview.Blocked, "The replacement ends with a drain: "+wait.Describe(gate))
 		}
 	}
 	return nil

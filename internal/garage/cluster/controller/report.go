@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -229,13 +228,13 @@ func (r *reporter) recordMetrics() {
 	r.recorder.Conditions(kind, key, r.report.Cluster.Status.Conditions)
 	if plan := r.report.Layout; plan != nil {
 		closed := slices.Concat(plan.Gates, ptr.Deref(r.report.Factor, factor.Plan{}).Gates)
-		r.recorder.Gates(kind, key, metrics.Layout, gates.Names(closed)...)
+		r.recorder.Gates(kind, key, metrics.Layout, wait.Names(closed)...)
 	}
 	if plan := r.report.Drain; plan != nil {
-		r.recorder.Gates(kind, key, metrics.Drain, gates.Names(plan.Gates)...)
+		r.recorder.Gates(kind, key, metrics.Drain, wait.Names(plan.Gates)...)
 	}
 	if plan := r.report.Rollout; plan != nil {
-		r.recorder.Rollout(kind, key, len(plan.Behind), gates.Names(plan.Gates)...)
+		r.recorder.Rollout(kind, key, len(plan.Behind), wait.Names(plan.Gates)...)
 	}
 }
 

@@ -20,15 +20,16 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestEveryGateIsAMetric(t *testing.T) {
@@ -60,20 +61,20 @@ func TestEveryGateIsAMetric(t *testing.T) {
 		change(&p.report)
 		p.recordMetrics()
 	}
-	blocking := func(names ...string) (closed []gates.Gate) {
+	blocking := func(names ...string) (closed []wait.Wait) {
 		for _, name := range names {
-			closed = append(closed, gates.Gate{Name: name})
+			closed = append(closed, wait.Wait{Name: name})
 		}
 		return closed
 	}
 	record(func(r *status.Report) {
 		r.Layout = &layout.Plan{Gates: blocking(layout.GateVersions)}
-		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, drain.GateHealthy)}}
-		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, rollout.GateHealthy)}
+		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, health.GateHealthy)}}
+		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, health.GateHealthy)}
 	})
 	all := []string{
-		"drain " + drain.GateBusy, "drain " + drain.GateHealthy, "layout " + layout.GateVersions,
-		"rollout " + rollout.GatePods, "rollout " + rollout.GateHealthy,
+		"drain " + drain.GateBusy, "drain " + health.GateHealthy, "layout " + layout.GateVersions,
+		"rollout " + rollout.GatePods, "rollout " + health.GateHealthy,
 	}
 	shows(all...)
 	record(func(*status.Report) {}) // a reconcile that stopped before these steps
@@ -192,7 +193,7 @@ func TestActionOverridesDrainInterval(t *testing.T) {
 
 func TestBlockerIsEmittedOncePerChange(t *testing.T) {
 	blocked := func(gate, why string) *rollout.Plan {
-		return &rollout.Plan{Next: "a", Gates: []gates.Gate{{Name: gate, Why: why}}}
+		return &rollout.Plan{Next: "a", Gates: []wait.Wait{{Gate: gate, Cause: why}}}
 	}
 	var history blockerLog
 	for _, c := range []struct {

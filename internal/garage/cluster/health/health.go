@@ -19,11 +19,24 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // StablePeriod is the minimum time between the two healthy observations that a disruptive action requires. It exceeds
 // the time for which a member keeps reporting a dead peer as up.
 const StablePeriod = 3 * time.Second
+
+// GateHealthy waits for every member to report that all storage nodes are up.
+var GateHealthy = wait.Gate{Name: "ClusterHealthy", Patience: wait.Startup}
+
+// Wait blocks unless the result of Why or Unstable is empty. A layout that is syncing can take any time, and the layout
+// change reports the nodes that are down meanwhile.
+func Wait(advisor layout.Advisor, why string, syncing bool) wait.Wait {
+	if syncing {
+		return layout.GateSettled.If(why != "", why)
+	}
+	return advisor.Inspect(GateHealthy.If(why != "", why))
+}
 
 // Member is one node in the health check.
 type Member struct {

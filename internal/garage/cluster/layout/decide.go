@@ -8,8 +8,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Kind is the type of a layout action.
@@ -51,7 +51,7 @@ type Action struct {
 type Plan struct {
 	Action *Action
 	// Gates are the gates that block the action, in evaluation order.
-	Gates []gates.Gate
+	Gates []wait.Wait
 	// Wanted reports whether the roles or the zone redundancy differ from the spec.
 	Wanted bool
 	// OnlyOwnerTags reports whether the wanted change only marks the roles with the UID of a recreated GarageCluster.
@@ -72,21 +72,28 @@ type Plan struct {
 	// Version is the layout version of all members, or 0 if they have none or disagree.
 	Version uint64
 	// PendingResync is copied from the Input.
-	PendingResync string
+	PendingResync wait.Wait
+	// Syncing reports whether a member is still syncing the current version.
+	Syncing bool
 	// SingleVersion reports whether all members have retired earlier layout versions. Settled does not imply this.
 	SingleVersion bool
 	// Journal must be written to status before the action is taken.
 	Journal *Journal
+
+	// notes are further waits to report. They do not affect the decision.
+	notes []wait.Wait
+	// current is the writer's layout version.
+	current uint64
 }
 
 // WaitsForBlocks reports whether only block resync delays the change. That can take hours, so other operations need not
 // wait for the change.
-func (p *Plan) WaitsForBlocks() bool { return len(p.Gates) == 1 && p.Gates[0].Name == GateBlocks }
+func (p *Plan) WaitsForBlocks() bool {
+	return len(p.Gates) == 1 && wait.Has(p.Gates, GateBlocks, GateErrors)
+}
 
 // WaitsForSites reports whether the change waits for another site or for this site's turn, which can take days.
-func (p *Plan) WaitsForSites() bool {
-	return slices.ContainsFunc(p.Gates, func(g gates.Gate) bool { return g.Name == GateWritable || g.Name == GateSites })
-}
+func (p *Plan) WaitsForSites() bool { return wait.Has(p.Gates, GateWritable, GateSites) }
 
 // view is the input for evaluating the gates of one change.
 type view struct {
@@ -100,46 +107,15 @@ type view struct {
 	lost []string
 }
 
-// Gate names, in evaluation order.
-const (
-	GateAnswers    = "MembersAnswer"
-	GateSites      = "SitesAgree"
-	GateIdentified = "NodesIdentified"
-	GateAgrees     = "LayoutAgreed"
-	GateConnected  = "MembersConnected"
-	GateSettled    = "LayoutSettled"
-	GateStaging    = "StagingOwn"
-	GateVersions   = "OneMinorVersion"
-	GateRollout    = "NoRollout"
-	GateDrain      = "NoDrain"
-	GateLost       = "RolesKept"
-	GateRoom       = "RoomForRoles"
-	GateMinHealthy = "MinNodesHealthy"
-	GateBlocks     = "BlocksMoved"
-)
-
-var checks = []gates.Check[view]{
-	{Name: GateAnswers, Blocks: silent},
-	{Name: GateSites, Blocks: sitesDisagree},
-	{Name: GateIdentified, Blocks: unidentified},
-	{Name: GateAgrees, Blocks: differing},
-	{Name: GateConnected, Blocks: disconnected},
-	{Name: GateSettled, Blocks: syncing},
-	{Name: GateStaging, Blocks: foreign},
-	{Name: GateVersions, Blocks: func(v view) (string, bool) { return v.Mixed, v.Mixed != "" }},
-	{Name: GateRollout, Blocks: replaced},
-	{Name: GateDrain, Blocks: func(v view) (string, bool) { return v.Drained + " is draining", v.Drained != "" }},
-	{Name: GateLost, Blocks: lost},
-	{Name: GateRoom, Blocks: full},
-	{Name: GateMinHealthy, Blocks: tooFewHealthy},
-	{
-		Name: GateBlocks, Blocks: func(v view) (string, bool) { return v.PendingResync, v.PendingResync != "" && v.wanted() },
-	},
+// checks are the gates of a layout change, in evaluation order.
+var checks = []func(view) wait.Wait{
+	silent, sitesDisagree, unidentified, differing, disconnected, syncing, foreign, mixedVersions, replaced, draining,
+	lost, full, tooFewHealthy, blocksMoving,
 }
 
 // withdrawChecks are the gates for reverting staged changes. A revert is cluster-wide, so all members must agree on the
 // layout. Nodes that have yet to join do not block it, because the first layout may be waiting for the revert.
-var withdrawChecks = []gates.Check[view]{{Name: GateAnswers, Blocks: silent}, {Name: GateAgrees, Blocks: differing}}
+var withdrawChecks = []func(view) wait.Wait{silent, differing}
 
 // Decide returns the next layout action, or the gates that block it.
 func Decide(in Input) Plan {
@@ -147,12 +123,16 @@ func Decide(in Input) Plan {
 	v := view{Input: in, writer: in.chooseWriter()}
 	if v.writer == nil {
 		plan.Wanted = true
-		plan.Gates = gates.Closed(v, checks[:2])
+		plan.Gates = wait.Check(v, silent, sitesDisagree)
+		if first := unidentified(v); len(plan.Gates) == 0 || first.Gate == GateEnoughNodes {
+			plan.notes = wait.Closed(first)
+		}
 		return plan
 	}
 	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
-	plan.Tombstones = v.tombstones()
+	plan.Tombstones, plan.current = v.tombstones(), v.at.Version
+	plan.Syncing, plan.notes = syncing(v).Blocks(), v.syncWaits()
 	if obsolete := v.obsoleteGateways(); len(obsolete) > 0 {
 		return v.planGatewayRemoval(plan, obsolete)
 	}
@@ -165,7 +145,7 @@ func Decide(in Input) Plan {
 	}
 	v.lost = in.lost(v.at)
 	plan.Lost, plan.Wanted, plan.Version = v.restorable(), v.wanted(), v.version()
-	plan.Settled = plan.Version > 0 && len(gates.Closed(v, checks)) == 0
+	plan.Settled = plan.Version > 0 && len(wait.Check(v, checks...)) == 0
 	plan.SingleVersion, plan.OnlyOwnerTags = v.singleVersion(), v.changesOnlyOwnerTags()
 	if plan.Action = cmp.Or(v.skip(), v.skipRemoved()); plan.Action != nil {
 		return plan
@@ -180,8 +160,8 @@ func Decide(in Input) Plan {
 }
 
 // planApply plans the change, unless a gate blocks it or Garage has already rejected it.
-func (v view) planApply(plan Plan, checks []gates.Check[view]) Plan {
-	plan.Gates = gates.Closed(v, append(slices.Clip(checks), writable))
+func (v view) planApply(plan Plan, checks []func(view) wait.Wait) Plan {
+	plan.Gates = wait.Check(v, append(slices.Clip(checks), writable)...)
 	next, hash := v.at.Version+1, Hash(v.change)
 	if j := v.Journal; j != nil && j.Version == next && j.Hash == hash && j.Refused != "" {
 		plan.Refused = j.Refused
@@ -211,10 +191,10 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	hash := Hash(staged)
 	if (v.Journal == nil || v.Journal.Hash != hash) && !v.requested(RequestRevert, hash) {
 		plan.Foreign = describe(staged)
-		plan.Gates = gates.Closed(v, checks)
+		plan.Gates = wait.Check(v, checks...)
 		return plan
 	}
-	plan.Gates = gates.Closed(v, withdrawChecks)
+	plan.Gates = wait.Check(v, withdrawChecks...)
 	if len(plan.Gates) == 0 {
 		plan.Action = &Action{
 			Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash,

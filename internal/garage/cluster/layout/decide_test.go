@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const gib = 1 << 30
@@ -104,10 +104,10 @@ func assigned(b *fixture, nodes ...int) adminapi.LayoutChange {
 	return change
 }
 
-func describeGates(closed []gates.Gate) []string {
+func describeGates(closed []wait.Wait) []string {
 	var out []string
 	for _, gate := range closed {
-		out = append(out, gate.Name+": "+gate.Why)
+		out = append(out, gate.Gate.Name+": "+gate.Cause)
 	}
 	return out
 }
@@ -672,7 +672,7 @@ func TestTheWriterIsInTheLayout(t *testing.T) {
 	b.Nodes = append([]Node{{Name: "g-new", ID: id(7), Role: role("z1", gib)}}, b.Nodes...)
 	b.own["g-new"] = func(v *View) { v.Layout = adminapi.Layout{} }
 	if plan := Decide(b.input()); plan.Action != nil || plan.Version != 0 || len(plan.Gates) != 1 ||
-		plan.Gates[0].Name != GateAgrees {
+		plan.Gates[0].Gate.Name != GateAgrees.Name {
 		t.Errorf("want the change blocked until the new node has the current version: %+v", plan)
 	}
 	b.own["g-new"] = nil
@@ -717,9 +717,7 @@ func TestAtMost256StorageNodes(t *testing.T) {
 			t.Errorf("%d storage nodes: %+v, %v", n, plan.Action, plan.Gates)
 		}
 		if !allowed && (len(plan.Gates) != 1 ||
-			plan.Gates[0] != (gates.Gate{
-				Name: GateRoom, Why: "the layout would have 257 storage nodes, but Garage supports at most 256",
-			})) {
+			describeGates(plan.Gates)[0] != "RoomForRoles: the layout would have 257 storage nodes, but Garage supports at most 256") {
 			t.Errorf("gates %v", plan.Gates)
 		}
 	}
@@ -728,17 +726,17 @@ func TestAtMost256StorageNodes(t *testing.T) {
 // Pending block resync closes a gate only when a layout change is wanted.
 func TestPendingResyncBlocksChanges(t *testing.T) {
 	b := settled(3)
-	b.PendingResync = "g-storage-0 still checks blocks"
-	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() || plan.PendingResync != b.PendingResync {
+	b.PendingResync = GateBlocks.Closed("g-storage-0 still checks blocks")
+	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() || plan.PendingResync.Cause != b.PendingResync.Cause {
 		t.Errorf("without a change: %+v", plan)
 	}
 	b.node(1).Role.Zone = "z2"
 	plan := Decide(b.input())
 	if plan.Action != nil || !plan.WaitsForBlocks() ||
-		plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.PendingResync}) {
+		plan.Gates[0].Cause != b.PendingResync.Cause {
 		t.Errorf("with a change: %+v", plan)
 	}
-	b.PendingResync = ""
+	b.PendingResync = wait.Wait{}
 	if plan := Decide(b.input()); plan.Action == nil || plan.WaitsForBlocks() {
 		t.Errorf("after resync: %+v", plan)
 	}
@@ -807,7 +805,7 @@ func TestOnlyOwnerTags(t *testing.T) {
 		"with a new node":  {func(b *fixture) { b.Nodes = append(b.Nodes, fresh(4).Nodes[3]) }, false},
 	} {
 		b := settled(3)
-		b.PendingResync = "g-storage-0 still checks blocks"
+		b.PendingResync = GateBlocks.Closed("g-storage-0 still checks blocks")
 		for i := range b.Nodes {
 			b.node(i).Role.Tags = append([]string{"cluster-uid:new"}, b.node(i).Role.Tags...)
 		}

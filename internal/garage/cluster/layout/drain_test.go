@@ -39,7 +39,7 @@ func TestDrainBlocksLayoutChanges(t *testing.T) {
 		if plan.Action != nil || plan.Settled || len(plan.Foreign) > 0 {
 			t.Errorf("%s: %+v, settled %t, foreign %v", name, plan.Action, plan.Settled, plan.Foreign)
 		}
-		if plan.Wanted && (len(plan.Gates) != 1 || plan.Gates[0].Name != GateDrain) {
+		if plan.Wanted && (len(plan.Gates) != 1 || plan.Gates[0].Gate.Name != GateDrain.Name) {
 			t.Errorf("%s: gates %v", name, plan.Gates)
 		}
 	}
@@ -82,7 +82,7 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 		if got := strings.Join(plan.Lost, " "); got != c.lost || !plan.Wanted {
 			t.Errorf("%s: lost %q, want %q; wanted %t", name, got, c.lost, plan.Wanted)
 		}
-		holds := len(plan.Gates) == 1 && plan.Gates[0].Name == GateLost
+		holds := len(plan.Gates) == 1 && plan.Gates[0].Gate.Name == GateLost.Name
 		if (plan.Action == nil) != (c.lost != "") || plan.Action == nil && (!holds || plan.Settled) {
 			t.Errorf("%s: %+v, gates %v, settled %t", name, plan.Action, plan.Gates, plan.Settled)
 		}
@@ -91,9 +91,9 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 
 func TestRoleThatIsHeldBackNamesTheWayOut(t *testing.T) {
 	stray := adminapi.NodeRole{ID: "stray", Role: adminapi.Role{Capacity: adminapi.Bytes(1024)}}
-	why, blocks := lost(view{at: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
-	if !blocks || !strings.Contains(why, "StorageRecoveryReady") {
-		t.Errorf("blocks %t: %s", blocks, why)
+	closed := lost(view{at: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
+	if !closed.Blocks() || !strings.Contains(closed.Cause, "StorageRecoveryReady") {
+		t.Errorf("%+v", closed)
 	}
 }
 

@@ -6,37 +6,43 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
-
-// Gates of a layout that several sites share.
-const (
-	GateWritable = "LayoutWritable"
-	GateStaged   = "SitesStaged"
-)
-
-// ReadOnlyReason is the explanation of GateWritable.
-const ReadOnlyReason = "spec.layoutManagement.readOnly is true, or siteRole is Follower; " +
-	"unset it once no other site is changing the layout"
 
 var (
-	writable = gates.Check[view]{
-		Name: GateWritable, Blocks: func(v view) (string, bool) { return ReadOnlyReason, v.ReadOnly },
-	}
-	// stageChecks are the gates for staging a site's part of the first layout.
-	stageChecks = []gates.Check[view]{
-		{Name: GateAnswers, Blocks: silent},
-		{Name: GateSites, Blocks: sitesDisagree},
-		{Name: GateIdentified, Blocks: unidentified},
-		{Name: GateAgrees, Blocks: differing},
-		writable,
-	}
+	// GateSites waits for every other site to respond and confirm the layout.
+	GateSites = wait.Gate{Name: "SitesAgree", Patience: wait.Startup}
+	// GateWritable waits for the user to allow this site to change the layout.
+	GateWritable = wait.Gate{Name: "LayoutWritable"}
+	// GateStaged waits for every site to stage its roles for the first layout.
+	GateStaged = wait.Gate{Name: "SitesStaged", Patience: time.Hour}
 )
+
+// Writable blocks a site that may not change the layout.
+func Writable(readOnly bool) wait.Wait {
+	return GateWritable.If(readOnly, ReadOnlyReason).
+		With(wait.EditSpec("Unset readOnly and siteRole once no other site is changing the layout"))
+}
+
+// ReadOnlyReason is the cause of GateWritable.
+const ReadOnlyReason = "spec.layoutManagement.readOnly is true, or siteRole is Follower"
+
+// SitesAgree blocks unless the result of SiteProblem is empty.
+func SitesAgree(problem string) wait.Wait {
+	return GateSites.If(problem != "", problem).
+		With(wait.EditSpec("Restore the site, or correct or remove its entry in spec.remoteClusters or spec.connectTo"))
+}
+
+func writable(v view) wait.Wait { return Writable(v.ReadOnly) }
+
+// stageChecks are the gates for staging a site's part of the first layout.
+var stageChecks = []func(view) wait.Wait{silent, sitesDisagree, unidentified, differing, writable}
 
 func (in Input) federated() bool { return len(in.RemoteZones) > 0 }
 
@@ -77,7 +83,7 @@ func SiteProblem(snap observe.Snapshot) string {
 	for _, site := range snap.Sites {
 		seen, _ := site.View.Get()
 		if why := cmp.Or(site.View.Why(), snap.Incompatible(seen.Layout)); why != "" {
-			return site.Name + ": " + why + "; restore the site, or correct or remove its entry in spec.remoteClusters"
+			return site.Name + ": " + why
 		}
 		if seen.Layout.Version > 0 && seen.Layout.Version != local.Version {
 			return fmt.Sprintf("%s reports layout version %d, but the local nodes report version %d", site.Name,
@@ -134,7 +140,7 @@ func (v view) planJointLayout(plan Plan) Plan {
 		v.Journal = &Journal{Hash: Hash(staged)} // the other sites stage their roles again
 		return v.withdraw(plan, staged)
 	}
-	if plan.Gates = gates.Closed(v, stageChecks); len(plan.Gates) > 0 {
+	if plan.Gates = wait.Check(v, stageChecks...); len(plan.Gates) > 0 {
 		return plan
 	}
 	if !within(v.change, staged) {
@@ -144,8 +150,7 @@ func (v view) planJointLayout(plan Plan) Plan {
 		}
 		return plan
 	}
-	if why := v.jointLayoutBlocker(staged); why != "" {
-		plan.Gates = []gates.Gate{{Name: GateStaged, Why: why}}
+	if plan.Gates = wait.Closed(v.jointLayoutBlocker(staged)); len(plan.Gates) > 0 {
 		return plan
 	}
 	v.change, v.reason = staged, "initial layout of all sites"
@@ -161,10 +166,11 @@ func (v view) stagedObsolete(staged adminapi.LayoutChange) bool {
 		})
 }
 
-// jointLayoutBlocker explains why this site must not apply the staged first layout, or returns "".
-func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) string {
+// jointLayoutBlocker blocks while this site must not apply the staged first layout.
+func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) wait.Wait {
+	seeSite := wait.Do("Check the status of the GarageCluster at that site")
 	if !v.coordinates() {
-		return "the site with zone " + slices.Min(v.RemoteZones) + " applies the first layout; see its status"
+		return GateStaged.Closedf("the site with zone %s applies the first layout", slices.Min(v.RemoteZones)).With(seeSite)
 	}
 	zones := map[string]bool{}
 	for _, change := range staged.Roles {
@@ -174,14 +180,14 @@ func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) string {
 			return strings.HasPrefix(tag, v1beta2.TagClusterUID)
 		})
 		if !byOperator || !v.counts(change.Node()) && !slices.Contains(v.RemoteZones, role.Zone) {
-			return fmt.Sprintf("no site in spec.remoteClusters staged the change to node %.16s; add the site, or "+
-				"annotate the GarageCluster with %s=true", change.Node(), v1beta2.AnnotationRevertLayout)
+			return GateStaged.Closedf("no site in spec.remoteClusters staged the change to node %.16s", change.Node()).
+				With(wait.EditSpec("Add the site to spec.remoteClusters"), v.revert())
 		}
 	}
 	for _, zone := range v.RemoteZones {
 		if !zones[zone] {
-			return "the site with zone " + zone + " has not staged its roles or is not connected; see its status"
+			return GateStaged.Closedf("the site with zone %s has not staged its roles or is not connected", zone).With(seeSite)
 		}
 	}
-	return ""
+	return wait.Wait{}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func siteRole(zone string) adminapi.Role {
@@ -31,13 +31,13 @@ func TestFirstLayoutOfAFederation(t *testing.T) {
 	}{
 		"every site has staged":    {func(*fixture) {}, "Apply"},
 		"this site has not":        {func(b *fixture) { b.layout.Staged = b.layout.Staged[1:] }, "Stage"},
-		"the other site has not":   {func(b *fixture) { b.layout.Staged = b.layout.Staged[:1] }, GateStaged},
-		"another site sorts first": {func(b *fixture) { b.Zone = "z" }, GateStaged},
-		"a site is unreachable":    {func(b *fixture) { b.SiteProblem = "timeout" }, GateSites},
-		"read-only":                {func(b *fixture) { b.ReadOnly = true }, GateWritable},
-		"role of an unlisted site": {alsoStage(siteRole("c")), GateStaged},
-		"role staged by hand":      {alsoStage(role("b", gib)), GateStaged},
-		"disconnected remote node": {alsoStage(siteRole("b")), GateConnected},
+		"the other site has not":   {func(b *fixture) { b.layout.Staged = b.layout.Staged[:1] }, GateStaged.Name},
+		"another site sorts first": {func(b *fixture) { b.Zone = "z" }, GateStaged.Name},
+		"a site is unreachable":    {func(b *fixture) { b.SiteProblem = "timeout" }, GateSites.Name},
+		"read-only":                {func(b *fixture) { b.ReadOnly = true }, GateWritable.Name},
+		"role of an unlisted site": {alsoStage(siteRole("c")), GateStaged.Name},
+		"role staged by hand":      {alsoStage(role("b", gib)), GateStaged.Name},
+		"disconnected remote node": {alsoStage(siteRole("b")), GateConnected.Name},
 		"obsolete local role":      {alsoStage(siteRole("a")), "Withdraw"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestFirstLayoutOfAFederation(t *testing.T) {
 			}
 			c.change(b)
 			plan := Decide(b.input())
-			got := gates.Names(plan.Gates)
+			got := wait.Names(plan.Gates)
 			if plan.Action != nil {
 				got = append(got, string(plan.Action.Kind))
 			}

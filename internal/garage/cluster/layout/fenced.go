@@ -8,23 +8,16 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateFenced blocks the removal of a lost node's role while a member sees that node as up.
-const GateFenced = "LostNodesDown"
+// GateFenced waits for every member to see a lost node as down, before its role is removed.
+var GateFenced = wait.Gate{Name: "LostNodesDown", Patience: wait.Startup}
 
 // recoveryChecks are the gates while a fenced node has a role. The layout cannot settle in that state, and no rollout
 // or drain can finish, so the change does not wait for them.
-var recoveryChecks = []gates.Check[view]{
-	{Name: GateFenced, Blocks: fencedNodeUp},
-	{Name: GateAnswers, Blocks: silent},
-	{Name: GateAgrees, Blocks: differing},
-	{Name: GateConnected, Blocks: disconnected},
-	{Name: GateStaging, Blocks: foreign},
-	{Name: GateRoom, Blocks: full},
-}
+var recoveryChecks = []func(view) wait.Wait{fencedNodeUp, silent, differing, disconnected, foreign, full}
 
 // Fenced is a lost node that has been stopped.
 type Fenced struct {
@@ -65,7 +58,8 @@ func (v view) planRecovery(plan Plan) Plan {
 		return v.withdraw(plan, staged)
 	}
 	if empty(v.change) {
-		plan.Gates = []gates.Gate{{Name: GateConnected, Why: "a lost node still has a role"}}
+		plan.Gates = wait.Closed(GateConnected.Closed("a lost node still has a role").
+			With(wait.Do("Follow condition " + v1beta2.ConditionStorageRecoveryReady)))
 		return plan
 	}
 	plan = v.planApply(plan, recoveryChecks)
@@ -111,15 +105,16 @@ func (in Input) withNewSuccessors() Input {
 	return in
 }
 
-func fencedNodeUp(v view) (string, bool) {
+func fencedNodeUp(v view) wait.Wait {
 	for _, id := range slices.Sorted(maps.Keys(v.Fenced)) {
 		for _, node := range v.Nodes {
 			if seen, _ := node.View.Get(); sees(seen, id) {
-				return node.Name + " is connected to lost node " + v.Fenced[id].Name, true
+				return GateFenced.Closedf("%s is connected to lost node %s", node.Name, v.Fenced[id].Name).
+					On(v.Fenced[id].Name).With(wait.Do("Stop the Garage process of the lost node, or power off its host"))
 			}
 		}
 	}
-	return "", false
+	return wait.Wait{}
 }
 
 // skipRemoved acknowledges the current version on behalf of fenced nodes and removed gateways. It never marks data as

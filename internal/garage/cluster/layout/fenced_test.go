@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Nodes a and b survive, c is fenced, and d is a replacement.
@@ -66,7 +66,7 @@ func TestFencedRoleIsReplaced(t *testing.T) {
 			in.Nodes[i].View = fact.Known(seen)
 		}
 		plan := Decide(in)
-		got := fmt.Sprint(gates.Names(plan.Gates))
+		got := fmt.Sprint(wait.Names(plan.Gates))
 		switch {
 		case plan.Action != nil && !plan.Action.AllowMissing:
 			got = string(plan.Action.Kind) + ": " + plan.Action.For

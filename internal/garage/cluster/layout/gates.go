@@ -2,10 +2,56 @@ package layout
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateAnswers waits for every member to answer on its Admin API.
+	GateAnswers = wait.Gate{Name: "MembersAnswer", Patience: wait.Startup}
+	// GateIdentified waits for the nodes to get their volumes, start and confirm their node IDs.
+	GateIdentified = wait.Gate{Name: "NodesIdentified", Patience: 30 * time.Minute}
+	// GateEnoughNodes waits for as many storage nodes and zones as the replication settings need.
+	GateEnoughNodes = wait.Gate{Name: "EnoughNodes"}
+	// GateAgrees waits for every member to report the same layout.
+	GateAgrees = wait.Gate{Name: "LayoutAgreed", Patience: wait.Brief}
+	// GateConnected waits for every member to be connected to every node with a role.
+	GateConnected = wait.Gate{Name: "MembersConnected", Patience: wait.Startup}
+	// GateSettled waits for the current change of the layout to finish.
+	GateSettled = wait.Gate{Name: "LayoutSettled", Patience: wait.Unlimited}
+	// GateSyncing waits for a node that is down while a layout version is syncing.
+	GateSyncing = wait.Gate{Name: "SyncingNodesUp", Patience: wait.Startup}
+	// GateStaging waits for the user to revert staged layout changes that the operator did not make.
+	GateStaging = wait.Gate{Name: "StagingOwn"}
+	// GateSharedStaging waits for staged changes, which may be those of another site, to be applied or reverted.
+	GateSharedStaging = wait.Gate{Name: "SharedStagingOwn", Patience: wait.Brief}
+	// GateVersions waits for a rollout to bring all nodes to the same minor version of Garage.
+	GateVersions = wait.Gate{Name: "VersionsAgree", Patience: wait.Startup}
+	// GateRollout waits for the restart of a node to finish.
+	GateRollout = wait.Gate{Name: "NoRollout", Patience: wait.Unlimited}
+	// GateDrain waits for a drain to end.
+	GateDrain = wait.Gate{Name: "NoDrain", Patience: wait.Unlimited}
+	// GateMigration waits for a change of the replication factor to finish.
+	GateMigration = wait.Gate{Name: "NoFactorMigration", Patience: wait.Unlimited}
+	// GateLost waits for a role that was removed outside a drain to be restored.
+	GateLost = wait.Gate{Name: "RolesKept", Patience: wait.Unlimited}
+	// GateRoom waits for the number of storage nodes to be within Garage's limit.
+	GateRoom = wait.Gate{Name: "RoomForRoles"}
+	// GateMinHealthy waits for as many nodes as spec.layoutManagement.minNodesHealthy requires.
+	GateMinHealthy = wait.Gate{Name: "MinNodesHealthy"}
+	// GateBlocks waits for the blocks to move after the last layout change.
+	GateBlocks = wait.Gate{Name: "BlocksMoved", Patience: wait.Unlimited}
+	// GateErrors waits for failed block transfers and repairs to succeed, which Garage retries within about an hour.
+	GateErrors = wait.Gate{Name: "NoBlockErrors", Patience: 2 * time.Hour}
+	// GateAccepted waits for a spec from which Garage can compute a layout.
+	GateAccepted = wait.Gate{Name: "LayoutAccepted"}
+	// GateSuspended waits for the user to resume a suspended GarageNode that an operation needs.
+	GateSuspended = wait.Gate{Name: "NotSuspended"}
 )
 
 // members returns the managed nodes that have a role or get one in this change. Other nodes do not block it.
@@ -23,53 +69,51 @@ func (v view) counts(id adminapi.NodeID) bool {
 }
 
 // silent blocks until every member has reported its layout.
-func silent(v view) (string, bool) {
-	var why []string
+func silent(v view) wait.Wait {
+	var found Findings
 	for _, node := range v.members() {
 		if _, known := node.View.Get(); !known {
-			why = append(why, node.Name+": "+node.View.Why())
+			found.Add(node.Name, node.Name+": "+node.View.Why())
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.Inspect(found.At(GateAnswers))
 }
 
 // unidentified blocks the first layout until it can include every planned node, so that data does not move twice.
 // Leaving nodes are excluded, because their drain needs a layout to verify against.
-func unidentified(v view) (string, bool) {
-	var why, going []string
+func unidentified(v view) wait.Wait {
+	if len(v.at.Roles) > 0 {
+		return v.Inspect(v.partlyTakenOver())
+	}
+	var found Findings
 	storage := 0
 	for _, node := range v.Nodes {
 		switch {
 		case node.Gateway, node.Remote:
 		case v.mayHaveNewerLayout(node):
-			why = append(why, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
+			found.Add(node.Name, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
 		case node.Leaving:
-			going = append(going, node.Name)
 		case node.Blocked != "":
-			why = append(why, node.Name+": "+node.Blocked)
+			found.Add(node.Name, node.Name+": "+node.Blocked)
 		case node.ID == "":
-			why = append(why, node.Name+" has not reported its node ID")
+			found.Add(node.Name, node.Name+" has not reported its node ID")
 		case node.Undersized != "":
-			why = append(why, node.Undersized)
+			found.Add(node.Name, node.Undersized)
 		default:
 			storage++
 		}
 	}
-	if len(v.at.Roles) > 0 {
-		return v.partlyTakenOver()
+	tooFew, missing := v.tooFewNodes(storage), found.At(GateIdentified)
+	forced := v.requested(RequestForce, Hash(v.change)) // the missing nodes join later
+	if forced || !missing.Blocks() || tooFew.Gate == GateEnoughNodes {
+		return tooFew
 	}
-	if v.requested(RequestForce, Hash(v.change)) {
-		why = nil // the missing nodes join later
-	}
-	if len(why) == 0 && storage < v.localMinimum() {
-		why = append(why, v.explainTooFewNodes(storage, going))
-	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.Inspect(missing)
 }
 
 // partlyTakenOver blocks a change of capacities during a takeover until it includes every storage role. Partitions stay
 // where they are only if the capacities keep their proportions.
-func (v view) partlyTakenOver() (string, bool) {
+func (v view) partlyTakenOver() wait.Wait {
 	var missing []string
 	resizes := false
 	for _, role := range v.at.Roles {
@@ -83,16 +127,33 @@ func (v view) partlyTakenOver() (string, bool) {
 			missing = append(missing, fmt.Sprintf("node %.16s", role.ID))
 		}
 	}
-	return "the takeover changes all capacities at once, and no GarageNode is confirmed as " + msgfmt.Names(missing),
-		resizes && len(missing) > 0 && slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Predecessor })
+	takesOver := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Predecessor })
+	return GateIdentified.If(resizes && len(missing) > 0 && takesOver,
+		"the takeover changes all capacities at once, and no GarageNode is confirmed as "+msgfmt.Names(missing))
 }
 
-func (v view) explainTooFewNodes(storage int, leaving []string) string {
-	message := fmt.Sprintf("%d nodes are fewer than the replication factor of %d", storage, v.Factor)
-	if len(leaving) > 0 {
-		return message + "; add a node, or keep " + msgfmt.Names(leaving)
+// tooFewNodes blocks if the ready storage nodes cannot form a layout. It needs the user if the planned ones cannot.
+func (v view) tooFewNodes(ready int) wait.Wait {
+	var leaving []string
+	planned := 0
+	for _, node := range v.Nodes {
+		switch {
+		case node.Gateway, node.Remote:
+		case node.Leaving:
+			leaving = append(leaving, node.Name)
+		default:
+			planned++
+		}
 	}
-	return message + "; add nodes or lower spec.replication.factor"
+	gate, count, remedy := GateIdentified, ready, "Add nodes or lower spec.replication.factor"
+	if planned < v.localMinimum() && !v.OpenEnded {
+		gate, count = GateEnoughNodes, planned
+	}
+	if len(leaving) > 0 {
+		remedy = "Add a node, or keep " + msgfmt.Names(leaving)
+	}
+	cause := fmt.Sprintf("%d nodes are fewer than the replication factor of %d", count, v.Factor)
+	return gate.If(ready < v.localMinimum(), cause).With(wait.EditSpec(remedy))
 }
 
 // localMinimum returns how many storage nodes this GarageCluster must contribute to the first layout.
@@ -110,21 +171,21 @@ func (v view) mayHaveNewerLayout(node Node) bool {
 }
 
 // differing blocks until every member reports the same version and roles.
-func differing(v view) (string, bool) {
-	var why []string
+func differing(v view) wait.Wait {
+	var found Findings
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
 		switch {
 		case !known:
 		case seen.Layout.Version != v.at.Version:
-			why = append(why, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name,
+			found.Add(node.Name, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name,
 				seen.Layout.Version, v.writer.Name, v.at.Version))
 		case !SameRoles(seen.Layout, v.at):
-			why = append(why, fmt.Sprintf("%s and %s report version %d with different roles", node.Name,
+			found.Add(node.Name, fmt.Sprintf("%s and %s report version %d with different roles", node.Name,
 				v.writer.Name, v.at.Version))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.Inspect(found.At(GateAgrees))
 }
 
 // SameRoles reports whether two layouts have the same roles and zone redundancy.
@@ -142,18 +203,18 @@ func SameRoles(a, b adminapi.Layout) bool {
 }
 
 // lost blocks while a role that was removed outside a drain has not been restored.
-func lost(v view) (string, bool) {
+func lost(v view) wait.Wait {
+	cause := " lost its role outside a drain; the role is restored once the other nodes have copied its data"
 	if len(v.restorable()) < len(v.lost) {
-		return msgfmt.Names(v.lost) + " gets no role while another storage role is down and has no GarageNode; " +
-			"follow condition StorageRecoveryReady, which appears within ten minutes", true
+		cause = " gets no role while another storage role is down and has no GarageNode, " +
+			"which condition StorageRecoveryReady reports within ten minutes"
 	}
-	return msgfmt.Names(v.lost) + " lost its role outside a drain; the role is restored once the other nodes have " +
-		"copied its data", len(v.lost) > 0
+	return GateLost.If(len(v.lost) > 0, msgfmt.Names(v.lost)+cause).On(v.lost...)
 }
 
 // disconnected blocks until every member is connected to every node that has or is getting a role.
-func disconnected(v view) (string, bool) {
-	var why []string
+func disconnected(v view) wait.Wait {
+	var found Findings
 	expected := v.expected()
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
@@ -168,10 +229,10 @@ func disconnected(v view) (string, bool) {
 		}
 		if len(missing) > 0 {
 			slices.Sort(missing)
-			why = append(why, fmt.Sprintf("%s is not connected to %s", node.Name, msgfmt.Names(missing)))
+			found.Add(node.Name, fmt.Sprintf("%s is not connected to %s", node.Name, msgfmt.Names(missing)))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.Inspect(found.At(GateConnected))
 }
 
 // expected returns the display names of the nodes that must be up: those that have or are getting a role.
@@ -197,26 +258,52 @@ func (v view) expected() map[adminapi.NodeID]string {
 
 // tooFewHealthy blocks a change whose layout would have fewer nodes than MinHealthy. GateConnected ensures that all of
 // them are up.
-func tooFewHealthy(v view) (string, bool) {
-	why, blocks := BelowMinHealthy(len(v.expected()), v.MinHealthy)
-	return why, blocks && !empty(v.change)
+func tooFewHealthy(v view) wait.Wait {
+	nodes := len(v.expected())
+	closed := BelowMinHealthy(nodes, v.MinHealthy)
+	if !closed.Blocks() || empty(v.change) {
+		return wait.Wait{}
+	}
+	for _, node := range v.Nodes {
+		if !v.counts(node.ID) && !node.Leaving {
+			nodes++
+		}
+	}
+	if nodes >= v.MinHealthy || v.OpenEnded { // enough nodes may still join
+		closed.Gate = GateIdentified
+	}
+	return closed
 }
 
-// BelowMinHealthy reports whether a layout with the given number of nodes violates minNodesHealthy, and explains why.
-func BelowMinHealthy(nodes, minimum int) (string, bool) {
-	return fmt.Sprintf("the layout would have %d nodes, but spec.layoutManagement.minNodesHealthy is %d; "+
-		"add nodes or lower it", nodes, minimum), nodes < minimum
+// BelowMinHealthy blocks if a layout with the given number of nodes violates minNodesHealthy.
+func BelowMinHealthy(nodes, minimum int) wait.Wait {
+	cause := fmt.Sprintf("the layout would have %d nodes, but spec.layoutManagement.minNodesHealthy is %d", nodes, minimum)
+	return GateMinHealthy.If(nodes < minimum, cause).With(wait.EditSpec("Add nodes or lower minNodesHealthy"))
+}
+
+// syncWaits reports a version that is still syncing, and the nodes that keep it from finishing.
+func (v view) syncWaits() []wait.Wait {
+	unsettled := syncing(v)
+	if !unsettled.Blocks() {
+		return nil
+	}
+	dead := slices.Sorted(maps.Values(v.dead()))
+	down := v.Inspect(GateSyncing.If(len(dead) > 0, "the sync waits for "+msgfmt.Names(dead)+", which is down").On(dead...))
+	if v.Drained != "" { // the drain reports the sync
+		return wait.Closed(down)
+	}
+	return wait.Closed(unsettled, down)
 }
 
 // syncing blocks until every member has finished syncing the current version.
-func syncing(v view) (string, bool) {
-	var why []string
+func syncing(v view) wait.Wait {
+	var found Findings
 	for _, node := range v.members() {
 		if seen, known := node.View.Get(); known && !Settled(seen.History) {
-			why = append(why, fmt.Sprintf("%s reports that version %d is still syncing", node.Name, seen.History.CurrentVersion))
+			found.Add(node.Name, fmt.Sprintf("%s reports that version %d is still syncing", node.Name, seen.History.CurrentVersion))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return found.At(GateSettled)
 }
 
 // singleVersion reports whether every member has only one active layout version. A single-node cluster never reports
@@ -244,23 +331,23 @@ func Settled(history adminapi.LayoutHistory) bool {
 
 // foreign blocks while any node has a staged change other than the desired one, which could propagate at any moment.
 // During a drain the change may be the drain's, so the drain checks this instead.
-func foreign(v view) (string, bool) {
+func foreign(v view) wait.Wait {
 	if v.Drained != "" {
-		return "", false
+		return wait.Wait{}
 	}
-	var why []string
+	var found Findings
 	for _, node := range v.Nodes {
 		seen, known := node.View.Get()
 		if staged := stagedIn(seen.Layout); known && !empty(staged) && !same(staged, v.change) {
-			why = append(why, fmt.Sprintf("%s has staged layout changes that the operator did not make: %s",
+			found.Add(node.Name, fmt.Sprintf("%s has staged layout changes that the operator did not make: %s",
 				node.Name, msgfmt.Names(describe(staged))))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.ForeignStaging(found)
 }
 
 // full blocks a change that would exceed MaxStorageRoles.
-func full(v view) (string, bool) {
+func full(v view) wait.Wait {
 	storage := map[adminapi.NodeID]bool{}
 	for _, role := range v.at.Roles {
 		_, storage[role.ID] = role.Capacity.Storage()
@@ -275,11 +362,25 @@ func full(v view) (string, bool) {
 			n++
 		}
 	}
-	if n > MaxStorageRoles {
-		return fmt.Sprintf("the layout would have %d storage nodes, but Garage supports at most %d", n, MaxStorageRoles), true
-	}
-	return "", false
+	cause := fmt.Sprintf("the layout would have %d storage nodes, but Garage supports at most %d", n, MaxStorageRoles)
+	return GateRoom.If(n > MaxStorageRoles, cause).With(wait.EditSpec("Use fewer storage nodes"))
 }
 
-// replaced blocks while a rollout step is in progress.
-func replaced(v view) (string, bool) { return v.Replaced + " is restarting", v.Replaced != "" }
+func mixedVersions(v view) wait.Wait {
+	return GateVersions.If(v.Mixed != "", v.Mixed).With(wait.EditSpec("Run the same minor version of Garage on all nodes"))
+}
+
+func replaced(v view) wait.Wait {
+	return GateRollout.If(v.Replaced != "", v.Replaced+" is restarting").On(v.Replaced)
+}
+
+func draining(v view) wait.Wait {
+	return GateDrain.If(v.Drained != "", v.Drained+" is draining").On(v.Drained)
+}
+
+func blocksMoving(v view) wait.Wait {
+	if !v.wanted() {
+		return wait.Wait{}
+	}
+	return v.PendingResync
+}

@@ -6,18 +6,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // deadGatewayChecks are the gates for removing gateway roles while a gateway is down. No layout version can settle in
 // that state, so the removal waits for no other operation.
-var deadGatewayChecks = []gates.Check[view]{
-	{Name: GateAnswers, Blocks: silent},
-	{Name: GateSites, Blocks: sitesDisagree},
-	{Name: GateAgrees, Blocks: differing},
-	{Name: GateStaging, Blocks: foreign},
-}
+var deadGatewayChecks = []func(view) wait.Wait{silent, sitesDisagree, differing, foreign}
 
 func isGateway(role adminapi.NodeRole) bool {
 	_, stores := role.Capacity.Storage()
@@ -164,10 +159,10 @@ func (v view) planGatewayRemoval(plan Plan, roles []adminapi.NodeRole) Plan {
 // planStop stops a gateway before it loses its role. It would otherwise drop the access keys and return 403 on its open
 // connections, which SDKs do not retry.
 func (v view) planStop(plan Plan, gateway Node) Plan {
-	plan.Gates = gates.Closed(v, append(slices.Clip(checks), writable))
+	plan.Gates = wait.Check(v, append(slices.Clip(checks), writable)...)
 	for _, node := range v.members() {
 		if node.Stopping && len(plan.Gates) == 0 {
-			plan.Gates = []gates.Gate{{Name: GateConnected, Why: "the Pod of " + node.Name + " is stopping"}}
+			plan.Gates = wait.Closed(v.Inspect(GateConnected.Closedf("the Pod of %s is stopping", node.Name).On(node.Name)))
 		}
 	}
 	if len(plan.Gates) == 0 {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 type gatewayEdit = func(*Input, *View)
@@ -53,7 +53,7 @@ func summarizeGatewayPlan(plan Plan) string {
 	case action == nil && plan.Tombstones != nil:
 		return fmt.Sprint("tombstones ", plan.Tombstones)
 	case action == nil:
-		return fmt.Sprint(gates.Names(plan.Gates))
+		return fmt.Sprint(wait.Names(plan.Gates))
 	case action.AllowMissing || action.Writer != "s":
 		return fmt.Sprintf("unsafe: %+v", action)
 	case action.Kind == Apply:
@@ -112,7 +112,9 @@ func TestGatewayRoleAssignment(t *testing.T) {
 func TestGatewayRemoval(t *testing.T) {
 	const removed = "[removal of node a]"
 	deleted, down := nodeDeleted("a"), nodeDown("a")
-	busy := func(in *Input, _ *View) { in.Drained, in.Replaced, in.PendingResync = "t", "s", "moving" }
+	busy := func(in *Input, _ *View) {
+		in.Drained, in.Replaced, in.PendingResync = "t", "s", GateBlocks.Closed("moving")
+	}
 	staged := func(_ *Input, v *View) { v.Layout.Staged = []adminapi.RoleChange{adminapi.Remove("t")} }
 	fenced := func(in *Input, _ *View) { in.Factor, in.Fenced = 1, map[adminapi.NodeID]Fenced{"t": {Remove: true}} }
 	checkGatewayCases(t, map[string]gatewayCase{

@@ -3,6 +3,7 @@ package layout
 import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // MaxStorageRoles is Garage's limit on the number of storage nodes in a layout.
@@ -10,6 +11,9 @@ const MaxStorageRoles = 256
 
 // Input is the observed state that Decide works from.
 type Input struct {
+	Advisor
+	// OpenEnded reports whether storage nodes can appear without an edit of the spec, as in a pool or a manual layout.
+	OpenEnded bool
 	// Nodes are the GarageCluster's nodes, sorted by name.
 	Nodes []Node
 	// Redundancy is the desired zone redundancy.
@@ -26,7 +30,7 @@ type Input struct {
 	// Replaced names the node whose Pod a rollout is replacing, if any.
 	Replaced string
 	// PendingResync explains why a layout change must wait for blocks to move between nodes, if it must.
-	PendingResync string
+	PendingResync wait.Wait
 	// Drained names the node being drained, if any. Only the drain may change the layout until it ends.
 	Drained string
 	// Fenced are the lost nodes that have been stopped, by ID. They are not in Nodes, and no change waits for them.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestMinHealthyBlocksOnlyChanges(t *testing.T) {
@@ -14,7 +14,7 @@ func TestMinHealthyBlocksOnlyChanges(t *testing.T) {
 		t.Errorf("an unchanged layout is not settled: %+v", plan)
 	}
 	b.node(0).Role.Zone = "z2"
-	if plan := Decide(b.input()); plan.Action != nil || !slices.Equal(gates.Names(plan.Gates), []string{GateMinHealthy}) {
+	if plan := Decide(b.input()); plan.Action != nil || !slices.Equal(wait.Names(plan.Gates), []string{GateMinHealthy.Name}) {
 		t.Errorf("below the minimum: %+v", plan)
 	}
 	b.MinHealthy = 3

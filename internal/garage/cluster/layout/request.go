@@ -8,9 +8,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // RequestKind is a layout operation that the user can request by annotation.
@@ -89,8 +89,8 @@ func evaluateRevert(v view) Verdict {
 	if same(staged, v.change) {
 		return Verdict{Refused: "the staged changes match the spec and would be staged again"}
 	}
-	if closed := gates.Closed(v, withdrawChecks); len(closed) > 0 {
-		return v.Request.refuseIfNew(closed[0].Why)
+	if closed := wait.Check(v, withdrawChecks...); len(closed) > 0 {
+		return v.Request.refuseIfNew(wait.Describe(closed[0]))
 	}
 	return v.Request.bindTo(Hash(staged),
 		"the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
@@ -106,8 +106,8 @@ func evaluateForce(v view) Verdict {
 	hash := Hash(v.change)
 	forced := v
 	forced.Request = &Request{Kind: RequestForce, Hash: hash}
-	if closed := gates.Closed(forced, checks); len(closed) > 0 {
-		return v.Request.refuseIfNew(closed[0].Why)
+	if closed := wait.Check(forced, checks...); len(closed) > 0 {
+		return v.Request.refuseIfNew(wait.Describe(closed[0]))
 	}
 	if j := v.Journal; j != nil && j.Version == v.at.Version+1 && j.Hash == hash && j.Refused != "" {
 		return Verdict{Refused: j.Refused}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // addSites adds the node behind each site's Admin API, so that the gates also check its view of the layout.
@@ -36,7 +37,7 @@ func (in *Input) addSites(snap observe.Snapshot) {
 }
 
 // sitesDisagree blocks while a site cannot confirm the layout.
-func sitesDisagree(v view) (string, bool) { return v.SiteProblem, v.SiteProblem != "" }
+func sitesDisagree(v view) wait.Wait { return SitesAgree(v.SiteProblem) }
 
 // writerFor returns the client for layout writes. Edge gateways write through their cluster's Admin API, which also
 // works when no gateway runs. A site without roles writes through a remote site.

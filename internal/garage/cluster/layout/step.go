@@ -53,6 +53,8 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		Request:    c.Request,
 		Fenced:     fencedNodes(snap.Cluster),
 
+		Advisor:          NewAdvisor(snap),
+		OpenEnded:        len(snap.Pools.Specs) > 0 || !slices.ContainsFunc(snap.Nodes, isAutoStorage),
 		ReadOnly:         snap.Cluster.Spec.LayoutManagement.IsReadOnly(),
 		OwnerTags:        ownerTags(snap),
 		RemoveTombstones: ptr.Deref(snap.Cluster.Spec.LayoutManagement.AutoApply, false),
@@ -75,6 +77,11 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 	}
 	in.addSites(snap)
 	return in
+}
+
+func isAutoStorage(node observe.Node) bool {
+	_, auto := render.Ordinal(node.GarageNode)
+	return auto && !node.Gateway()
 }
 
 // undeclaredMembers returns the connected members of a management handle that have no GarageNode, with their current

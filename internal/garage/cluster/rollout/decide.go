@@ -1,15 +1,14 @@
 package rollout
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Kind is the type of a rollout action.
@@ -39,12 +38,14 @@ type Plan struct {
 	Journal *v1beta2.StorageRollout
 	// Behind lists the nodes that do not run the desired revision.
 	Behind []string
+	// Total is the number of managed nodes.
+	Total int
 	// Next is the node being replaced or next in line, if any.
 	Next string
 	// Gates are the gates that block the Pod replacement, in evaluation order.
-	Gates []gates.Gate
+	Gates []wait.Wait
 	// WaitingFor explains why the step cannot proceed when no gate blocks it, such as a new Pod that is not ready.
-	WaitingFor string
+	WaitingFor wait.Wait
 	// CatchingUp reports whether the step waits only for the node to receive the writes that it missed.
 	CatchingUp bool
 	// EndsStep reports whether the action ends the step, after which the caller clears the journal.
@@ -60,7 +61,7 @@ const MaxRetired = 32
 
 // Decide returns the next rollout action, or the reason why the rollout must wait.
 func Decide(in Input, now time.Time) Plan {
-	plan := Plan{}
+	plan := Plan{Total: len(in.Nodes)}
 	for _, node := range in.Nodes {
 		if node.behind() {
 			plan.Behind = append(plan.Behind, node.Name)
@@ -91,13 +92,13 @@ func Decide(in Input, now time.Time) Plan {
 // template early, so that it applies when the user deletes the Pod.
 func (n Node) drifted() bool {
 	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered &&
-		(n.Ephemeral || n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.PVCProblem == ""))
+		(n.Ephemeral || n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || !n.PVCProblem.Blocks()))
 }
 
 // driftedDuringStep is drifted without the updates that could start a Pod on missing PVCs or bypass the gates. Only the
 // journalled node's template may change its revision, because the members of a pool share one template.
 func (in Input) driftedDuringStep(n Node) bool {
-	return n.drifted() && !n.behind() && (n.PVCProblem == "" || n.Pod != nil && !n.Pod.Terminating) &&
+	return n.drifted() && !n.behind() && (!n.PVCProblem.Blocks() || n.Pod != nil && !n.Pod.Terminating) &&
 		(n.Workload.Revision == n.Rendered || n.UID == in.Journal.GarageNodeUID)
 }
 
@@ -111,7 +112,7 @@ func (in Input) candidate() (Node, bool) {
 	}); len(free) > 0 {
 		waiting = free
 	}
-	older := func(node Node) bool { return in.downgradeReason(node) != "" }
+	older := func(node Node) bool { return in.downgrade(node).Blocks() }
 	draining := func(node Node) bool { return node.Disconnect }
 	for _, first := range []func(Node) bool{
 		Node.fresh, Node.down, Node.unready, draining, older, func(Node) bool { return true },
@@ -148,11 +149,11 @@ const NoPod = "none"
 // replace plans the replacement of the node's Pod, unless a gate blocks it.
 func (in Input) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
 	if node.Workload == nil {
-		plan.WaitingFor = "its workload does not exist yet, or has lost its labels"
+		plan.WaitingFor = in.restarting(node, "its workload does not exist yet, or has lost its labels")
 		return plan
 	}
 	v := in.viewFor(node, now)
-	if plan.Gates = gates.Closed(v, v.checks()); len(plan.Gates) > 0 {
+	if plan.Gates = wait.Check(v, v.checks()...); len(plan.Gates) > 0 {
 		plan.Wake = v.timeUntilStable()
 		return plan
 	}
@@ -173,20 +174,20 @@ func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	node := in.Nodes[at]
 	journal.DesiredConfigHash, journal.DesiredPodSpecHash = node.Rendered.Config, node.Rendered.PodSpec
 	if why := retire(journal, node); why != "" {
-		plan.Journal, plan.WaitingFor = in.Journal, why
+		plan.Journal, plan.WaitingFor = in.Journal, in.restarting(node, why)
 		return plan
 	}
 	switch {
 	case node.Workload == nil:
-		plan.WaitingFor = "its workload does not exist, or has lost its labels"
+		plan.WaitingFor = in.restarting(node, "its workload does not exist, or has lost its labels")
 	case node.Pod == nil && !node.Workload.Rendered && node.Suspended != "":
-		plan.WaitingFor = node.Suspended
+		plan.WaitingFor = in.Suspended(node.Name, node.Suspended)
 	case node.Pod == nil && !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Replace, Node: node.Name}
 	case node.Pod == nil:
-		plan.WaitingFor = "its new Pod has not been created yet"
+		plan.WaitingFor = in.restarting(node, "its new Pod has not been created yet")
 	case node.Pod.Terminating:
-		plan.WaitingFor = "its Pod is stopping"
+		plan.WaitingFor = in.restarting(node, "its Pod is stopping")
 	case node.Pod.UID == journal.PreviousPodUID:
 		return in.planForOldPod(plan, node, now)
 	default:
@@ -232,10 +233,10 @@ func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
 		return in.yieldIfBlocked(in.replace(plan, node, journal, now), node, Release)
 	}
 	plan.WaitingFor = in.waitReason(node, plan.Journal)
-	if early := in.yieldTarget(node) != "" || in.noLayoutReported(); plan.WaitingFor == "" && !early {
-		plan.WaitingFor, plan.CatchingUp = in.Missed, in.Missed != ""
+	if early := in.yieldTarget(node) != "" || in.noLayoutReported(); !plan.WaitingFor.Blocks() && !early {
+		plan.WaitingFor, plan.CatchingUp = in.CatchUp(node.Name, in.Missed), in.Missed != ""
 	}
-	if plan.WaitingFor == "" {
+	if !plan.WaitingFor.Blocks() {
 		plan.Action, plan.EndsStep = &Action{Kind: Release, Node: node.Name}, true
 	}
 	return plan
@@ -259,28 +260,30 @@ func (in Input) recoveryRequested(node Node) bool {
 	return in.Recover != "" && in.Recover != in.Journal.RecoveryRequest && node.down()
 }
 
-// waitReason returns why the new Pod does not complete the step yet, or "" if it does.
-func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) string {
+// waitReason blocks until the new Pod completes the step.
+func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) wait.Wait {
 	pod := node.Pod
 	switch {
 	case slices.Contains(journal.RetiredWorkloadUIDs, string(pod.Owner)):
-		return "its Pod belongs to a deleted workload"
+		return in.restarting(node, "its Pod belongs to a deleted workload")
 	case node.IdentityConflict != "":
-		return node.IdentityConflict
+		return in.restarting(node, node.IdentityConflict)
 	case !pod.Ready:
-		return msgfmt.Because("its new Pod is not ready", pod.Why)
+		return in.restarting(node, msgfmt.Because("its new Pod is not ready", pod.Why))
 	case !node.Reachable, !node.Current:
-		return "its new Pod has not reported its node ID"
-	case in.downgradeReason(node) != "":
-		return in.downgradeReason(node)
+		return in.restarting(node, "its new Pod has not reported its node ID")
+	case in.downgrade(node).Blocks():
+		return in.downgrade(node)
+	case !node.Workload.Rendered && node.Suspended != "":
+		return in.Suspended(node.Name, node.Suspended)
 	case !node.Workload.Rendered:
-		return cmp.Or(node.Suspended, "its workload differs from the desired state")
+		return in.restarting(node, "its workload differs from the desired state")
 	case in.yieldTarget(node) != "":
-		return "" // the cluster cannot become healthy until that node has had its step
+		return wait.Wait{} // the cluster cannot become healthy until that node has had its step
 	case in.noLayoutReported():
-		return "" // the first layout waits for the end of the step
+		return wait.Wait{} // the first layout waits for the end of the step
 	}
-	return health.Why(in.Members, "")
+	return in.restarting(node, health.Why(in.Members, ""))
 }
 
 // noLayoutReported reports whether at least one member responds and none of them has a layout.

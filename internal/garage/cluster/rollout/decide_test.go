@@ -13,7 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var (
@@ -134,25 +136,25 @@ func TestDecide(t *testing.T) {
 		},
 		"scaled to zero with missing PVC": {func(in *Input) {
 			in.fail("b")
-			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").PVCProblem = nil, false, "gone"
+			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").PVCProblem = nil, false, GatePVCs.Closed("gone")
 		}, "", ""},
 		"workload missing": {
 			func(in *Input) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", "",
 		},
 		"no workload or Pod": {func(in *Input) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
 
-		"pending layout change":  {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, GateLayout, ""},
-		"foreign staged changes": {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, GateLayout, ""},
-		"own PVC at risk":        {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = "gone" }, GatePVCs, ""},
+		"pending layout change":  {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, layout.GateSettled.Name, ""},
+		"foreign staged changes": {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, layout.GateSettled.Name, ""},
+		"own PVC at risk":        {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = GatePVCs.Closed("gone") }, GatePVCs.Name, ""},
 		"peer PVC at risk": {
-			func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = "gone" }, "Replace b", "pod-b",
+			func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = GatePVCs.Closed("gone") }, "Replace b", "pod-b",
 		},
 		"peer identity conflict": {
-			func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, GateIdentified, "",
+			func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, layout.GateIdentified.Name, "",
 		},
-		"peer ID unconfirmed": {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, GateIdentified, ""},
-		"own ID unconfirmed":  {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, GateIdentified, ""},
-		"peer Pod missing":    {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, GatePods, ""},
+		"peer ID unconfirmed": {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, layout.GateIdentified.Name, ""},
+		"own ID unconfirmed":  {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, layout.GateIdentified.Name, ""},
+		"peer Pod missing":    {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, GatePods.Name, ""},
 		"ignored new node without Pod": {
 			func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true}) }, "Replace b", "pod-b",
 		},
@@ -164,14 +166,14 @@ func TestDecide(t *testing.T) {
 			func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b",
 		},
 		"scheduled new node blocks": {
-			func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, "",
+			func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, layout.GateIdentified.Name + " " + GatePods.Name, "",
 		},
 		"no layout, known node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
 			in.arbitrate(layoutPending)
 			in.fail("a")
-		}, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateHealthy, ""},
+		}, layout.GateSettled.Name + " " + layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, ""},
 		"no layout, new node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
@@ -180,28 +182,32 @@ func TestDecide(t *testing.T) {
 			in.node("a").ID, in.Members[0].ID = "", ""
 		}, "Replace b", "pod-b"},
 		"no layout, PVC at risk": {
-			func(in *Input) { in.outdate("b"); in.clearLayout("a", "b", "c"); in.node("b").PVCProblem = "gone" }, GatePVCs, "",
+			func(in *Input) {
+				in.outdate("b")
+				in.clearLayout("a", "b", "c")
+				in.node("b").PVCProblem = GatePVCs.Closed("gone")
+			}, GatePVCs.Name, "",
 		},
-		"peer Pod terminating": {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, GatePods, ""},
-		"peer Pod unready":     {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods, ""},
+		"peer Pod terminating": {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, GatePods.Name, ""},
+		"peer Pod unready":     {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods.Name, ""},
 		"peer health unknown": {
 			func(in *Input) { in.outdate("b"); in.Members[2].Report = fact.Unknown[health.Report]("no answer") },
-			GateHealthy, "",
+			health.GateHealthy.Name, "",
 		},
 		"node ready but unresponsive": {
-			func(in *Input) { in.outdate("b"); in.hang("b") }, GateIdentified + " " + GateHealthy, "",
+			func(in *Input) { in.outdate("b"); in.hang("b") }, layout.GateIdentified.Name + " " + health.GateHealthy.Name, "",
 		},
 		"own health unknown": {
 			func(in *Input) { in.outdate("b"); in.Members[1].Report = fact.Unknown[health.Report]("no answer") },
-			GateHealthy, "",
+			health.GateHealthy.Name, "",
 		},
-		"one healthy observation": {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, GateHealthy, ""},
+		"one healthy observation": {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, health.GateHealthy.Name, ""},
 		"healthy too briefly": {
 			func(in *Input) { in.outdate("b"); in.HealthySince = now.Add(time.Millisecond - health.StablePeriod) },
-			GateHealthy, "",
+			health.GateHealthy.Name, "",
 		},
 		"up-to-date peer down": {
-			func(in *Input) { in.outdate("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateHealthy, "",
+			func(in *Input) { in.outdate("b"); in.fail("c") }, layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "",
 		},
 
 		"down node first": {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c") }, "Replace c", "pod-c"},
@@ -210,26 +216,26 @@ func TestDecide(t *testing.T) {
 			"Replace b", "pod-b",
 		},
 		"down node with PVC at risk": {
-			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = "gone" }, GatePVCs, "",
+			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = GatePVCs.Closed("gone") }, GatePVCs.Name, "",
 		},
 		"node seen by peer is not down": {
 			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Seen = true; in.arbitrate(layoutPending) },
-			GateLayout, "",
+			layout.GateSettled.Name, "",
 		},
 		"reachable node is not down": {func(in *Input) {
 			in.outdate("c")
 			in.fail("c")
 			in.node("c").Reachable = true
 			in.arbitrate(layoutPending)
-		}, GateLayout, ""},
+		}, layout.GateSettled.Name, ""},
 		"ready node is not down": {
 			func(in *Input) { in.outdate("a", "c"); in.fail("c"); in.node("c").Pod.Ready = true },
-			GateIdentified + " " + GateHealthy, "",
+			layout.GateIdentified.Name + " " + health.GateHealthy.Name, "",
 		},
 		"down node replaced during drain": {
 			func(in *Input) { in.outdate("a", "b", "c"); in.fail("c"); in.arbitrate(drainRunning) }, "Replace c", "pod-c",
 		},
-		"drain blocks serving node": {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, GateLayout, ""},
+		"drain blocks serving node": {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, layout.GateSettled.Name, ""},
 		"node without Pod is down": {
 			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Pod = nil }, "Replace c", NoPod,
 		},
@@ -245,31 +251,31 @@ func TestDecide(t *testing.T) {
 		},
 		"unready node waits for peers": {
 			func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.fail("b") },
-			GateIdentified + " " + GatePods + " " + GateHealthy, "",
+			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "",
 		},
 		"new node first": {func(in *Input) {
 			in.outdate("a", "b", "c")
 			in.fail("a")
 			in.fail("b")
 			in.node("b").ID = ""
-			in.node("b").PVCProblem = "gone"
+			in.node("b").PVCProblem = GatePVCs.Closed("gone")
 		}, "Replace b", ""},
 		"new node without Pod": {
 			func(in *Input) { in.outdate("b"); in.fail("b"); in.node("b").ID = ""; in.node("b").Pod = nil }, "Correct b", "",
 		},
 		"reachable node without ID": {
-			func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, GateIdentified, "",
+			func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, layout.GateIdentified.Name, "",
 		},
 
-		"suspended node":         {func(in *Input) { in.outdate("b"); in.suspend("b") }, GateSuspended, ""},
+		"suspended node":         {func(in *Input) { in.outdate("b"); in.suspend("b") }, layout.GateSuspended.Name, ""},
 		"suspended peer skipped": {func(in *Input) { in.outdate("a", "b"); in.suspend("a") }, "Replace b", "pod-b"},
 		"suspended peer down": {
 			func(in *Input) { in.outdate("a", "b"); in.suspend("a"); in.fail("a") },
-			GateIdentified + " " + GatePods + " " + GateHealthy, "",
+			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "",
 		},
-		"suspended and down": {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, GateSuspended, ""},
+		"suspended and down": {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, layout.GateSuspended.Name, ""},
 		"suspended new node": {
-			func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, GateSuspended, "",
+			func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, layout.GateSuspended.Name, "",
 		},
 		"suspended with drift": {func(in *Input) { in.node("b").Workload.Rendered = false; in.suspend("b") }, "", ""},
 		"suspended before Pod deletion": {
@@ -280,7 +286,7 @@ func TestDecide(t *testing.T) {
 		},
 		"suspended after replacement": {func(in *Input) { in.replaced("b"); in.suspend("b") }, "Release b over", "pod-b"},
 		"suspended with outdated new Pod": {
-			func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, GateSuspended, "pod-b",
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, layout.GateSuspended.Name, "pod-b",
 		},
 		"suspended, no Pod, old template": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil; in.suspend("b") }, "suspended", "pod-b",
@@ -297,13 +303,13 @@ func TestDecide(t *testing.T) {
 		"journalled step resumes": {func(in *Input) { in.outdate("a", "b"); in.begun("b") }, "Replace b", "pod-b"},
 		"resumed step checks gates": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.fail("c") },
-			GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b",
+			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "pod-b",
 		},
 		"layout change waits for step": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(layoutPending) }, "Replace b", "pod-b",
 		},
 		"foreign staging blocks step": {
-			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, GateLayout, "pod-b",
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, layout.GateSettled.Name, "pod-b",
 		},
 		"old Pod terminating": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod.Terminating = true },
@@ -394,12 +400,12 @@ func TestDecide(t *testing.T) {
 		"new peer without PVC stays stopped during step": {func(in *Input) {
 			in.replaced("b")
 			in.scaleToZero("a")
-			in.node("a").ID, in.node("a").PVCProblem = "", "gone"
+			in.node("a").ID, in.node("a").PVCProblem = "", GatePVCs.Closed("gone")
 		}, "a did not report", "pod-b"},
 		"stopping peer without PVC stays stopped during step": {func(in *Input) {
 			in.replaced("b")
 			in.fail("a")
-			in.node("a").Pod.Terminating, in.node("a").Workload.Rendered, in.node("a").PVCProblem = true, false, "gone"
+			in.node("a").Pod.Terminating, in.node("a").Workload.Rendered, in.node("a").PVCProblem = true, false, GatePVCs.Closed("gone")
 		}, "a did not report", "pod-b"},
 		"outdated peer keeps its template during step": {
 			func(in *Input) { in.replaced("b"); in.fail("b"); in.outdate("c"); in.node("c").Ephemeral = true },
@@ -409,7 +415,7 @@ func TestDecide(t *testing.T) {
 			in.outdate("b")
 			in.begun("b")
 			in.node("a").Workload, in.HealthySince = in.node("b").Workload, time.Time{}
-		}, GateHealthy, "pod-b"},
+		}, health.GateHealthy.Name, "pod-b"},
 		"template reverted during step": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.node("b").Pod.Revision = after }, "Correct b", "pod-b",
 		},
@@ -419,7 +425,7 @@ func TestDecide(t *testing.T) {
 		"corrected spec, node up": {func(in *Input) { in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
 		"corrected spec, peer down": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("a") },
-			GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b",
+			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "pod-b",
 		},
 		"corrected spec, layout pending": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.arbitrate(layoutPending) }, "Replace b", "new",
@@ -432,7 +438,7 @@ func TestDecide(t *testing.T) {
 		},
 		"node and peer unresponsive": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b"); in.hang("c") },
-			GateIdentified + " " + GateHealthy, "pod-b",
+			layout.GateIdentified.Name + " " + health.GateHealthy.Name, "pod-b",
 		},
 		"blocked step yields": {
 			func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a") }, "Release b over", "pod-b",
@@ -489,9 +495,9 @@ func TestDecide(t *testing.T) {
 			in := three()
 			c.change(in)
 			plan := Decide(*in, now)
-			got := plan.WaitingFor
+			got := plan.WaitingFor.Cause
 			for _, gate := range plan.Gates {
-				got = strings.TrimSpace(got + " " + gate.Name)
+				got = strings.TrimSpace(got + " " + gate.Gate.Name)
 			}
 			if plan.Action != nil {
 				got = strings.TrimSpace(fmt.Sprintf("%s %s %s", plan.Action.Kind, plan.Action.Node,
@@ -500,6 +506,7 @@ func TestDecide(t *testing.T) {
 			if got != c.want && (c.want == "" || !strings.HasPrefix(got, c.want)) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
+			checkWaits(t, plan)
 			if lags := c.want != "" && c.want == in.Missed; plan.CatchingUp != lags {
 				t.Errorf("catching up = %t, want %t", plan.CatchingUp, lags)
 			}
@@ -548,11 +555,11 @@ func TestDowngradeReason(t *testing.T) {
 	} {
 		in := three()
 		in.runs(c.now, c.record)
-		if got := in.downgradeReason(in.Nodes[0]); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+		if got := wait.Describe(in.downgrade(in.Nodes[0])); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 		in.Nodes[0].Reachable = false
-		if got := in.downgradeReason(in.Nodes[0]); got != "" {
+		if got := wait.Describe(in.downgrade(in.Nodes[0])); got != "" {
 			t.Errorf("%s, node unreachable: got %q, want no reason", name, got)
 		}
 	}
@@ -680,5 +687,23 @@ func TestUnidentifiedPredecessorsAreNotReplaced(t *testing.T) {
 	}
 	if plan := Decide(*in, now); plan.Action != nil || len(plan.Gates) == 0 {
 		t.Errorf("got action %v and gates %v, want closed gates", plan.Action, plan.Gates)
+	}
+}
+
+// checkWaits checks that exactly an unfinished rollout has waits, and that those that can need the user say what to do.
+func checkWaits(t *testing.T, plan Plan) {
+	t.Helper()
+	if unfinished := plan.Journal != nil || len(plan.Behind) > 0; unfinished != (len(plan.Waits()) > 0) {
+		t.Errorf("waits: %+v", plan.Waits())
+	}
+	for _, w := range plan.Waits() {
+		fromInput := w.Gate == GatePVCs
+		needsRemedy := w.Gate.Patience != wait.Unlimited && w.Gate != wait.GateProgress && !fromInput
+		if needsRemedy && len(w.Remedies) == 0 {
+			t.Errorf("no remedy: %+v", w)
+		}
+		if w.Operation.Done < 0 || w.Operation.Done >= w.Operation.Total {
+			t.Errorf("progress: %+v", w.Operation)
+		}
 	}
 }

@@ -1,24 +1,65 @@
 package rollout
 
 import (
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Gate names, in evaluation order.
-const (
-	GateSuspended  = "NotSuspended"
-	GateLayout     = "LayoutSettled"
-	GatePVCs       = "PVCsRetained"
-	GateLimits     = "LimitsFit"
-	GateIdentified = "NodesIdentified"
-	GatePods       = "PodsReady"
-	GateHealthy    = "ClusterHealthy"
+var (
+	// GatePVCs waits for the user to resolve a volume that would not outlive its Pod.
+	GatePVCs = wait.Gate{Name: "PVCsRetained"}
+	// GatePVCsFound waits for the operator to find every PVC of a node before it replaces the Pod.
+	GatePVCsFound = wait.Gate{Name: "PVCsFound", Patience: wait.Brief}
+	// GateLimits waits for memory and database limits that fit the node.
+	GateLimits = wait.Gate{Name: "LimitsFit"}
+	// GatePods waits for the Pods of all nodes to be ready.
+	GatePods = wait.Gate{Name: "PodsReady", Patience: wait.Startup}
+	// GateRestarted waits for a node's new Pod to start, confirm its node ID and rejoin the cluster.
+	GateRestarted = wait.Gate{Name: "NodeRestarted", Patience: wait.Startup}
+	// GateDowngrade waits for an image that is not older than the minor version of Garage that a node has run.
+	GateDowngrade = wait.Gate{Name: "NoDowngrade"}
+	// GateCaughtUp waits for a restarted node to receive the writes that it missed.
+	GateCaughtUp = wait.Gate{Name: "NodeCaughtUp", Patience: time.Hour}
 )
+
+// Operation names a rollout in status.waits.
+const Operation = "RollingRestart"
+
+// Waits returns what the rollout waits for. It is empty if every node runs the desired revision.
+func (p Plan) Waits() []wait.Wait {
+	if p.Journal == nil && len(p.Behind) == 0 {
+		return nil
+	}
+	left := len(p.Behind)
+	if p.Journal != nil && !slices.Contains(p.Behind, p.Next) {
+		left++
+	}
+	waits := append(slices.Clip(p.Gates), p.WaitingFor)
+	waits = layout.Explained(waits, layout.GateSettled, GatePods, layout.GateIdentified, health.GateHealthy)
+	waits = layout.Explained(waits, GatePods, layout.GateIdentified, health.GateHealthy)
+	return wait.Operation{Name: Operation, Step: p.Next, Done: p.Total - left, Total: p.Total}.Running(waits...)
+}
+
+// CatchUp blocks while the restarted node has missed writes.
+func (in Input) CatchUp(node, missed string) wait.Wait {
+	return in.Inspect(GateCaughtUp.If(missed != "", missed).On(node))
+}
+
+// restarting returns the wait for a node that is not back. One gate covers all states, between which a crash loop
+// alternates.
+func (in Input) restarting(node Node, why string) wait.Wait {
+	closed := in.Inspect(GateRestarted.If(why != "", why).On(node.Name)).With(wait.EditSpec("Fix or revert the spec"))
+	if node.Recreatable {
+		return closed.With(wait.Do("Or recreate the node, which holds no data yet",
+			"kubectl", "delete", "garagenode", node.Name, "-n", in.Namespace))
+	}
+	return closed
+}
 
 // view is the input for evaluating the gates of one node.
 type view struct {
@@ -44,22 +85,14 @@ func (in Input) viewFor(node Node, now time.Time) view {
 // checks returns the gates that apply to the node. Suspension always applies, and is the only gate for a node without
 // an ID. If the node is down or no layout exists, only its PVCs are checked in addition. That includes during a drain,
 // which would otherwise deadlock with the rollout. In all other cases every gate applies.
-func (v view) checks() []gates.Check[view] {
+func (v view) checks() []func(view) wait.Wait {
 	switch {
 	case v.node.fresh():
-		return []gates.Check[view]{{Name: GateSuspended, Blocks: suspended}}
+		return []func(view) wait.Wait{suspended}
 	case v.node.down(), v.noLayoutConfirmed() && !v.node.Predecessor:
-		return []gates.Check[view]{{Name: GateSuspended, Blocks: suspended}, {Name: GatePVCs, Blocks: pvcsRetained}}
+		return []func(view) wait.Wait{suspended, pvcsRetained}
 	}
-	return []gates.Check[view]{
-		{Name: GateSuspended, Blocks: suspended},
-		{Name: GateLayout, Blocks: otherOperation},
-		{Name: GatePVCs, Blocks: pvcsRetained},
-		{Name: GateLimits, Blocks: func(v view) (string, bool) { return v.node.LimitProblem, v.node.LimitProblem != "" }},
-		{Name: GateIdentified, Blocks: identified},
-		{Name: GatePods, Blocks: podsReady},
-		{Name: GateHealthy, Blocks: healthyTwice},
-	}
+	return []func(view) wait.Wait{suspended, otherOperation, pvcsRetained, limitsFit, identified, podsReady, healthyTwice}
 }
 
 // noLayoutConfirmed reports whether every node with an ID confirms that no layout exists. No data is stored yet, and
@@ -74,60 +107,62 @@ func (v view) noLayoutConfirmed() bool {
 }
 
 // suspended blocks while the user has suspended the node.
-func suspended(v view) (string, bool) { return v.node.Suspended, v.node.Suspended != "" }
+func suspended(v view) wait.Wait { return v.Suspended(v.node.Name, v.node.Suspended) }
 
 // otherOperation blocks while the arbiter gives priority to a drain or a layout change.
-func otherOperation(v view) (string, bool) { return v.Blocked, v.Blocked != "" }
+func otherOperation(v view) wait.Wait { return layout.GateSettled.If(v.Blocked != "", v.Blocked) }
 
 // pvcsRetained blocks if the node's PVCs would not outlive its Pod.
-func pvcsRetained(v view) (string, bool) { return v.node.PVCProblem, v.node.PVCProblem != "" }
+func pvcsRetained(v view) wait.Wait { return v.node.PVCProblem.On(v.node.Name) }
+
+func limitsFit(v view) wait.Wait { return v.node.LimitProblem.On(v.node.Name) }
 
 // identified blocks while any node has an identity conflict or has not confirmed its node ID.
-func identified(v view) (string, bool) {
-	var why []string
+func identified(v view) wait.Wait {
+	var found layout.Findings
 	for _, node := range v.Nodes {
 		switch {
 		case node.IdentityConflict != "":
-			why = append(why, node.Name+": "+node.IdentityConflict)
+			found.Add(node.Name, node.Name+": "+node.IdentityConflict)
 		case node.Name == v.without, node.Ignored:
 		case !node.Current:
-			why = append(why, node.Name+": its current Pod has not confirmed the recorded node ID")
+			found.Add(node.Name, node.Name+": its current Pod has not confirmed the recorded node ID")
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.Inspect(found.At(layout.GateIdentified))
 }
 
 // podsReady blocks while any Pod is missing, terminating or unready.
-func podsReady(v view) (string, bool) {
-	var why []string
+func podsReady(v view) wait.Wait {
+	var found layout.Findings
 	for _, node := range v.Nodes {
 		switch {
 		case node.Name == v.without, node.Ignored:
 		case node.Pod == nil:
-			why = append(why, node.Name+" has no Pod")
+			found.Add(node.Name, node.Name+" has no Pod")
 		case node.Pod.Terminating:
-			why = append(why, "the Pod of "+node.Name+" is stopping")
+			found.Add(node.Name, "the Pod of "+node.Name+" is stopping")
 		case !node.Pod.Ready:
-			why = append(why, msgfmt.Because("the Pod of "+node.Name+" is not ready", node.Pod.Why))
+			found.Add(node.Name, msgfmt.Because("the Pod of "+node.Name+" is not ready", node.Pod.Why))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return v.Inspect(found.At(GatePods))
 }
 
 // healthyTwice blocks until two observations a few seconds apart have found the cluster healthy. If the node itself is
 // already unavailable, one observation of the others is enough, because replacing it removes no working replica.
-func healthyTwice(v view) (string, bool) {
+func healthyTwice(v view) wait.Wait {
 	why := v.unhealthy
 	if v.without != "" {
 		why = health.Why(v.Members, v.without)
 	}
 	if why != "" {
-		return why, true
+		return health.Wait(v.Advisor, why, v.Syncing)
 	}
 	if v.without == "" && (v.HealthySince.IsZero() || v.now.Sub(v.HealthySince) < health.StablePeriod) {
-		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", health.StablePeriod), true
+		return v.Inspect(health.GateHealthy.Closedf("the cluster is healthy and must stay healthy for %s", health.StablePeriod))
 	}
-	return "", false
+	return wait.Wait{}
 }
 
 // timeUntilStable returns how much longer the cluster must stay healthy, or 0 if it is unhealthy.

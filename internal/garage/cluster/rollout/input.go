@@ -8,11 +8,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Input is the observed state that Decide works from.
 type Input struct {
+	layout.Advisor
+	// Syncing reports whether a layout version is still syncing.
+	Syncing bool
 	// Nodes are the managed (not external) nodes, sorted by name.
 	Nodes []Node
 	// Members are all nodes of the GarageCluster, in the form that the health check needs.
@@ -72,12 +77,14 @@ type Node struct {
 	Disconnect bool
 	// Predecessor reports whether a takeover handed over the Pod, which has data even if no node ID is recorded.
 	Predecessor bool
+	// Recreatable reports whether deleting the GarageNode is harmless: it never had a role, and would be recreated.
+	Recreatable bool
 	// Ephemeral reports whether the Pod has data on an EmptyDir, so that only the user may delete it.
 	Ephemeral bool
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
-	LimitProblem string
+	LimitProblem wait.Wait
 	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.
-	PVCProblem string
+	PVCProblem wait.Wait
 	// PVCs are the node's PVCs, which a step protects with a finalizer.
 	PVCs []v1beta2.KeptClaim
 }

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"cmp"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -11,24 +10,26 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// limitProblem explains why a limit in the spec does not fit the node's memory or current usage, or returns "".
-func limitProblem(snap observe.Snapshot, node observe.Node) string {
+// limitProblem blocks if a limit in the spec does not fit the node's memory or current usage.
+func limitProblem(snap observe.Snapshot, node observe.Node) wait.Wait {
 	spec := snap.Cluster.Spec
 	database := ptr.Deref(spec.Database, v1beta2.DatabaseSpec{})
 	var buffers resource.Quantity
 	buffers.Add(ptr.Deref(spec.Blocks.RAMBufferMax, resource.Quantity{}))
 	buffers.Add(ptr.Deref(database.FjallBlockCacheSize, resource.Quantity{}))
 	if limit := nextMemoryLimit(snap.Cluster, node); !limit.IsZero() && buffers.Cmp(*limit) >= 0 {
-		return fmt.Sprintf("blocks.ramBufferMax and database.fjallBlockCacheSize total %s, but the memory limit of %s is "+
-			"%s; lower them or raise resources.limits.memory", &buffers, node.Name(), limit)
+		return GateLimits.Closedf("blocks.ramBufferMax and database.fjallBlockCacheSize total %s, "+
+			"but the memory limit of %s is %s", &buffers, node.Name(), limit).
+			With(wait.EditSpec("Lower them or raise resources.limits.memory"))
 	}
 	if size, used := database.LMDBMapSize, metadataUsage(node); size != nil && size.Value() <= used {
-		return fmt.Sprintf("database.lmdbMapSize is %s, but the metadata volume of %s already uses %dMi; raise or unset it",
-			size, node.Name(), used>>20)
+		return GateLimits.Closedf("database.lmdbMapSize is %s, but the metadata volume of %s already uses %dMi",
+			size, node.Name(), used>>20).With(wait.EditSpec("Raise or unset database.lmdbMapSize"))
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // nextMemoryLimit returns the memory limit of the node's next Pod, or zero if there is none. A limit that the current

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Disconnecting reports whether the source of a drain must restart before it loses its role.
@@ -30,14 +31,14 @@ func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	built.RestartRequested = built.Workload != nil && built.Workload.Rendered && node.Workload.Outdated(node.Pod)
 	built.Disconnect = hasClientsToMove(snap, node) && canReschedule(ctx, env.Live, node.Pod)
 	built.Predecessor = node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
-	built.Ephemeral = ephemeralProblem(node) != ""
+	built.Ephemeral = ephemeralProblem(node).Blocks()
 	if built.Pod.Revision != built.Rendered {
 		built.LimitProblem = limitProblem(snap, node)
 	}
-	if built.PVCProblem == "" && (snap.RolloutJournal() != nil || built.behind()) {
+	if !built.PVCProblem.Blocks() && (snap.RolloutJournal() != nil || built.behind()) {
 		built.PVCProblem = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, snap.Rendered[node.Name()])
 	}
-	if built.PVCProblem != "" || built.Suspended != "" {
+	if built.PVCProblem.Blocks() || built.Suspended != "" {
 		built.Disconnect = false // the drain matters more than the open connections
 	}
 	return built
@@ -70,18 +71,19 @@ func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) boo
 	return labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(host.Labels))
 }
 
-// ephemeralProblem explains what replacing a Pod with an EmptyDir would lose, or returns "".
-func ephemeralProblem(node observe.Node) string {
+// ephemeralProblem blocks if replacing the Pod would lose the data on an EmptyDir.
+func ephemeralProblem(node observe.Node) wait.Wait {
 	if node.Pod == nil || node.Gateway() || render.Ephemeral(node.Pod.Spec) == "" {
-		return ""
+		return wait.Wait{}
 	}
-	problem := fmt.Sprintf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data; ",
-		render.Ephemeral(node.Pod.Spec), node.Pod.Name)
+	problem := GatePVCs.Closedf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data",
+		render.Ephemeral(node.Pod.Spec), node.Pod.Name).With(wait.EditSpec("Revert the change"))
 	switch recorded := node.GarageNode.Status; {
 	case !render.EphemeralMetadata(node.Pod.Spec):
-		return problem + "Garage does not start without the data volume that its metadata refers to, so revert the change"
+		return problem // Garage does not start without the data volume that its metadata refers to
 	case observe.NeverInLayout(recorded) || recorded.ObservedPodUID != node.Pod.UID:
-		return "" // this Pod has never stored anything
+		return wait.Wait{} // this Pod has never stored anything
 	}
-	return problem + "to start again with an empty cluster, delete all Garage Pods together"
+	return problem.With(wait.Do("To start again with an empty cluster, delete all Garage Pods together").
+		Discarding(loss.Unknown("cluster", node.Pod.Labels[v1beta2.LabelCluster], "object")))
 }

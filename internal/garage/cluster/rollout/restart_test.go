@@ -13,26 +13,27 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestRestartsPassTheGates(t *testing.T) {
 	for want, change := range map[string]func(*Input){
-		"Replace b": func(in *Input) { in.node("b").RestartRequested = true },
-		"Replace c": func(in *Input) { in.outdate("a"); in.node("c").Disconnect = true },
-		"Correct a": func(in *Input) { in.outdate("a"); in.node("a").Ephemeral = true },
-		GateHealthy: func(in *Input) { in.node("b").RestartRequested, in.HealthySince = true, now },
-		GateLimits:  func(in *Input) { in.outdate("a"); in.node("a").LimitProblem = "too large" },
+		"Replace b":             func(in *Input) { in.node("b").RestartRequested = true },
+		"Replace c":             func(in *Input) { in.outdate("a"); in.node("c").Disconnect = true },
+		"Correct a":             func(in *Input) { in.outdate("a"); in.node("a").Ephemeral = true },
+		health.GateHealthy.Name: func(in *Input) { in.node("b").RestartRequested, in.HealthySince = true, now },
+		GateLimits.Name:         func(in *Input) { in.outdate("a"); in.node("a").LimitProblem = GateLimits.Closed("too large") },
 	} {
 		in := three()
 		change(in)
 		plan := Decide(*in, now)
-		got := strings.Join(gates.Names(plan.Gates), ",")
+		got := strings.Join(wait.Names(plan.Gates), ",")
 		if plan.Action != nil {
 			got = string(plan.Action.Kind) + " " + plan.Action.Node
 		}
@@ -62,7 +63,7 @@ func TestDrainSourceRestartsOnlyIfItCanReturn(t *testing.T) {
 		"another source":  {func(s *state) { s.drain.GarageNodeName = "b" }, false},
 		"cancelled":       {func(s *state) { s.drain.Cancelled = new(true) }, false},
 		"role is removed": {func(s *state) { s.process.Layout.Roles = nil }, false},
-		"PVC is deleted":  {func(s *state) { s.built.PVCProblem = "terminating" }, false},
+		"PVC is deleted":  {func(s *state) { s.built.PVCProblem = GatePVCs.Closed("terminating") }, false},
 		"suspended":       {func(s *state) { s.built.Suspended = "suspended" }, false},
 		"host is unknown": {func(s *state) { s.host.Name = "other" }, false},
 		"host deselected": {func(s *state) { s.pod.Spec.NodeSelector = map[string]string{"disk": "ssd"} }, false},
@@ -126,7 +127,7 @@ func TestLimitsAreComparedWithTheRunningNode(t *testing.T) {
 		if c.fileSystem != "" {
 			node.GarageNode.Status.MetadataPartition = &v1beta1.Partition{Total: size(c.fileSystem), Available: size("1Gi")}
 		}
-		got := limitProblem(observe.Snapshot{Cluster: cluster}, node)
+		got := wait.Describe(limitProblem(observe.Snapshot{Cluster: cluster}, node))
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

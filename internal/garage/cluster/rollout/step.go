@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -17,13 +16,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Run journals and takes at most one action on one node. rebuild builds the input for the re-read before the action.
@@ -93,9 +95,10 @@ func emitAction(recorder events.Recorder, snap observe.Snapshot, plan Plan) {
 // BuildInput returns the input of Decide, except for the arbiter's verdict and state from earlier reconciles.
 func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) (Input, error) {
 	in := Input{
+		Advisor: layout.NewAdvisor(snap),
 		Members: health.Members(snap),
 		Journal: snap.RolloutJournal(),
-		Recover: fitStatusField(snap.Cluster.Annotations[v1beta2.AnnotationRecoverStorageRollout]),
+		Recover: fitStatusField(consent.Value(snap.Cluster, v1beta2.AnnotationRecoverStorageRollout)),
 	}
 	for _, node := range snap.Nodes {
 		if _, managed := snap.Rendered[node.Name()]; !managed {
@@ -134,6 +137,8 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 		Ignored:        health.Ignored(snap, node),
 		RevisionProven: health.FailsLocally(snap, node),
 	}
+	_, auto := render.Ordinal(node.GarageNode)
+	built.Recreatable = auto && snap.Cluster.Status.LayoutVersion != nil && observe.NeverInLayout(node.GarageNode.Status)
 	built.PVCs, built.PVCProblem = checkVolumes(node, desired)
 	if in := node.Workload; in != nil {
 		matches, err := in.Matches(env.Applier, desired)
@@ -168,35 +173,42 @@ func annotatedRevision(annotations map[string]string) Revision {
 	}
 }
 
-const pvcTerminating = "PVC %s is being deleted, so replacing the Pod would lose its data"
+func pvcTerminating(name string) wait.Wait {
+	return GatePVCs.Closedf("PVC %s is being deleted, so replacing the Pod would lose its data", name).With(
+		wait.Do("Keep the Pod running, revert the change that restarts it, and then drain or cycle the node"))
+}
 
-// PVCProblem explains why one of the node's volumes may not survive its Pod, or returns "".
-func PVCProblem(ctx context.Context, live client.Reader, snap observe.Snapshot, node observe.Node) string {
+// PVCProblem blocks if one of the node's volumes may not survive its Pod.
+func PVCProblem(ctx context.Context, live client.Reader, snap observe.Snapshot, node observe.Node) wait.Wait {
 	desired := snap.Rendered[node.Name()]
-	if _, problem := checkVolumes(node, desired); problem != "" {
+	if _, problem := checkVolumes(node, desired); problem.Blocks() {
 		return problem
 	}
 	return checkUserPVCs(ctx, live, snap.Cluster.Namespace, desired)
 }
 
 // checkVolumes returns the node's operator-created PVCs, and explains why a volume would not survive the Pod.
-func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptClaim, problem string) {
+func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptClaim, problem wait.Wait) {
 	for _, volume := range desired.PVCs {
 		switch pvc := node.PVC(volume.Name); {
 		case volume.Existing:
 		case pvc == nil:
-			problem = "PVC " + volume.Name + " is missing or has lost its labels, so a new Pod could get an empty one"
+			problem = GatePVCsFound.Closedf("PVC %s is missing or has lost its labels, so a new Pod could get an empty one",
+				volume.Name).With(wait.Do("Restore the PVC or its labels, or replace the node as a lost one"))
 		case pvc.DeletionTimestamp != nil:
-			problem = fmt.Sprintf(pvcTerminating, volume.Name)
+			problem = pvcTerminating(volume.Name)
 		default:
 			pvcs = append(pvcs, v1beta2.KeptClaim{Name: volume.Name, UID: pvc.UID})
 		}
 	}
-	return pvcs, cmp.Or(ephemeralProblem(node), problem)
+	if ephemeral := ephemeralProblem(node); ephemeral.Blocks() {
+		return pvcs, ephemeral
+	}
+	return pvcs, problem
 }
 
-// checkUserPVCs explains why an existingClaim PVC may not survive the Pod, or returns "".
-func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, desired render.Node) string {
+// checkUserPVCs blocks if an existingClaim PVC may not survive the Pod.
+func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, desired render.Node) wait.Wait {
 	for _, volume := range desired.PVCs {
 		if !volume.Existing {
 			continue
@@ -205,10 +217,11 @@ func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, de
 		switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: volume.Name}, &pvc); {
 		case apierrors.IsNotFound(err): // it is never recreated empty
 		case err != nil:
-			return fmt.Sprintf("cannot check whether PVC %s is being deleted: %v", volume.Name, err)
+			return GatePVCsFound.Closedf("cannot check whether PVC %s is being deleted: %v", volume.Name, err).
+				With(wait.Do("Check that the operator may read PVCs in namespace " + namespace))
 		case pvc.DeletionTimestamp != nil:
-			return fmt.Sprintf(pvcTerminating, volume.Name)
+			return pvcTerminating(volume.Name)
 		}
 	}
-	return ""
+	return wait.Wait{}
 }

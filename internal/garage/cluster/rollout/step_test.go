@@ -52,8 +52,8 @@ func TestTerminatingUserPVCBlocksReplacement(t *testing.T) {
 		}
 		snap.Rendered = map[string]render.Node{"a": rendered}
 		one, err := buildNode(t.Context(), step.Env{Live: reader}, snap, node)
-		if err != nil || one.PVCProblem != want {
-			t.Errorf("%s: %q, %v; want %q", name, one.PVCProblem, err, want)
+		if err != nil || one.PVCProblem.Cause != want {
+			t.Errorf("%s: %q, %v; want %q", name, one.PVCProblem.Cause, err, want)
 		}
 	}
 }

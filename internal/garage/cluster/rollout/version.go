@@ -5,14 +5,15 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// downgradeReason returns a reason if the node reports an earlier Garage minor version than it ran before or, without a
+// downgrade blocks if the node reports an earlier Garage minor version than it ran before or, without a
 // record, than another node runs. It uses the reported version, because an image tag may not contain one. A node that
 // has simply not been upgraded yet does not count.
-func (in Input) downgradeReason(node Node) string {
+func (in Input) downgrade(node Node) wait.Wait {
 	if !node.Reachable {
-		return "" // other checks report an unreachable node
+		return wait.Wait{} // other checks report an unreachable node
 	}
 	least, recorded := node.Ran.Get()
 	var peerVersions []string
@@ -27,16 +28,16 @@ func (in Input) downgradeReason(node Node) string {
 		}
 	}
 	if least == (adminapi.Version{}) {
-		return "" // no version to compare with
+		return wait.Wait{} // no version to compare with
 	}
 	has := "an unknown Garage version, because " + node.Runs.Why()
 	if runs, known := node.Runs.Get(); known {
 		if runs.Major > least.Major || runs.Major == least.Major && runs.Minor >= least.Minor {
-			return ""
+			return wait.Wait{}
 		}
 		has = "Garage " + runs.String()
 	}
-	return fmt.Sprintf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version; "+
-		"set spec.image to %d.%d or newer to continue",
-		has, least, msgfmt.Names(peerVersions), least.Major, least.Minor)
+	return GateDowngrade.Closedf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version",
+		has, least, msgfmt.Names(peerVersions)).
+		On(node.Name).With(wait.EditSpec(fmt.Sprintf("Set spec.image to %d.%d or newer", least.Major, least.Minor)))
 }

@@ -222,7 +222,7 @@ func (r Report) diagnosis(staged string) string {
 	plan := r.Layout
 	var why []string
 	for _, gate := range plan.Gates {
-		why = append(why, gate.Why)
+		why = append(why, gate.Cause)
 	}
 	switch {
 	case plan.Refused != "":

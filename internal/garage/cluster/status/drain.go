@@ -53,7 +53,7 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 	if r.sourceMayBeLost() {
 		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, follow condition StorageRecoveryReady.")
 	} else if how := r.cancelHint(); how != "" {
-		message = joinSentences(message, "To cancel, "+how)
+		message = joinSentences(message, how)
 	}
 	if r.Drain.isProving() {
 		message = r.drainCaveats() + message
@@ -91,42 +91,20 @@ func (r Report) sourceMayBeLost() bool {
 // cancelHint returns how to cancel the drain, or "" if it is too late or already cancelled.
 func (r Report) cancelHint() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
-	switch {
-	case !r.Drain.isProving() || !exists || node.GarageNode.DeletionTimestamp != nil:
+	if !r.Drain.isProving() || !exists {
 		return ""
-	case r.Cluster.IsRetiring():
-		return "remove the drain annotation from the GarageCluster"
-	case node.GarageNode.InPool() && observe.IsSurplus(r.Cluster, node.GarageNode):
-		spec := node.GarageNode.Spec
-		return fmt.Sprintf("select Node %s for pool %s again", spec.KubernetesNodeName, spec.NodeLocalPoolName)
-	case node.CycleRequested():
-		return "remove the cycle and drain annotations from GarageNode " + node.Name()
-	case node.DrainRequested():
-		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace,
-			v1beta2.AnnotationDrain)
 	}
-	if ordinal, auto := render.Ordinal(node.GarageNode); auto {
-		return fmt.Sprintf("set spec.storage.replicas back to %d", ordinal+1)
+	if remedy := drain.CancelRemedy(r.Cluster, node); remedy.Text != "" {
+		return remedy.String()
 	}
 	return ""
 }
 
-// preflightReason picks the condition reason. Gates that need user action take priority over transient ones.
+// preflightReason returns the reason of the first gate that has one. The others are shared with other operations.
 func (r Report) preflightReason() string {
-	closed := map[string]bool{}
-	for _, gate := range r.Drain.Gates {
-		closed[gate.Name] = true
-	}
-	for _, known := range []struct{ gate, reason string }{
-		{drain.GateMode, v1beta2.ReasonUnsupportedConsistencyMode}, {drain.GatePeers, v1beta2.ReasonUnverifiedPeersBlocked},
-		{drain.GateBusy, v1beta2.ReasonWaitingForStorageRollout},
-		{drain.GateAnswers, v1beta2.ReasonWaitingForClusterHealth}, // the following gates need every response
-		{drain.GateVersions, v1beta2.ReasonUnsupportedVersion},
-		{drain.GateEngine, v1beta2.ReasonUnsupportedStorage}, {drain.GateDirectories, v1beta2.ReasonUnsupportedStorage},
-		{drain.GateSurvivors, v1beta2.ReasonInsufficientCapacity}, {drain.GateFreeSpace, v1beta2.ReasonInsufficientCapacity},
-	} {
-		if closed[known.gate] {
-			return known.reason
+	for _, w := range r.Drain.Waits() {
+		if w.Gate.Reason != "" {
+			return w.Gate.Reason
 		}
 	}
 	return v1beta2.ReasonWaitingForClusterHealth
@@ -135,7 +113,7 @@ func (r Report) preflightReason() string {
 func (d Drain) gates() string {
 	var why []string
 	for _, gate := range d.Gates {
-		why = append(why, gate.Name+" ("+gate.Why+")")
+		why = append(why, gate.Gate.Name+" ("+gate.Cause+")")
 	}
 	return msgfmt.Clauses(why)
 }

@@ -10,10 +10,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func journal() *drain.Journal {
@@ -24,16 +26,16 @@ func journal() *drain.Journal {
 }
 
 func TestDrainConditions(t *testing.T) {
-	blocked := []gates.Gate{{Name: drain.GateEmpty, Why: "rows"}}
+	blocked := []wait.Wait{{Gate: drain.GateEmpty, Cause: "rows"}}
 	proved := func(r *Report) {
 		j := journal()
 		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
 	}
-	refused := func(gate string) func(*Report) {
+	refused := func(gate wait.Gate) func(*Report) {
 		return func(r *Report) {
 			r.Drain = &Drain{
 				Source: name(2), Plan: drain.Plan{
-					Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: drain.GateHealthy, Why: "x"}, {Name: gate, Why: "y"}},
+					Step: drain.PhasePreflight, Gates: []wait.Wait{{Gate: health.GateHealthy, Cause: "x"}, {Gate: gate, Cause: "y"}},
 				},
 			}
 		}
@@ -73,7 +75,7 @@ func TestDrainConditions(t *testing.T) {
 			"False ScaleDownSafe", false,
 		},
 		"unhealthy": {
-			refused(drain.GateAnswers), "False WaitingForClusterHealth: ", "False PreparationBlocked: ",
+			refused(layout.GateAnswers), "False WaitingForClusterHealth: ", "False PreparationBlocked: ",
 			"False ScaleDownSafe", false,
 		},
 		"in progress": {
@@ -88,7 +90,7 @@ func TestDrainConditions(t *testing.T) {
 			},
 			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, " +
 				"earliest completion " + now.UTC().Format(time.DateTime) +
-				" UTC. Waiting for TablesEmpty (rows). To cancel, set spec.storage.replicas back to 3",
+				" UTC. Waiting for TablesEmpty (rows). To cancel the drain, set spec.storage.replicas back to 3.",
 			"False Preparing: The node is draining, phase MovingMetadata: TablesEmpty (rows)", "False ScaleDownSafe", false,
 		},
 		"cancelling": {
@@ -252,9 +254,9 @@ func TestLostSourceHint(t *testing.T) {
 		ago    uint64
 		want   string
 	}{
-		"source has its role":      {3, true, 600, ". To cancel, set spec.storage.replicas back to 3"},
-		"source responds":          {2, false, 0, ". To cancel, set spec.storage.replicas back to 3"},
-		"possibly just restarting": {2, true, 599, ". To cancel, set spec.storage.replicas back to 3"},
+		"source has its role":      {3, true, 600, ". To cancel the drain, set spec.storage.replicas back to 3."},
+		"source responds":          {2, false, 0, ". To cancel the drain, set spec.storage.replicas back to 3."},
+		"possibly just restarting": {2, true, 599, ". To cancel the drain, set spec.storage.replicas back to 3."},
 		"lost without a role": {
 			2, true, 600, ". If " + name(2) +
 				" is permanently lost, follow condition StorageRecoveryReady.",

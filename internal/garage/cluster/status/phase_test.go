@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
@@ -18,9 +18,9 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 	free := func(bytes uint64) fact.Fact[adminapi.Space] {
 		return fact.Known(adminapi.Space{Available: bytes, Total: 10 << 30})
 	}
-	blockDrain := func(gate string) func(*Report) {
+	blockDrain := func(gate wait.Gate) func(*Report) {
 		return func(r *Report) {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: gate}}}}
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []wait.Wait{{Gate: gate}}}}
 		}
 	}
 	const ready, running, degraded = v1beta2.ConditionReady, v1beta2.PhaseRunning, v1beta2.PhaseDegraded

@@ -72,9 +72,9 @@ func (r Report) replacing() string {
 		return message + ". Waiting for " + r.gates() + ". The rollout then continues automatically."
 	case plan.CatchingUp:
 		return fmt.Sprintf("%s. The rollout waits for this node: it is up, but may lack recent writes; %s. "+
-			"The rollout then continues automatically.", message, plan.WaitingFor)
-	case plan.WaitingFor != "":
-		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.WaitingFor, r.recoveryHint(name))
+			"The rollout then continues automatically.", message, plan.WaitingFor.Cause)
+	case plan.WaitingFor.Cause != "":
+		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.WaitingFor.Cause, r.recoveryHint(name))
 	}
 	return message
 }
@@ -129,7 +129,7 @@ func (r Report) behind() string {
 func (r Report) gates() string {
 	var why []string
 	for _, gate := range r.Rollout.Gates {
-		why = append(why, gate.Name+" ("+gate.Why+")")
+		why = append(why, gate.Gate.Name+" ("+gate.Cause+")")
 	}
 	return msgfmt.Clauses(why)
 }

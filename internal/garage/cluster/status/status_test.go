@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -29,7 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
@@ -181,7 +182,7 @@ func TestConditions(t *testing.T) {
 		"only the owner tags wait for blocks": {
 			change: func(r *Report) {
 				r.Layout.Wanted, r.Layout.OnlyOwnerTags = true, true
-				r.Layout.Gates = []gates.Gate{{Name: layout.GateBlocks, Why: "g-storage-0 has just started"}}
+				r.Layout.Gates = []wait.Wait{{Gate: layout.GateBlocks, Cause: "g-storage-0 has just started"}}
 			},
 			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles."},
 		},
@@ -253,9 +254,9 @@ func TestConditions(t *testing.T) {
 		},
 		"rollout blocked": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1"}, Next: "g-storage-0", Gates: []gates.Gate{
-					{Name: rollout.GateLayout, Why: "a change of the layout comes first"},
-					{Name: rollout.GateHealthy, Why: "g-storage-2 did not report its status: no answer"}}}
+				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1"}, Next: "g-storage-0", Gates: []wait.Wait{
+					{Gate: layout.GateSettled, Cause: "a change of the layout comes first"},
+					{Gate: health.GateHealthy, Cause: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
 				ready: "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a " +
@@ -327,7 +328,7 @@ func TestConditions(t *testing.T) {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{
 					Journal:    &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
-					WaitingFor: "its new Pod is not ready: container garage, ImagePullBackOff",
+					WaitingFor: rollout.GateRestarted.Closed("its new Pod is not ready: container garage, ImagePullBackOff"),
 				}
 				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
 				(*r.Nodes)[0].Pod = &corev1.Pod{
@@ -345,7 +346,7 @@ func TestConditions(t *testing.T) {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{
 					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, CatchingUp: true,
-					WaitingFor: "g-storage-1 is syncing table key",
+					WaitingFor: rollout.GateRestarted.Closed("g-storage-1 is syncing table key"),
 				}
 			},
 			want: map[string]string{
@@ -357,7 +358,7 @@ func TestConditions(t *testing.T) {
 		"joining node does not come up": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{
-					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready",
+					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: rollout.GateRestarted.Closed("it is not ready"),
 				}
 				r.Cluster.Status.LayoutVersion = new(int64(1))
 			},
@@ -372,7 +373,7 @@ func TestConditions(t *testing.T) {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{
 					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
-					Gates:   []gates.Gate{{Name: rollout.GatePVCs, Why: "claim c is being deleted"}},
+					Gates:   []wait.Wait{{Gate: rollout.GatePVCs, Cause: "claim c is being deleted"}},
 				}
 			},
 			want: map[string]string{
@@ -520,8 +521,8 @@ func TestConditions(t *testing.T) {
 		},
 		"layout change blocked": {
 			change: func(r *Report) {
-				r.Layout.Wanted, r.Layout.Gates = true, []gates.Gate{
-					{Name: layout.GateConnected, Why: "g-storage-1 is not connected to g-storage-2"},
+				r.Layout.Wanted, r.Layout.Gates = true, []wait.Wait{
+					{Gate: layout.GateConnected, Cause: "g-storage-1 is not connected to g-storage-2"},
 				}
 			},
 			want: map[string]string{
@@ -534,7 +535,7 @@ func TestConditions(t *testing.T) {
 		},
 		"foreign staging": {
 			change: func(r *Report) {
-				r.Layout.Gates, r.Layout.Foreign = []gates.Gate{{Name: layout.GateStaging}}, []string{"node 01 without a role"}
+				r.Layout.Gates, r.Layout.Foreign = []wait.Wait{{Gate: layout.GateStaging}}, []string{"node 01 without a role"}
 			},
 			want: map[string]string{
 				topology: "False WaitingForLayoutSync: The layout has staged changes that the operator did not " +
@@ -544,7 +545,7 @@ func TestConditions(t *testing.T) {
 		},
 		"foreign staging exceeds the message limit": {
 			change: func(r *Report) {
-				r.Layout.Gates, r.Layout.Foreign = []gates.Gate{{Name: layout.GateStaging}}, strings.Split(listed(256), ", ")
+				r.Layout.Gates, r.Layout.Foreign = []wait.Wait{{Gate: layout.GateStaging}}, strings.Split(listed(256), ", ")
 			},
 			want: map[string]string{
 				topology:  "False WaitingForLayoutSync: " + theirs + listed(5) + " and 251 more; see status.layoutDiagnosis",

@@ -77,7 +77,7 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 	}
 	state := b.demand(snap, layoutPlan)
 	state.Rollout.Disconnecting = in.Disconnecting()
-	in.Blocked = arbiter.Decide(state).Rollout
+	in.Blocked, in.Syncing = arbiter.Decide(state).Rollout, layoutPlan.Syncing
 	return in, nil
 }
 
@@ -91,6 +91,9 @@ func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan lay
 	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in, &b.Memory.Resync.Dangling)
 	in.Unhealthy = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
 	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
+	if in.Journal == nil && layoutPlan.PendingResync.Gate == layout.GateErrors {
+		in.Obstacle = layoutPlan.PendingResync
+	}
 	return drain.WithSources(ctx, b.Env, snap, in), nil
 }
 
@@ -126,7 +129,7 @@ func (b Inputs) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
 		Rejected:      plan.Refused != "" || plan.WaitsForSites(),
 		AwaitsBlocks:  plan.WaitsForBlocks(),
 		MixedVersions: snap.MixedVersions() != "",
-		BlocksMoving:  plan.PendingResync,
+		BlocksMoving:  plan.PendingResync.Cause,
 	}
 	return state
 }

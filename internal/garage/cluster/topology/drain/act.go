@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // API is the part of the Garage Admin API that a drain uses to change a member.
@@ -66,6 +67,7 @@ func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, 
 	}
 	if refused, is := errors.AsType[*layout.RefusedError](err); is {
 		fresh.Journal.Refused, err = refused.Message, nil
+		fresh.Gates = wait.Closed(layout.Rejection(GateRefused, refused.Message))
 	}
 	return fresh, out, err
 }

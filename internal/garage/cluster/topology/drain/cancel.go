@@ -4,28 +4,29 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// GateOwnersUp waits for the nodes that lost their roles to be up, so that they can hand over their blocks.
+var GateOwnersUp = wait.Gate{Name: "FormerOwnersUp", Patience: wait.Startup}
+
 // cancelChecks must pass before a cancellation changes the layout.
-var cancelChecks = []gates.Check[*proof]{
-	{Name: GateAnswers, Blocks: checkReachable},
-	sitesAgree,
-	{Name: GateSettled, Blocks: checkSettled},
-}
+var cancelChecks = []func(*proof) wait.Wait{checkReachable, sitesAgree, checkSettled}
 
 // restoreChecks must also pass before the operator starts restoring a role that no drain removed. Once the journal
 // exists, it blocks all ordinary layout changes.
-var restoreChecks = []gates.Check[*proof]{
-	{Name: GateStaging, Blocks: func(p *proof) (string, bool) { return checkForeignStaging(p, p.ownChange(true)) }},
+var restoreChecks = []func(*proof) wait.Wait{
+	func(p *proof) wait.Wait { return checkForeignStaging(p, p.ownChange(true)) },
 	layoutWritable,
-	{Name: GateErrors, Blocks: checkBlockErrors},
+	checkBlockErrors,
 }
 
 // forRestoring makes every block error count if the returning nodes can become all owners of a block. A role is
@@ -59,15 +60,15 @@ func (p *proof) cancel() Plan {
 	if p.nothingToUndo() {
 		return p.closeJournal()
 	}
-	plan := Plan{Step: p.exitPhase(), Gates: gates.Closed(p, cancelChecks)}
+	plan := Plan{Step: p.exitPhase(), Gates: wait.Check(p, cancelChecks...)}
 	gone := p.needsRoleRestored()
 	if gone || p.j.Cancelled {
 		p.markCancelled(gone)
 	}
 	hash := p.ownChange(gone)
 	// a revert or apply would include foreign changes
-	if why, blocked := checkForeignStaging(p, hash); blocked && (gone || p.removalIsStaged()) {
-		plan.Gates = append(plan.Gates, gates.Gate{Name: GateStaging, Why: why})
+	if gone || p.removalIsStaged() {
+		plan.Gates = append(plan.Gates, wait.Closed(checkForeignStaging(p, hash))...)
 	}
 	if gone {
 		p.copyBeforeRestore(&plan)
@@ -116,10 +117,7 @@ func (p *proof) closeJournal() Plan {
 }
 
 func (p *proof) copyBeforeRestore(plan *Plan) {
-	plan.Gates = append(plan.Gates, gates.Closed(p, []gates.Check[*proof]{layoutWritable})...)
-	if p.j.Refused != "" {
-		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
-	}
+	plan.Gates = append(plan.Gates, wait.Check(p, layoutWritable, checkAccepted)...)
 	unverified := p.restoresAllOwners() && p.hasUnverifiedDestination()
 	if unverified {
 		plan.Gates = append(plan.Gates, p.awaitFormerOwners()...)
@@ -166,17 +164,24 @@ func (p *proof) hasUnverifiedDestination() bool {
 
 // awaitFormerOwners blocks while a former owner does not respond. A node that is down offloads nothing, so the delay
 // that stands in for exact counts starts again when it is back.
-func (p *proof) awaitFormerOwners() []gates.Gate {
+func (p *proof) awaitFormerOwners() []wait.Wait {
 	for _, m := range p.formerOwners() {
 		if _, known := m.State.Get(); !known {
 			p.j.SettledAt = time.Time{}
-			cause := msgfmt.Truncate(m.State.Why(), 100) // leaves room for the command in the condition
-			return []gates.Gate{{Name: GateQueue, Why: m.Name + " must be up to hand over its blocks (" + cause +
-				"). If it is permanently lost, give up the data that only it stores, which cannot be undone: " +
-				observe.DeclareLostCommand(p.Namespace, m.Name, m.ID)}}
+			return wait.Closed(p.Inspect(GateOwnersUp.Closedf("%s must be up to hand over its blocks (%s)", m.Name, m.State.Why()).
+				On(m.Name)).With(p.declareLost(m)))
 		}
 	}
 	return nil
+}
+
+func (p *proof) declareLost(m *Member) wait.Remedy {
+	node := consent.Object("GarageNode", p.Namespace, m.Name, nil)
+	return consent.Consent{On: node, Key: v1beta2.AnnotationDrain, Token: consent.True}.Remedy(
+		"If it is permanently lost, give up the data that only it stores, which cannot be undone",
+		consent.Consent{On: node, Key: v1beta2.AnnotationAcknowledgeLostSource, Token: string(m.ID)},
+		consent.Consent{On: node, Key: v1beta2.AnnotationRemoveLostRole, Token: string(m.ID)},
+	).Discarding(loss.Unknown("node", m.Name, "object"))
 }
 
 // awaitHandover blocks until the former owners have handed over all of their blocks.
@@ -191,14 +196,8 @@ func (p *proof) awaitHandover() stepResult {
 			why = append(why, m.Name+" still has blocks to send")
 		}
 	}
-	if len(why) == 0 {
-		return stepResult{}
-	}
-	return stepResult{gates: []gates.Gate{{
-		Name: GateQueue,
-		Why: "the nodes without a role must first hand their blocks over to the other storage nodes, which must be up " +
-			"and have free space (if one is permanently lost, follow condition StorageRecoveryReady): " + joinReasons(why),
-	}}}
+	return blocked(GateQueue.If(len(why) > 0, "the nodes without a role must first hand their blocks over to the other "+
+		"storage nodes, which must be up and have free space: "+msgfmt.Reasons(why)))
 }
 
 // hasHandedOver reports whether a node without block errors has no deletion queued. If its counts are not exact, its
@@ -262,14 +261,8 @@ func (p *proof) awaitPostponedFetches() stepResult {
 	}
 	due := p.rowsMovedAt().Add(p.writeCheckDelay() + resync.Margin)
 	p.j.Copies = slices.DeleteFunc(p.j.Copies, func(r Repair) bool { return r.At.Before(due) })
-	if p.now.Before(due) {
-		return stepResult{gates: []gates.Gate{{
-			Name: GateDelays,
-			Why: "the other nodes must copy the blocks of " + p.j.Name + " first, which Garage delays until " +
-				due.UTC().Format(time.TimeOnly) + " UTC",
-		}}}
-	}
-	return stepResult{}
+	return blocked(GateDelays.If(p.now.Before(due), "the other nodes must copy the blocks of "+p.j.Name+
+		" first, which Garage delays until "+due.UTC().Format(time.TimeOnly)+" UTC"))
 }
 
 // restoreLostRole restores a role that was removed without a drain, either manually or by a delayed request from a
@@ -279,7 +272,7 @@ func restoreLostRole(w Input, now time.Time) Plan {
 	p := startProof(w, *w.Lost, now).forRestoring()
 	p.j.Cancelled = true
 	plan := Plan{
-		Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(cancelChecks), restoreChecks...)),
+		Step: PhaseCancelling, Gates: wait.Check(p, append(slices.Clone(cancelChecks), restoreChecks...)...),
 		RequeueAfter: pollInterval,
 	}
 	switch {
@@ -289,7 +282,7 @@ func restoreLostRole(w Input, now time.Time) Plan {
 	default:
 		plan.Journal, plan.RequeueAfter = p.j, requeueAfterAction
 	}
-	return plan
+	return p.explain(plan)
 }
 
 // ownChange returns the hash of the only change that may be staged during a cancellation: the removal before it is

@@ -7,8 +7,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // fetchDelay is how long after the rows have moved a repair skips their blocks, with the default RPC timeout.
@@ -39,7 +41,7 @@ func (d *driver) expectRestoreAfterRepairs(due time.Time) {
 	d.expect(due.Sub(d.now)-time.Second, PhaseCancelling, "", GateDelays)
 	want := "the other nodes must copy the blocks of g-3 first, which Garage delays until " +
 		due.Format(time.TimeOnly) + " UTC"
-	if got := d.plan.Gates[0].Why; got != want {
+	if got := d.plan.Gates[0].Cause; got != want {
 		d.Errorf("got %q, want %q", got, want)
 	}
 	for i := range d.plan.Progress.Destinations {
@@ -55,10 +57,10 @@ func (d *driver) expectRestoreAfterRepairs(due time.Time) {
 func TestRestoringARoleCountsDanglingBlockErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Input)
-		gate   string
+		gate   wait.Gate
 	}{
 		"cancelled drain": {func(*Input) {}, GateCopied},
-		"lost role":       {func(w *Input) { w.Journal, w.Lost = nil, w.Request }, GateErrors},
+		"lost role":       {func(w *Input) { w.Journal, w.Lost = nil, w.Request }, layout.GateErrors},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, PhaseWaitingForBlockGC)
@@ -118,7 +120,7 @@ func TestHandoverWithoutExactCounts(t *testing.T) {
 		s.Workers[0].State, s.BlockErrors = adminapi.WorkerIdle, []adminapi.BlockError{{}}
 	})
 	d.expect(time.Minute, PhaseCancelling, "", GateQueue)
-	if why := d.plan.Gates[0].Why; !strings.Contains(why, adminapi.RetryAdvice) {
+	if why := wait.Describe(d.plan.Waits()...); !strings.Contains(why, "block retry-now --all") {
 		t.Errorf("no way out in %q", why)
 	}
 
@@ -164,18 +166,22 @@ func TestHandoverIncludesEveryFormerOwner(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := withFormerOwner(t)
 			change(&d.w)
-			d.expect(0, PhaseCancelling, "", GateQueue)
+			gate := GateQueue
+			if name == "down" {
+				gate = GateOwnersUp
+			}
+			d.expect(0, PhaseCancelling, "", gate)
 		})
 	}
 }
 
 func TestDowntimeDoesNotCountTowardsTheHandover(t *testing.T) {
-	for i, closed := range map[int][]string{4: {GateQueue}, source: {GateAnswers, GateQueue}} {
+	for i, closed := range map[int][]wait.Gate{4: {GateOwnersUp}, source: {layout.GateAnswers, GateOwnersUp}} {
 		d := withFormerOwner(t)
 		state := d.w.Members[i].State
 		unreachable(i)(&d.w)
 		d.expect(0, PhaseCancelling, "", closed...)
-		if why := d.plan.Gates[len(closed)-1].Why; !strings.Contains(why, "annotate garagenode "+d.w.Members[i].Name) {
+		if why := wait.Describe(d.plan.Waits()...); !strings.Contains(why, "annotate garagenode "+d.w.Members[i].Name) {
 			t.Errorf("no way out in %q", why)
 		}
 		d.w.Members[i].State = state
@@ -269,7 +275,7 @@ func TestRoleIsRestoredAfterPostponedFetches(t *testing.T) {
 		"the source was unreachable": {PhaseWaitingForBlockGC, func(d *driver) time.Time {
 			moved, state := d.w.Journal.EmptyAt, d.w.Members[source].State
 			unreachable(source)(&d.w)
-			d.expect(time.Minute, PhaseCancelling, "", GateAnswers)
+			d.expect(time.Minute, PhaseCancelling, "", layout.GateAnswers)
 			d.w.Members[source].State = state
 			return moved
 		}},

@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Kind identifies the type of an Action.
@@ -58,7 +58,7 @@ type Plan struct {
 	// Action is the next action, or nil. It can accompany blocking gates, if it is what unblocks them.
 	Action *Action
 	// Gates are the gates that block the current phase.
-	Gates []gates.Gate
+	Gates []wait.Wait
 	// RequeueAfter is the delay before the next reconcile.
 	RequeueAfter time.Duration
 	// Progress measures the remaining work.
@@ -69,6 +69,11 @@ type Plan struct {
 	Proved bool
 	// Journal must be written to the status before Action runs. It is nil if no drain is running.
 	Journal *Journal
+
+	// source, notes and cancel complete the result of Waits. They do not affect the decision.
+	source string
+	notes  []wait.Wait
+	cancel wait.Remedy
 }
 
 // Phase names a stage of a drain, as shown in status.storageDrain.step. Steps defines their order.
@@ -100,9 +105,12 @@ type Step struct {
 
 // stepResult is the outcome of a step. The zero value means that the step passed.
 type stepResult struct {
-	gates  []gates.Gate
+	gates  []wait.Wait
 	action *Action
 }
+
+// blocked returns a result that passes only if all of the gates are open.
+func blocked(waits ...wait.Wait) stepResult { return stepResult{gates: wait.Closed(waits...)} }
 
 func (s stepResult) passed() bool { return len(s.gates) == 0 && s.action == nil }
 
@@ -309,7 +317,7 @@ func (p *proof) finish(plan Plan) Plan {
 	default:
 		plan.RequeueAfter = pollInterval
 	}
-	return plan
+	return p.explain(plan)
 }
 
 // earliest returns a lower bound for the completion time, based on the running and pending delays.

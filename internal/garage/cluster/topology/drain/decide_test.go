@@ -11,9 +11,11 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
@@ -56,6 +58,7 @@ func member(i int) Member {
 
 func newInput() Input {
 	w := Input{
+		Advisor: layout.Advisor{Namespace: "ns", Cluster: "g"},
 		Request: &Request{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Unhealthy: fact.Known(""),
 		Busy:        fact.Known(""),
 		Directories: fact.Known([]string{"/data"}), Scan: fact.Unknown[ScanResult]("there is none"),
@@ -113,7 +116,7 @@ type driver struct {
 func (d *driver) decide() { d.plan = Decide(d.w, d.now); d.w.Journal = d.plan.Journal }
 
 // expect advances the clock, decides, and checks the phase, the action and the blocking gates.
-func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...string) {
+func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...wait.Gate) {
 	d.Helper()
 	d.now = d.now.Add(after)
 	d.decide()
@@ -121,9 +124,9 @@ func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...str
 	if d.plan.Action != nil {
 		got = d.plan.Action.Kind
 	}
-	var closed []string
+	var closed []wait.Gate
 	for _, gate := range d.plan.Gates {
-		closed = append(closed, gate.Name)
+		closed = append(closed, gate.Gate)
 	}
 	if d.plan.Step != step || got != kind || !slices.Equal(closed, names) {
 		d.Fatalf("after %s: step %s, action %q, gates %v; want %s, %q, %v", d.now.Sub(start), d.plan.Step, got,
@@ -214,65 +217,65 @@ func TestDrainCompletes(t *testing.T) {
 func TestPreflightBlocks(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Input)
-		gates  []string
+		gates  []wait.Gate
 	}{
-		"nothing is known": {func(w *Input) { *w = Input{Request: w.Request, Journal: w.Journal} }, []string{
-			GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, GateHealthy,
+		"nothing is known": {func(w *Input) { *w = Input{Request: w.Request, Journal: w.Journal} }, []wait.Gate{
+			layout.GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, health.GateHealthy,
 		}},
 		"member unreachable": {
-			func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []string{GateAnswers},
+			func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []wait.Gate{layout.GateAnswers},
 		},
-		"external source": {func(w *Input) { w.Members[source].External = true }, []string{GatePeers}},
-		"degraded":        {func(w *Input) { w.Mode = "degraded" }, []string{GateMode}},
+		"external source": {func(w *Input) { w.Members[source].External = true }, []wait.Gate{GatePeers}},
+		"degraded":        {func(w *Input) { w.Mode = "degraded" }, []wait.Gate{GateMode}},
 		"unmanaged node in the layout": {func(w *Input) {
 			editAll(w, func(s *MemberState) {
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
 			})
-		}, []string{GatePeers}},
-		"a rollout":      {func(w *Input) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
-		"an old version": {func(w *Input) { editAll(w, version("2.2.0")) }, []string{GateVersions}},
-		"no version":     {func(w *Input) { editState(w, 2, version("git:abc")) }, []string{GateVersions}},
-		"mixed versions": {func(w *Input) { editState(w, 2, version("2.4.1")) }, []string{GateVersions}},
+		}, []wait.Gate{GatePeers}},
+		"a rollout":      {func(w *Input) { w.Busy = fact.Known("a rollout is under way") }, []wait.Gate{GateBusy}},
+		"an old version": {func(w *Input) { editAll(w, version("2.2.0")) }, []wait.Gate{GateVersions}},
+		"no version":     {func(w *Input) { editState(w, 2, version("git:abc")) }, []wait.Gate{GateVersions}},
+		"mixed versions": {func(w *Input) { editState(w, 2, version("2.4.1")) }, []wait.Gate{GateVersions}},
 		"inexact counts": {
-			func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine},
+			func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []wait.Gate{GateEngine},
 		},
-		"below the replication factor": {func(w *Input) { w.Factor = 4 }, []string{GateSurvivors}},
-		"below minNodesHealthy":        {func(w *Input) { w.MinHealthy = 4 }, []string{"MinNodesHealthy"}},
+		"below the replication factor": {func(w *Input) { w.Factor = 4 }, []wait.Gate{GateSurvivors}},
+		"below minNodesHealthy":        {func(w *Input) { w.MinHealthy = 4 }, []wait.Gate{layout.GateMinHealthy}},
 		"gateway source": {func(w *Input) {
 			editAll(w, func(s *MemberState) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
-		}, []string{GateSurvivors}},
-		"no record of directories": {func(w *Input) { w.Directories = fact.Known[[]string](nil) }, []string{GateDirectories}},
+		}, []wait.Gate{GateSurvivors}},
+		"no record of directories": {func(w *Input) { w.Directories = fact.Known[[]string](nil) }, []wait.Gate{GateDirectories}},
 		"foreign staging": {func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
-		}, []string{GateStaging}},
+		}, []wait.Gate{layout.GateStaging}},
 		"own and foreign staging": {func(w *Input) {
 			editState(w, 0, func(s *MemberState) {
 				s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))}
 			})
-		}, []string{GateStaging}},
+		}, []wait.Gate{layout.GateStaging}},
 		"layout still syncing": {func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
-		}, []string{GateSettled}},
+		}, []wait.Gate{layout.GateSettled}},
 		"a member is behind": {
-			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Layout.Version = 0 }) }, []string{GateSettled},
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Layout.Version = 0 }) }, []wait.Gate{layout.GateAgrees},
 		},
 		"a block with an error": {func(w *Input) {
 			editState(w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
-		}, []string{GateErrors}},
+		}, []wait.Gate{layout.GateErrors}},
 		"resync errors": {func(w *Input) {
 			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
-		}, []string{GateErrors}},
+		}, []wait.Gate{layout.GateErrors}},
 		"resync errors unknown": {func(w *Input) {
 			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
-		}, []string{GateErrors}},
+		}, []wait.Gate{layout.GateErrors}},
 		"a worker that fails": {
 			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) },
-			[]string{GateErrors},
+			[]wait.Gate{layout.GateErrors},
 		},
 		"no worker": {
-			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []string{GateErrors},
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []wait.Gate{layout.GateErrors},
 		},
-		"cluster unhealthy": {func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []string{GateHealthy}},
+		"cluster unhealthy": {func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []wait.Gate{health.GateHealthy}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
@@ -347,9 +350,9 @@ func TestLostRole(t *testing.T) {
 	d.w.Request.ID, d.w.Request.Name = id(1), "g-1"
 	d.w.Lost = &Request{Name: "g-3", ID: id(source), Role: role}
 	d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
-	d.expect(0, PhaseCancelling, "", GateAnswers)
+	d.expect(0, PhaseCancelling, "", layout.GateAnswers)
 	d.w.Members[1] = member(1)
-	d.expect(time.Second, PhaseCancelling, "", GateSettled)
+	d.expect(time.Second, PhaseCancelling, "", layout.GateAgrees)
 	editState(&d.w, 1, applied)
 	if d.w.Journal != nil {
 		t.Fatalf("journal opened too early: %+v", d.w.Journal)
@@ -380,9 +383,9 @@ func TestLostRole(t *testing.T) {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 
-	for gate, change := range map[string]func(*MemberState){
-		GateStaging: stagedForeign,
-		GateErrors:  func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} },
+	for gate, change := range map[wait.Gate]func(*MemberState){
+		layout.GateStaging: stagedForeign,
+		layout.GateErrors:  func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} },
 	} {
 		d = &driver{T: t, w: newInput(), now: start}
 		d.w.Request, d.w.Lost = nil, &Request{Name: "g-3", ID: id(source), Role: role}
@@ -414,7 +417,7 @@ func TestSourceRestartInvalidatesScan(t *testing.T) {
 
 // An unreachable member blocks every phase and leaves the journal unchanged.
 func TestUnknownPauses(t *testing.T) {
-	for step, gate := range map[Phase]string{
+	for step, gate := range map[Phase]wait.Gate{
 		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown,
 		PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown,
 		PhaseFinalCheck: GateShown, end: GateShown,
@@ -439,7 +442,7 @@ func TestPhasesBlock(t *testing.T) {
 		at, step Phase
 		change   func(*driver)
 		kind     Kind
-		gate     string
+		gate     wait.Gate
 	}{
 		"still in the Service": {
 			PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Members[source].Serves = true }, "", GateServes,
@@ -469,7 +472,7 @@ func TestPhasesBlock(t *testing.T) {
 			editState(&d.w, source, empty)
 		}, "", GateShown},
 		"something is staged": {
-			PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", GateShown,
+			PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", layout.GateStaging,
 		},
 		"an older version is in use": {
 			PhaseMovingMetadata, PhaseSettlingLayout, func(d *driver) { editState(&d.w, 1, draining) }, "", GateOneVersion,
@@ -488,12 +491,12 @@ func TestPhasesBlock(t *testing.T) {
 			editState(&d.w, source, func(s *MemberState) {
 				s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent")
 			})
-		}, "", GateEmpty},
+		}, "", layout.GateAnswers},
 		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
 			editState(&d.w, source, func(s *MemberState) {
 				s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{})
 			})
-		}, "", GateEmpty},
+		}, "", layout.GateAnswers},
 		"destination still resyncing": {
 			PhaseWaitingForBlockGC, PhaseCopyingBlocks,
 			func(d *driver) { d.w.Journal.Copies[1].Idle = nil; editState(&d.w, 1, busy) }, "", GateCopied,
@@ -545,9 +548,9 @@ func TestPhasesBlock(t *testing.T) {
 			editState(&d.w, 1, func(s *MemberState) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
 		}, "", GatePartitions},
 		"cluster unhealthy at the end": {
-			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", GateHealthy,
+			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", health.GateHealthy,
 		},
-		"health unknown": {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", GateHealthy},
+		"health unknown": {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", health.GateHealthy},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
@@ -678,7 +681,7 @@ func TestLeftoverFilesBlock(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingSourceEmpty)
 	d.expect(0, PhaseVerifyingSourceEmpty, Scan, GateListed)
 	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 2, Corrupted: []string{"x.corrupted"}})
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, Launch, GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Launch, GateRecounted)
 	if d.plan.Action.Repair != adminapi.RepairBlockRC || d.plan.Action.Node != id(source) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
@@ -687,7 +690,7 @@ func TestLeftoverFilesBlock(t *testing.T) {
 			ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone,
 		})
 	})
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateRecounted)
 	d.expect(resync.DeletionDelay, PhaseWaitingForBlockGC, "", GateDelays)
 	d.expect(resync.Margin, PhaseFlushingSource, Launch, GateQueue)
 	editState(&d.w, source, repaired(5))
@@ -720,7 +723,7 @@ func TestCancel(t *testing.T) {
 		at     Phase
 		change func(*driver)
 		kind   Kind
-		gates  []string
+		gates  []wait.Gate
 		open   bool
 	}{
 		"nothing was staged": {at: PhaseRemovingRole},
@@ -730,7 +733,7 @@ func TestCancel(t *testing.T) {
 				ours(s)
 				s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2)))
 			})
-		}, "", []string{GateStaging}, true},
+		}, "", []wait.Gate{layout.GateStaging}, true},
 		"only a foreign change staged": {
 			PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", nil, false,
 		},
@@ -740,32 +743,32 @@ func TestCancel(t *testing.T) {
 		"removal staged and member unreachable": {PhaseRemovingRole, func(d *driver) {
 			editState(&d.w, 0, ours)
 			d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
-		}, "", []string{GateAnswers}, true},
+		}, "", []wait.Gate{layout.GateAnswers}, true},
 		"removal applied and member unreachable": {
 			PhaseFlushingSource, func(d *driver) { d.w.Members[1].State = fact.Unknown[MemberState]("no answer") },
-			"", []string{GateAnswers}, true,
+			"", []wait.Gate{layout.GateAnswers}, true,
 		},
 		"all members unreachable": {PhaseRemovingRole, func(d *driver) {
 			for i := range d.w.Members {
 				d.w.Members[i].State = fact.Unknown[MemberState]("no answer")
 			}
-		}, "", []string{GateAnswers}, true},
+		}, "", []wait.Gate{layout.GateAnswers}, true},
 		"removal applied": {PhaseFlushingSource, func(*driver) {}, RestoreRole, nil, true},
 		"drain completed": {end, func(*driver) {}, RestoreRole, nil, true},
 		"site became read-only": {
-			PhaseFlushingSource, func(d *driver) { d.w.ReadOnly = true }, "", []string{layout.GateWritable}, true,
+			PhaseFlushingSource, func(d *driver) { d.w.ReadOnly = true }, "", []wait.Gate{layout.GateWritable}, true,
 		},
 		"layout still syncing": {PhaseMovingMetadata, func(d *driver) {
 			editAll(&d.w, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
-		}, "", []string{GateSettled}, true},
-		"the destinations have not copied": {PhaseCopyingBlocks, func(*driver) {}, Launch, []string{GateCopied}, true},
+		}, "", []wait.Gate{layout.GateSettled}, true},
+		"the destinations have not copied": {PhaseCopyingBlocks, func(*driver) {}, Launch, []wait.Gate{GateCopied}, true},
 		"role assignment staged": {PhaseFlushingSource, func(d *driver) {
 			editState(&d.w, 0, func(s *MemberState) {
 				s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)}
 			})
 		}, RestoreRole, nil, true},
 		"foreign change staged after the removal": {
-			PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true,
+			PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []wait.Gate{layout.GateStaging}, true,
 		},
 		"role restored": {PhaseFlushingSource, func(d *driver) {
 			d.w.Request = nil
@@ -865,7 +868,7 @@ func TestIdleSourceGetsTablesRepair(t *testing.T) {
 	})
 	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	if want := "g-3 still has rows in table bucket_object_counter; " +
-		"Garage offloads these rows every ten minutes"; d.plan.Gates[0].Why != want {
-		t.Errorf("%q, want %q", d.plan.Gates[0].Why, want)
+		"Garage offloads these rows every ten minutes"; d.plan.Gates[0].Cause != want {
+		t.Errorf("%q, want %q", d.plan.Gates[0].Cause, want)
 	}
 }

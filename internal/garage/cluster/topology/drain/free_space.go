@@ -7,18 +7,20 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateFreeSpace blocks the Preflight phase if the destinations lack space for the source's data.
-const GateFreeSpace = "RoomForData"
+// GateFreeSpace waits for enough free space on the other nodes for the data of the draining node.
+var GateFreeSpace = wait.Gate{Name: "RoomForData", Reason: v1beta2.ReasonInsufficientCapacity}
 
 // defaultBlockSize is Garage's default, in bytes.
 const defaultBlockSize = 1 << 20
 
 // checkFreeSpace blocks if the source's data may not fit on the destinations. Full disks would stall writes, and
 // cancelling would not help because it needs the same copies.
-func checkFreeSpace(p *proof) (string, bool) {
+func checkFreeSpace(p *proof) wait.Wait {
 	state, responded := p.sourceState()
 	var free, most uint64
 	for _, role := range p.latest.Roles {
@@ -28,7 +30,7 @@ func checkFreeSpace(p *proof) (string, bool) {
 		space, reported := spaceOf(state.Status, role.ID)
 		switch {
 		case !reported:
-			return "", false // not reported before Garage 2.4, or by a node that has just started
+			return wait.Wait{} // not reported before Garage 2.4, or by a node that has just started
 		case p.leaves(role.ID):
 			most += p.storedBytes(role.ID, space)
 		default:
@@ -39,9 +41,10 @@ func checkFreeSpace(p *proof) (string, bool) {
 	if len(p.Retiring) > 0 {
 		subject = "the site"
 	}
-	return fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free. "+
-		"Expand their volumes or delete objects",
-		subject, approximateSize(most), approximateSize(free)), responded && most > free
+	cause := fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free",
+		subject, approximateSize(most), approximateSize(free))
+	return p.unlessJoining(GateFreeSpace.If(responded && most > free, cause)).
+		With(wait.EditSpec("Expand their volumes or delete objects"))
 }
 
 // storedBytes returns the lower of two upper bounds for a node's data: the used space of its file system, and its block

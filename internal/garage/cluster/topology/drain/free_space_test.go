@@ -45,9 +45,9 @@ func TestPreflightNeedsFreeSpace(t *testing.T) {
 		plan := Decide(w, start)
 		held := ""
 		for _, gate := range plan.Gates {
-			held += gate.Name + ": " + gate.Why
+			held += gate.Gate.Name + ": " + gate.Cause
 		}
-		if c.holds == "" && held != "" || c.holds != "" && !strings.HasPrefix(held, GateFreeSpace+": "+c.holds) {
+		if c.holds == "" && held != "" || c.holds != "" && !strings.HasPrefix(held, GateFreeSpace.Name+": "+c.holds) {
 			t.Errorf("%s: %q, want %q", name, held, c.holds)
 		}
 	}
@@ -64,7 +64,7 @@ func TestManualRemovalIsOfferedOnlyIfFreeSpaceAloneBlocks(t *testing.T) {
 			}
 		})
 		got := fmt.Sprint(Decide(w, start).Gates)
-		if !strings.Contains(got, GateFreeSpace) || strings.Contains(got, "layout remove") != offered {
+		if !strings.Contains(got, GateFreeSpace.Name) || strings.Contains(got, "layout remove") != offered {
 			t.Errorf("%s: got %s, want manual removal offered: %v", version, got, offered)
 		}
 	}

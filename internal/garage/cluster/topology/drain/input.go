@@ -4,12 +4,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Input is the observed state that Decide works from.
 type Input struct {
+	layout.Advisor
 	// Request is the node to drain, or nil if no drain is requested.
 	Request *Request
 	// Others are further drain requests. If Request cannot start, the first of these that can is started instead.
@@ -23,8 +27,10 @@ type Input struct {
 	Returning []Request
 	// Roleless are the storage nodes that once had a role and have none now, whether or not they respond.
 	Roleless []adminapi.NodeID
-	// Namespace is the GarageCluster's namespace, for the commands in messages.
-	Namespace string
+	// Cancel tells how to cancel the drain of the source.
+	Cancel wait.Remedy
+	// Reported are the waits in the status. They do not affect the decision.
+	Reported common.Waits
 	// Members are the GarageCluster's nodes, including the source, sorted by name.
 	Members []Member
 	// Mode is the consistency mode in the rendered Garage configuration.
@@ -41,6 +47,8 @@ type Input struct {
 	Unhealthy fact.Fact[string]
 	// Busy describes another operation that excludes a drain, such as a rollout. It is "" if there is none.
 	Busy fact.Fact[string]
+	// Obstacle, if it blocks, is reported in place of Busy. It is a cause that no other operation reports.
+	Obstacle wait.Wait
 	// SiteProblem explains why another site of a federation does not confirm the layout, if one does not.
 	SiteProblem string
 	// ReadOnly forbids this site to change the layout.

@@ -7,8 +7,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // If the source disappears, the drain ends once its staged removal is reverted and tranquility is restored.
@@ -17,22 +20,22 @@ func TestSourceIsGone(t *testing.T) {
 		at     Phase
 		change func(*Input)
 		want   []Kind
-		gate   string
+		gate   wait.Gate
 	}{
-		"before the removal": {PhaseRemovingRole, func(*Input) {}, []Kind{Abandon}, ""},
-		"after the removal":  {PhaseFlushingSource, func(*Input) {}, []Kind{Abandon}, ""},
+		"before the removal": {PhaseRemovingRole, func(*Input) {}, []Kind{Abandon}, wait.Gate{}},
+		"after the removal":  {PhaseFlushingSource, func(*Input) {}, []Kind{Abandon}, wait.Gate{}},
 		"with a member that is lost": {
 			PhaseFlushingSource, func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") },
-			[]Kind{Abandon}, "",
+			[]Kind{Abandon}, wait.Gate{},
 		},
-		"while cancelling": {PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
+		"while cancelling": {PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, wait.Gate{}},
 		"with its removal staged": {PhaseRemovingRole, func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
-		}, []Kind{Withdraw, Abandon}, ""},
+		}, []Kind{Withdraw, Abandon}, wait.Gate{}},
 		"with an unthrottled node": {PhaseFlushingSource, func(w *Input) {
 			w.Journal.Unthrottled = []UnthrottledNode{{id(0), 2}, {id(source), 2}}
 			editState(w, 0, tranquility(0))
-		}, []Kind{SetTranquility, Abandon}, ""},
+		}, []Kind{SetTranquility, Abandon}, wait.Gate{}},
 		"with unknown tranquility": {PhaseFlushingSource, func(w *Input) {
 			w.Journal.Unthrottled = []UnthrottledNode{{id(0), 2}}
 			editState(w, 0, unknownTranquility)
@@ -41,7 +44,7 @@ func TestSourceIsGone(t *testing.T) {
 			for i := range w.Members {
 				w.Members[i].State = fact.Unknown[MemberState]("no answer")
 			}
-		}, []Kind{""}, GateAnswers},
+		}, []Kind{""}, layout.GateAnswers},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
@@ -49,7 +52,7 @@ func TestSourceIsGone(t *testing.T) {
 			d.w.Journal, d.w.Gone, d.w.Request, d.w.Members = &journal, true, nil, d.w.Members[:source]
 			c.change(&d.w)
 			for _, kind := range c.want {
-				if c.gate == "" {
+				if c.gate.Name == "" {
 					d.expect(time.Second, PhaseSourceGone, kind)
 				} else {
 					d.expect(time.Second, PhaseSourceGone, kind, c.gate)
@@ -68,9 +71,14 @@ func unreachable(i int) func(*Input) {
 }
 
 func TestGateMessagesGiveRecoverySteps(t *testing.T) {
-	const lost = "g-1: no answer. If g-1 is permanently lost, follow condition StorageRecoveryReady, which appears " +
-		"within ten minutes"
-	revert := ". To discard all staged changes, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true"
+	const (
+		inspect = ": no answer. Check that all Garage nodes run and can reach each other: " +
+			"kubectl get pods -n ns -l " + v1beta2.LabelCluster + "=g -o wide"
+		recovery = " is permanently lost, follow condition StorageRecoveryReady, which appears within ten minutes."
+		lost     = "g-1" + inspect + ". If g-1" + recovery
+		revert   = "g-1" + foreignChanges + ". Revert all staged changes (can discard cluster g): " +
+			"kubectl annotate garagecluster g -n ns --overwrite garage.rajsingh.info/revert-layout=true"
+	)
 	for name, c := range map[string]struct {
 		at     Phase
 		change func(*Input)
@@ -80,27 +88,27 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 		"a member is lost while cancelling": {
 			PhaseFlushingSource, func(w *Input) { w.Request, w.Factor = nil, 2; unreachable(1)(w) }, lost,
 		},
-		"source unreachable":       {PhaseFlushingSource, unreachable(source), "g-3: no answer"},
-		"nothing has been applied": {PhaseRemovingRole, unreachable(1), "g-1: no answer"},
+		"source unreachable":       {PhaseFlushingSource, unreachable(source), "g-3" + inspect + ". If g-3" + recovery},
+		"nothing has been applied": {PhaseRemovingRole, unreachable(1), "g-1" + inspect},
 		"foreign staging after the removal": {
-			PhaseFlushingSource, func(w *Input) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert,
+			PhaseFlushingSource, func(w *Input) { editState(w, 1, stagedForeign) }, revert,
 		},
 		"foreign staging before the removal": {
 			PhaseRemovingRole, func(w *Input) { editState(w, 1, stagedForeign) },
-			"g-1 has staged layout changes that the operator did not make" + revert,
+			revert,
 		},
 		"cancelled with the removal staged": {PhaseRemovingRole, func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 			w.Request = nil
 			unreachable(1)(w)
-		}, "g-1: no answer. If g-1 is permanently lost, discard the staged changes from any Garage Pod: /garage " +
-			"layout revert --yes"},
+		}, "g-1" + inspect + ". If g-1 is permanently lost, discard the staged changes: " +
+			"run garage layout revert --yes on g-0 (can discard cluster g)."},
 	} {
 		d := advanceTo(t, c.at)
 		c.change(&d.w)
 		d.decide()
-		if len(d.plan.Gates) != 1 || d.plan.Gates[0].Why != c.want {
-			t.Errorf("%s:\n%s", name, cmp.Diff(c.want, d.plan.Gates[0].Why))
+		if got := wait.Describe(d.plan.Gates...); got != c.want {
+			t.Errorf("%s:\n%s", name, cmp.Diff(c.want, got))
 		}
 	}
 }
@@ -127,7 +135,7 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 	})
 	unreachable(1)(&d.w)
 	d.decide()
-	if why := d.plan.Gates[0].Why; d.plan.Step != PhaseRemovingRole ||
+	if why := d.plan.Gates[0].Cause; d.plan.Step != PhaseRemovingRole ||
 		!strings.HasPrefix(why, "2 storage nodes would be left") {
 		t.Errorf("%+v", d.plan)
 	}

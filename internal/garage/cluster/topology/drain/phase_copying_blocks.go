@@ -3,16 +3,16 @@ package drain
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateCopied blocks the CopyingBlocks phase until every destination has finished its first block repair.
-const GateCopied = "DestinationsCopied"
+// GateCopied waits for every remaining node to fetch its blocks in a first repair.
+var GateCopied = wait.Gate{Name: "DestinationsCopied", Patience: wait.Unlimited}
 
 const (
 	// idleGrace is how long after a repair an idle resync worker is ignored: it may not have noticed its new work yet.
@@ -28,10 +28,10 @@ func copyBlocks(p *proof) stepResult {
 
 // repairAll runs a block repair on every destination. deferReason returns why a member's repair must not start yet, or
 // "" if it may.
-func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Member) string) stepResult {
+func (p *proof) repairAll(gate wait.Gate, records *[]Repair, deferReason func(*Member) string) stepResult {
 	var (
-		seen stepResult
-		why  []string
+		seen  stepResult
+		found layout.Findings
 	)
 	destinations := p.destinations()
 	*records = slices.DeleteFunc(*records, func(r Repair) bool {
@@ -42,7 +42,7 @@ func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Memb
 		if i < 0 || (*records)[i].Incarnation != m.Incarnation {
 			*records = slices.DeleteFunc(*records, func(r Repair) bool { return r.Node == m.ID })
 			if reason := deferReason(m); reason != "" {
-				why = append(why, reason)
+				found.Add(m.Name, reason)
 				continue
 			}
 			i = len(*records)
@@ -52,7 +52,7 @@ func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Memb
 		if !launch && reason == "" {
 			continue
 		}
-		why = append(why, reason)
+		found.Add(m.Name, reason)
 		if launch {
 			p.j.FinalScan, p.j.CompletedAt = nil, time.Time{}
 		}
@@ -61,9 +61,7 @@ func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Memb
 		}
 	}
 	*records = slices.DeleteFunc(*records, func(r Repair) bool { return r.At.IsZero() })
-	if len(why) > 0 {
-		seen.gates = []gates.Gate{{Name: gate, Why: joinReasons(why)}}
-	}
+	seen.gates = wait.Closed(found.At(gate))
 	if seen.action == nil {
 		seen.action = p.unthrottle(destinations, *records)
 	}
@@ -178,19 +176,6 @@ func (j *Journal) AwaitsIdleWorker(node adminapi.NodeID, workers []adminapi.Work
 	})
 }
 
-const resyncFailed = " has blocks that failed to resync"
-
-// joinReasons joins the reasons and, if any concerns block errors, appends the recovery instructions once.
-func joinReasons(why []string) string {
-	if slices.ContainsFunc(why, func(one string) bool { return strings.Contains(one, resyncFailed) }) {
-		return msgfmt.Reasons(why) +
-			". This is common after a restart, and Garage retries within about an hour; to retry now, " +
-			adminapi.RetryAdvice + " in that Pod. If errors remain, inspect them with /garage block list-errors " +
-			"as the runbook of the alert GarageBlockResyncErrors describes"
-	}
-	return msgfmt.Reasons(why)
-}
-
 // blockErrors returns the reasons why a member's block resync cannot be considered error-free.
 func blockErrors(name string, state MemberState) []string {
 	var why []string
@@ -200,7 +185,7 @@ func blockErrors(name string, state MemberState) []string {
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
 	case max(int(blocks.ResyncErrors), len(state.BlockErrors)) > state.Dangling,
 		adminapi.AwaitsRetry(state.Workers, state.Dangling):
-		why = append(why, name+resyncFailed)
+		why = append(why, name+" has blocks that failed to resync")
 	}
 	workers := adminapi.ResyncWorkers(state.Workers)
 	if len(workers) == 0 {

@@ -2,16 +2,18 @@ package drain
 
 import (
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Gates of the FinalCheck phase.
-const (
-	GateListedAgain = "DirectoriesStillEmpty"
-	GatePartitions  = "DisksPresent"
+var (
+	// GateListedAgain waits for a second disk scan to find no block files on the draining node.
+	GateListedAgain = wait.Gate{Name: "DirectoriesStillEmpty", Patience: 30 * time.Minute}
+	// GatePartitions waits for every member to report its data and metadata volumes.
+	GatePartitions = wait.Gate{Name: "DisksPresent", Patience: wait.Startup}
 )
 
 // finalCheck passes when a second disk scan is empty, every member reports its disks, and the cluster is healthy. All
@@ -26,19 +28,14 @@ func finalCheck(p *proof) stepResult {
 	}
 	if seen.passed() && found.Blocks > 0 {
 		p.resetSource()
-		seen.gates = append(seen.gates, gates.Gate{Name: GateListedAgain, Why: "new block files appeared on " + p.j.Name})
+		seen.gates = append(seen.gates, GateListedAgain.Closed("new block files appeared on "+p.j.Name))
 	}
-	if why := p.missingDisks(); why != "" {
-		seen.gates = append(seen.gates, gates.Gate{Name: GatePartitions, Why: why})
-	}
-	if why, blocked := checkHealthy(p); blocked {
-		seen.gates = append(seen.gates, gates.Gate{Name: GateHealthy, Why: why})
-	}
+	seen.gates = append(seen.gates, wait.Closed(p.missingDisks(), checkHealthy(p))...)
 	return seen
 }
 
-func (p *proof) missingDisks() string {
-	var why []string
+func (p *proof) missingDisks() wait.Wait {
+	var found layout.Findings
 	for _, m := range p.members() {
 		state, _ := m.State.Get()
 		has := slices.ContainsFunc(state.Status.Nodes, func(n adminapi.NodeStatus) bool {
@@ -47,8 +44,8 @@ func (p *proof) missingDisks() string {
 			return n.ID == m.ID && data && metadata
 		})
 		if !has {
-			why = append(why, m.Name+" does not report both its data and metadata volumes")
+			found.Add(m.Name, m.Name+" does not report both its data and metadata volumes")
 		}
 	}
-	return msgfmt.Reasons(why)
+	return p.Inspect(found.At(GatePartitions))
 }

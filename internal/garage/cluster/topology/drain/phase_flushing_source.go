@@ -2,16 +2,16 @@ package drain
 
 import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateQueue blocks the FlushingSource phase until the source is repaired and its resync queue is empty.
-const GateQueue = "SourceQueueEmpty"
+// GateQueue waits for the draining node to hand over the blocks in its resync queue.
+var GateQueue = wait.Gate{Name: "SourceQueueEmpty", Patience: wait.Unlimited}
 
 // flushSource repairs the source's blocks and passes when its resync queue is empty, including entries that are not yet
 // due. A restart of the source repeats the phase.
 func flushSource(p *proof) stepResult {
-	blockOn := func(why string) stepResult { return stepResult{gates: []gates.Gate{{Name: GateQueue, Why: why}}} }
+	blockOn := func(why string) stepResult { return blocked(GateQueue.Closed(why).On(p.j.Name)) }
 	state, responded := p.sourceState()
 	if !responded {
 		return blockOn(p.sourceUnknown())

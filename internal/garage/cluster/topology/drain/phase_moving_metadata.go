@@ -7,18 +7,19 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateEmpty blocks the MovingMetadata phase while the source has table rows.
-const GateEmpty = "TablesEmpty"
+// GateEmpty waits for the draining node to move its metadata to the other nodes.
+var GateEmpty = wait.Gate{Name: "TablesEmpty", Patience: wait.Unlimited}
 
 // verifyTablesEmpty passes when the source's tables and their queues are empty, and records since when. Seeing a row
 // resets that time and all later evidence. A failed read resets nothing.
 func verifyTablesEmpty(p *proof) stepResult {
 	if p.source == nil {
-		return stepResult{gates: []gates.Gate{{Name: GateEmpty, Why: p.sourceUnknown()}}}
+		return blocked(p.Inspect(layout.GateAnswers.Closed(p.sourceUnknown())))
 	}
 	return p.awaitEmptyTables([]*Member{p.source})
 }
@@ -28,7 +29,7 @@ func (p *proof) awaitEmptyTables(nodes []*Member) stepResult {
 	for _, m := range nodes {
 		switch left, unknown := nonEmptyTables(m); {
 		case unknown != "":
-			return stepResult{gates: []gates.Gate{{Name: GateEmpty, Why: unknown}}}
+			return blocked(p.Inspect(layout.GateAnswers.Closed(unknown).On(m.Name)))
 		case len(left) > 0:
 			p.resetSinceEmpty()
 			return p.awaitOffload(m, left)
@@ -51,7 +52,7 @@ func (p *proof) awaitOffload(m *Member, left []string) stepResult {
 	for _, name := range left {
 		why = append(why, fmt.Sprintf("%s still has rows in table %s", m.Name, name))
 	}
-	seen := stepResult{gates: []gates.Gate{{Name: GateEmpty, Why: msgfmt.Reasons(why)}}}
+	seen := blocked(GateEmpty.Closed(msgfmt.Reasons(why)).On(m.Name))
 	state, _ := m.State.Get() // known, since it reported rows
 	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offloadGrace || adminapi.TableSyncPending(state.Workers) {
 		return seen
@@ -59,7 +60,7 @@ func (p *proof) awaitOffload(m *Member, left []string) stepResult {
 	if slices.ContainsFunc(left, adminapi.SyncedByRepair) {
 		seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.RepairTables}
 	} else {
-		seen.gates[0].Why += "; Garage offloads these rows every ten minutes"
+		seen.gates[0].Cause += "; Garage offloads these rows every ten minutes"
 	}
 	return seen
 }

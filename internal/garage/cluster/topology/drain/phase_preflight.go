@@ -9,67 +9,77 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Gates of the Preflight phase, in evaluation order.
-const (
-	GateAnswers     = "MembersAnswer"
-	GateMode        = "ConsistentMode"
-	GatePeers       = "PeersVerified"
-	GateBusy        = "NothingElseRuns"
-	GateVersions    = "OneMinorVersion"
-	GateEngine      = "ExactCounts"
-	GateSurvivors   = "EnoughSurvivors"
-	GateDirectories = "DirectoriesRecorded"
-	GateStaging     = "StagingOwn"
-	GateSettled     = "LayoutSettled"
-	GateErrors      = "NoBlockErrors"
-	GateHealthy     = "ClusterHealthy"
-)
-
-// The checks for a layout that several sites share.
 var (
-	sitesAgree = gates.Check[*proof]{
-		Name: layout.GateSites, Blocks: func(p *proof) (string, bool) { return p.SiteProblem, p.SiteProblem != "" },
+	// GateMode waits for consistencyMode consistent, the only mode in which a drain can be verified.
+	GateMode = wait.Gate{Name: "ConsistentMode", Reason: v1beta2.ReasonUnsupportedConsistencyMode}
+	// GatePeers waits for the user to confirm the consistency mode of nodes that the operator cannot query.
+	GatePeers = wait.Gate{Name: "PeersVerified", Reason: v1beta2.ReasonUnverifiedPeersBlocked}
+	// GateBusy waits for another operation to finish before a drain.
+	GateBusy = wait.Gate{
+		Name: "NothingElseRuns", Patience: wait.Unlimited, Reason: v1beta2.ReasonWaitingForStorageRollout,
 	}
-	layoutWritable = gates.Check[*proof]{
-		Name: layout.GateWritable, Blocks: func(p *proof) (string, bool) { return layout.ReadOnlyReason, p.ReadOnly },
+	// GateVersions waits for all members to run one minor version of Garage that reports row counts.
+	GateVersions = wait.Gate{Name: "OneMinorVersion", Reason: v1beta2.ReasonUnsupportedVersion}
+	// GateEngine waits for the user to cancel the drain of a node whose database cannot count its rows.
+	GateEngine = wait.Gate{Name: "ExactCounts", Reason: v1beta2.ReasonUnsupportedStorage}
+	// GateSurvivors waits for enough other storage nodes to keep every replica.
+	GateSurvivors = wait.Gate{Name: "EnoughSurvivors", Reason: v1beta2.ReasonInsufficientCapacity}
+	// GateDirectories waits for a disk-scan Pod to be able to read every data directory of the node.
+	GateDirectories = wait.Gate{
+		Name: "DirectoriesRecorded", Patience: time.Minute, Reason: v1beta2.ReasonUnsupportedStorage,
 	}
 )
 
 // preflightChecks must pass before a drain starts, and again before the removal is applied.
-var preflightChecks = []gates.Check[*proof]{
-	{Name: GateAnswers, Blocks: checkReachable},
-	sitesAgree,
-	layoutWritable,
-	{Name: GateMode, Blocks: checkMode},
-	{Name: GatePeers, Blocks: checkPeers},
-	{Name: GateBusy, Blocks: func(p *proof) (string, bool) { return blocksUnlessEmpty(p.Busy.Get, p.Busy.Why) }},
-	{Name: GateVersions, Blocks: checkVersions},
-	{Name: GateEngine, Blocks: checkEngine},
-	{Name: GateSurvivors, Blocks: checkSurvivors},
-	{Name: layout.GateMinHealthy, Blocks: checkMinHealthy},
-	{Name: GateFreeSpace, Blocks: checkFreeSpace},
-	{Name: GateDirectories, Blocks: func(p *proof) (string, bool) {
-		directories, known := p.Directories.Get()
-		return p.Directories.Why(), !p.sourceIsExternal() && (!known || len(directories) == 0)
-	}},
-	{Name: GateStaging, Blocks: func(p *proof) (string, bool) { return checkForeignStaging(p, layout.Hash(p.removal())) }},
-	{Name: GateSettled, Blocks: checkSettled},
-	{Name: GateErrors, Blocks: checkBlockErrors},
-	{Name: GateHealthy, Blocks: checkHealthy},
+var preflightChecks = []func(*proof) wait.Wait{
+	checkReachable, sitesAgree, layoutWritable, checkMode, checkPeers, checkBusy, checkVersions, checkEngine,
+	checkSurvivors, checkMinHealthy, checkFreeSpace, checkDirectories,
+	func(p *proof) wait.Wait { return checkForeignStaging(p, layout.Hash(p.removal())) },
+	checkSettled, checkBlockErrors, checkHealthy,
+}
+
+func sitesAgree(p *proof) wait.Wait { return layout.SitesAgree(p.SiteProblem) }
+
+func layoutWritable(p *proof) wait.Wait { return layout.Writable(p.ReadOnly) }
+
+func checkBusy(p *proof) wait.Wait {
+	closed := blocksUnlessEmpty(GateBusy, p.Busy)
+	if closed.Blocks() && p.Obstacle.Blocks() {
+		return p.Obstacle
+	}
+	return closed
+}
+
+func checkDirectories(p *proof) wait.Wait {
+	directories, known := p.Directories.Get()
+	missing := !known || len(directories) == 0
+	return GateDirectories.If(missing && !p.sourceIsExternal(), cmp.Or(p.Directories.Why(), "no data directory is recorded")).
+		On(p.j.Name).With(wait.Do("Allow the disk-scan Pod to run and to mount every data volume that the node has used"))
+}
+
+// unlessJoining makes a lack of nodes or space wait for a new node that is still starting.
+func (p *proof) unlessJoining(closed wait.Wait) wait.Wait {
+	if closed.Blocks() && slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == "" }) {
+		closed.Gate = layout.GateIdentified
+	}
+	return closed
 }
 
 // preflight returns the preflight gates that block. It offers the manual override of the free-space estimate only if
 // nothing else blocks: otherwise the user would remove the role of a node that cannot be drained.
-func (p *proof) preflight() []gates.Gate {
-	closed := gates.Closed(p, preflightChecks)
-	if len(closed) == 1 && closed[0].Name == GateFreeSpace && len(p.Retiring) == 0 {
-		closed[0].Why += fmt.Sprintf(". If the estimate is too high, remove the role from inside its Pod and the drain "+
-			"will continue: /garage layout remove %.16s; /garage layout apply --version %d", p.j.ID, p.latest.Version+1)
+func (p *proof) preflight() []wait.Wait {
+	closed := wait.Check(p, preflightChecks...)
+	if len(closed) == 1 && closed[0].Gate == GateFreeSpace && len(p.Retiring) == 0 {
+		closed[0] = closed[0].With(
+			p.Garage("If the estimate is too high, stage the removal yourself", p.j.Name, "layout", "remove", fmt.Sprintf("%.16s", p.j.ID)),
+			p.Garage("Then apply it, and the drain continues", p.j.Name, "layout", "apply", "--version", fmt.Sprint(p.latest.Version+1)))
 	}
 	return closed
 }
@@ -102,7 +112,7 @@ func beginWith(w Input, target Request, now time.Time) Plan {
 	if len(plan.Gates) == 0 {
 		plan.Step, plan.Journal, plan.RequeueAfter = PhaseRemovingRole, p.j, requeueAfterAction
 	}
-	return plan
+	return p.explain(plan)
 }
 
 func startProof(w Input, target Request, now time.Time) *proof {
@@ -125,47 +135,46 @@ func (p *proof) rebase() {
 	}
 }
 
-func checkReachable(p *proof) (string, bool) {
-	var (
-		why  []string
-		hint string
-	)
+func checkReachable(p *proof) wait.Wait {
+	var found layout.Findings
 	if p.source == nil && !p.Gone {
-		why = append(why, fmt.Sprintf("cannot query the Garage process of %s", p.j.Name))
+		found.Add(p.j.Name, "cannot query the Garage process of "+p.j.Name)
 	}
 	for _, m := range p.members() {
 		if _, known := m.State.Get(); !known {
-			why, hint = append(why, m.Name+": "+m.State.Why()), cmp.Or(hint, p.lostMemberHint(m))
+			found.Add(m.Name, m.Name+": "+m.State.Why())
 		}
 	}
-	if len(why) == 0 && p.writer == "" {
-		why = append(why, "no other member has a role")
+	if closed := found.At(layout.GateAnswers); closed.Blocks() {
+		return p.unreachable(closed)
 	}
-	return msgfmt.Reasons(why) + hint, len(why) > 0
+	return p.Inspect(layout.GateAnswers.If(p.writer == "", "no other member has a role"))
 }
 
-// lostMemberHint returns recovery instructions for an unreachable member. It returns "" if the drain has changed
-// nothing and can be cancelled without that member.
-func (p *proof) lostMemberHint(m *Member) string {
-	lost := fmt.Sprintf(". If %s is permanently lost, ", m.Name)
+// unreachable adds the remedies for members that may be lost. A drain that has changed nothing can be cancelled
+// without them.
+func (p *proof) unreachable(closed wait.Wait) wait.Wait {
+	closed = p.Inspect(closed)
+	lost := "If " + msgfmt.Names(closed.Members) + " is permanently lost, "
+	writer := slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == p.writer })
 	switch {
-	case p.latest.Version == 0 || m.ID == p.j.ID:
-		return ""
+	case p.latest.Version == 0:
 	case !adminapi.HasRole(p.latest.Roles, p.j.ID):
-		return lost + "follow condition StorageRecoveryReady, which appears within ten minutes"
-	case !p.stillRequested() && p.removalIsStaged():
-		return lost + "discard the staged changes from any Garage Pod: /garage layout revert --yes"
+		return closed.With(wait.Do(lost + "follow condition StorageRecoveryReady, which appears within ten minutes"))
+	case !p.stillRequested() && p.removalIsStaged() && writer >= 0:
+		revert := p.Garage(lost+"discard the staged changes", p.Members[writer].Name, "layout", "revert", "--yes")
+		return closed.With(revert.Discarding(p.StagedChanges()))
 	}
-	return ""
+	return closed
 }
 
-func checkMode(p *proof) (string, bool) {
-	return fmt.Sprintf("the consistency mode is %q, but a drain can only be verified in mode \"consistent\"",
-		p.Mode), p.Mode != "consistent"
+func checkMode(p *proof) wait.Wait {
+	cause := fmt.Sprintf(`the consistency mode is %q, but a drain can only be verified in mode "consistent"`, p.Mode)
+	return GateMode.If(p.Mode != "consistent", cause).With(wait.EditSpec("Set spec.replication.consistencyMode to consistent"))
 }
 
 // checkPeers blocks while the layout includes a node that the operator cannot query, unless AssumeConsistent is set.
-func checkPeers(p *proof) (string, bool) {
+func checkPeers(p *proof) wait.Wait {
 	var names []string
 	for _, role := range p.latest.Roles {
 		if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == role.ID && !m.External && !m.Remote }) {
@@ -175,9 +184,9 @@ func checkPeers(p *proof) (string, bool) {
 	if p.sourceIsExternal() && !adminapi.HasRole(p.latest.Roles, p.j.ID) {
 		names = append(names, p.j.Name)
 	}
-	return msgfmt.Names(names) + " cannot be queried directly; confirm that it runs in consistent mode, then set " +
-			"spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent",
-		len(names) > 0 && !p.AssumeConsistent
+	return GatePeers.If(len(names) > 0 && !p.AssumeConsistent, msgfmt.Names(names)+" cannot be queried directly").
+		On(names...).With(wait.EditSpec("Confirm that it runs in consistent mode, then set " +
+		"spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent"))
 }
 
 // minVersion is the first Garage release that reports table row counts.
@@ -194,9 +203,9 @@ func predatesCounts(state MemberState) bool {
 }
 
 // checkVersions blocks unless all members run the same minor version, and that version reports row counts.
-func checkVersions(p *proof) (string, bool) {
+func checkVersions(p *proof) wait.Wait {
 	var (
-		why                []string
+		found              layout.Findings
 		first, firstSeries string
 	)
 	for _, m := range p.members() {
@@ -204,28 +213,28 @@ func checkVersions(p *proof) (string, bool) {
 		switch series, known := state.Info.Series(); {
 		case !responded: // reported by GateAnswers
 		case !known:
-			why = append(why, m.Name+": "+state.Info.Version.Why())
+			found.Add(m.Name, m.Name+": "+state.Info.Version.Why())
 		case predatesCounts(state):
-			why = append(why, fmt.Sprintf("%s runs Garage %s, which reports no row counts", m.Name, series))
+			found.Add(m.Name, fmt.Sprintf("%s runs Garage %s, which reports no row counts", m.Name, series))
 		case first == "":
 			first, firstSeries = m.Name, series
 		case series != firstSeries:
-			why = append(why, fmt.Sprintf("%s runs Garage %s, but %s runs %s", m.Name, series, first, firstSeries))
+			found.Add(m.Name, fmt.Sprintf("%s runs Garage %s, but %s runs %s", m.Name, series, first, firstSeries))
 		}
 	}
-	return msgfmt.Reasons(why) + ". Set spec.image to Garage 2.3 or later; the drain starts after the rollout. " +
-			"If it has already started, cancel it first",
-		len(why) > 0
+	return found.At(GateVersions).With(wait.EditSpec("Set spec.image to Garage 2.3 or later; " +
+		"the drain starts after the rollout. If it has already started, cancel it first"))
 }
 
-func checkEngine(p *proof) (string, bool) {
+func checkEngine(p *proof) wait.Wait {
 	if p.source == nil {
-		return "", false // reported by GateAnswers
+		return wait.Wait{} // reported by GateAnswers
 	}
 	state, responded := p.source.State.Get()
-	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite; "+
-		"cancel the drain, or copy the buckets to a new GarageCluster",
-		p.j.Name, state.Info.DBEngine), responded && !hasExactCounts(state)
+	cause := fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite",
+		p.j.Name, state.Info.DBEngine)
+	return GateEngine.If(responded && !hasExactCounts(state), cause).On(p.j.Name).
+		With(wait.Do("Cancel the drain, or copy the buckets to a new GarageCluster"))
 }
 
 // hasExactCounts reports whether the member's database engine counts rows exactly.
@@ -236,7 +245,7 @@ func hasExactCounts(state MemberState) bool {
 
 // checkSurvivors blocks if fewer storage nodes than the replication factor would remain. Garage's layout preview checks
 // the number of zones.
-func checkSurvivors(p *proof) (string, bool) {
+func checkSurvivors(p *proof) wait.Wait {
 	storage, source := 0, false
 	for _, role := range p.latest.Roles {
 		_, positive := role.Capacity.Storage()
@@ -250,73 +259,79 @@ func checkSurvivors(p *proof) (string, bool) {
 	}
 	switch {
 	case !source && adminapi.HasRole(p.latest.Roles, p.j.ID):
-		return p.j.Name + " has no storage capacity in the layout", true
+		return GateSurvivors.Closed(p.j.Name + " has no storage capacity in the layout").
+			With(wait.Do("Give the GarageNode a valid zone and capacity"))
 	case p.latest.Version > 0 && p.j.Role.Zone == "":
-		return p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown", true
+		return GateSurvivors.Closed(p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown").
+			With(wait.Do("Give the GarageNode a valid zone and capacity"))
 	}
-	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d; add a node first",
-		storage, p.Factor), storage < max(p.Factor, 1)
+	cause := fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor)
+	return p.unlessJoining(GateSurvivors.If(storage < max(p.Factor, 1), cause)).
+		With(wait.EditSpec("Add a node first. If the drain has already started, cancel it until the node has joined"))
 }
 
 // checkMinHealthy blocks a role removal that would leave too few nodes. GateHealthy ensures that all of them are up.
-func checkMinHealthy(p *proof) (string, bool) {
-	why, blocks := layout.BelowMinHealthy(len(p.latest.Roles)-len(p.removal().Roles), p.MinHealthy)
-	return why, blocks && adminapi.HasRole(p.latest.Roles, p.j.ID)
+func checkMinHealthy(p *proof) wait.Wait {
+	if !adminapi.HasRole(p.latest.Roles, p.j.ID) {
+		return wait.Wait{}
+	}
+	return p.unlessJoining(layout.BelowMinHealthy(len(p.latest.Roles)-len(p.removal().Roles), p.MinHealthy))
 }
 
 // checkForeignStaging blocks while any member has staged something other than the change with this hash.
-func checkForeignStaging(p *proof, hash string) (string, bool) {
-	var why []string
+func checkForeignStaging(p *proof, hash string) wait.Wait {
+	var found layout.Findings
 	for i := range p.Members {
 		state, known := p.Members[i].State.Get()
 		what := staged(state.Layout)
 		if known && !isEmptyChange(what) && layout.Hash(what) != hash {
-			why = append(why, p.Members[i].Name+" has staged layout changes that the operator did not make")
+			found.Add(p.Members[i].Name, p.Members[i].Name+foreignChanges)
 		}
 	}
-	return msgfmt.Reasons(why) + revertHint, len(why) > 0
+	return p.ForeignStaging(found)
 }
 
-const revertHint = ". To discard all staged changes, annotate the GarageCluster with " +
-	v1beta2.AnnotationRevertLayout + "=true"
+const foreignChanges = " has staged layout changes that the operator did not make"
 
 func isEmptyChange(change adminapi.LayoutChange) bool {
 	return len(change.Roles) == 0 && change.Redundancy == nil
 }
 
-func checkSettled(p *proof) (string, bool) {
-	var why []string
+func checkSettled(p *proof) wait.Wait {
+	var found layout.Findings
+	gate := layout.GateSettled
 	for _, m := range p.managedMembers() {
 		state, known := m.State.Get()
 		switch {
 		case !known:
 		case state.Layout.Version != p.latest.Version || !layout.SameRoles(state.Layout, p.latest):
-			why = append(why, fmt.Sprintf("%s reports a layout that differs from version %d", m.Name, p.latest.Version))
+			gate = layout.GateAgrees
+			found.Add(m.Name, fmt.Sprintf("%s reports a layout that differs from version %d", m.Name, p.latest.Version))
 		case !layout.Settled(state.History):
-			why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", m.Name, p.latest.Version))
+			found.Add(m.Name, fmt.Sprintf("%s reports that layout version %d is still syncing", m.Name, p.latest.Version))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return p.Inspect(found.At(gate))
 }
 
-func checkBlockErrors(p *proof) (string, bool) {
-	var why []string
+func checkBlockErrors(p *proof) wait.Wait {
+	var found layout.Findings
 	for _, m := range p.members() {
 		if state, known := m.State.Get(); known {
-			why = append(why, blockErrors(m.Name, state)...)
+			found.Add(m.Name, blockErrors(m.Name, state)...)
 		}
 	}
-	return joinReasons(why), len(why) > 0
+	return p.BlockErrors(found)
 }
 
-func checkHealthy(p *proof) (string, bool) {
-	return blocksUnlessEmpty(p.Unhealthy.Get, p.Unhealthy.Why)
+func checkHealthy(p *proof) wait.Wait {
+	return p.Inspect(blocksUnlessEmpty(health.GateHealthy, p.Unhealthy))
 }
 
 // blocksUnlessEmpty blocks if a fact is unknown or contains a reason to block.
-func blocksUnlessEmpty(get func() (string, bool), why func() string) (string, bool) {
-	if is, known := get(); known {
-		return is, is != ""
+func blocksUnlessEmpty(gate wait.Gate, problem fact.Fact[string]) wait.Wait {
+	if why, known := problem.Get(); known {
+		return gate.If(why != "", why)
 	}
-	return why(), true
+	return gate.Closed(problem.Why())
 }

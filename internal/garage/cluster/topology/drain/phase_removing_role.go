@@ -5,15 +5,16 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Gates of the RemovingRole phase.
-const (
-	GateServes  = "SourceOutOfService"
-	GateRefused = "RemovalAccepted"
-	GateShown   = "RemovalShown"
+var (
+	// GateServes waits for the draining node to leave the S3 Service.
+	GateServes = wait.Gate{Name: "SourceOutOfService", Patience: wait.Brief}
+	// GateRefused waits for the user to resolve why Garage rejected the layout of a drain.
+	GateRefused = wait.Gate{Name: "RemovalAccepted"}
+	// GateShown waits for every member to report the layout without the draining node.
+	GateShown = wait.Gate{Name: "RemovalShown", Patience: wait.Startup}
 )
 
 // hasRole reports whether the source has a role in the newest layout. It ignores layouts no newer than the journalled
@@ -34,13 +35,7 @@ func (p *proof) remove() (plan Plan, applied bool) {
 		p.rebase()
 		p.j.Refused = ""
 	}
-	plan.Gates = p.preflight()
-	if serving := p.filterMembers(p.stillServes); len(serving) > 0 {
-		plan.Gates = append(plan.Gates, gates.Gate{Name: GateServes, Why: serving[0].Name + " is still in the S3 Service"})
-	}
-	if p.j.Refused != "" {
-		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
-	}
+	plan.Gates = append(p.preflight(), wait.Check(p, checkOutOfService, checkAccepted)...)
 	if len(plan.Gates) == 0 {
 		p.j.Hash = layout.Hash(p.removal())
 		plan.Action = &Action{Kind: Remove, Node: p.writer, Change: p.removal(), Version: p.j.Version, Hash: p.j.Hash}
@@ -48,19 +43,25 @@ func (p *proof) remove() (plan Plan, applied bool) {
 	return p.finish(plan), false
 }
 
-func (p *proof) stillServes(m *Member) bool { return m.Serves && p.leaves(m.ID) }
+func checkOutOfService(p *proof) wait.Wait {
+	var found layout.Findings
+	for _, m := range p.filterMembers(func(m *Member) bool { return m.Serves && p.leaves(m.ID) }) {
+		found.Add(m.Name, m.Name+" is still in the S3 Service")
+	}
+	return p.Inspect(found.At(GateServes))
+}
+
+func checkAccepted(p *proof) wait.Wait { return layout.Rejection(GateRefused, p.j.Refused) }
 
 // ongoingChecks are the preflight checks that a user can invalidate during a drain.
-var ongoingChecks = []gates.Check[*proof]{
-	sitesAgree, {Name: GateMode, Blocks: checkMode}, {Name: GatePeers, Blocks: checkPeers},
-}
+var ongoingChecks = []func(*proof) wait.Wait{sitesAgree, checkMode, checkPeers}
 
 // verifyRoleRemoved passes when every member reports the same layout, without the source and with nothing staged.
 func verifyRoleRemoved(p *proof) stepResult {
-	if why, blocked := p.checkRemovalVisible(); blocked {
-		return stepResult{gates: []gates.Gate{{Name: GateShown, Why: why}}}
+	if closed := p.checkRemovalVisible(); closed.Blocks() {
+		return blocked(closed)
 	}
-	if closed := gates.Closed(p, ongoingChecks); len(closed) > 0 {
+	if closed := wait.Check(p, ongoingChecks...); len(closed) > 0 {
 		return stepResult{gates: closed}
 	}
 	if roles := hashOf(p.latest); p.latest.Version != p.j.Seen || roles != p.j.Roles {
@@ -71,28 +72,29 @@ func verifyRoleRemoved(p *proof) stepResult {
 	return stepResult{}
 }
 
-func (p *proof) checkRemovalVisible() (string, bool) {
-	if why, blocked := checkReachable(p); blocked {
-		return why, true
+func (p *proof) checkRemovalVisible() wait.Wait {
+	if closed := checkReachable(p); closed.Blocks() {
+		closed.Gate = GateShown
+		return closed
 	}
-	var (
-		why  []string
-		hint string
-	)
+	var found, foreign layout.Findings
 	if adminapi.HasRole(p.latest.Roles, p.j.ID) {
-		why = append(why, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.latest.Version))
+		found.Add(p.j.Name, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.latest.Version))
 	}
 	for _, m := range p.managedMembers() {
 		state, _ := m.State.Get() // known, or checkReachable would have blocked
 		switch {
 		case state.Layout.Version != p.latest.Version:
-			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name,
+			found.Add(m.Name, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name,
 				state.Layout.Version, p.latest.Version))
 		case !layout.SameRoles(state.Layout, p.latest):
-			why = append(why, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.latest.Version))
+			found.Add(m.Name, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.latest.Version))
 		case !isEmptyChange(staged(state.Layout)):
-			why, hint = append(why, m.Name+" has staged layout changes"), revertHint
+			foreign.Add(m.Name, m.Name+foreignChanges)
 		}
 	}
-	return msgfmt.Reasons(why) + hint, len(why) > 0
+	if closed := found.At(GateShown); closed.Blocks() {
+		return p.Inspect(closed)
+	}
+	return p.ForeignStaging(foreign)
 }

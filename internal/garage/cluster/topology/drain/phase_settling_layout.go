@@ -3,12 +3,12 @@ package drain
 import (
 	"fmt"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateOneVersion blocks the SettlingLayout phase while an older layout version is in use.
-const GateOneVersion = "OneLayoutVersion"
+// GateOneVersion waits for every member to stop using the layout versions that include the draining node.
+var GateOneVersion = wait.Gate{Name: "OneLayoutVersion", Patience: wait.Unlimited}
 
 // verifyLayoutSettled passes when every member reports a single active layout version. It is not enough that all nodes
 // have synced, because reads can still go to the source until the old version is retired.
@@ -28,7 +28,7 @@ func verifyLayoutSettled(p *proof) stepResult {
 		}
 	}
 	if len(why) > 0 {
-		return stepResult{gates: []gates.Gate{{Name: GateOneVersion, Why: msgfmt.Reasons(why)}}}
+		return blocked(GateOneVersion.Closed(msgfmt.Reasons(why)))
 	}
 	if p.j.SettledAt.IsZero() {
 		p.j.SettledAt = p.now

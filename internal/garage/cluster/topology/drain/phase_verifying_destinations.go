@@ -3,10 +3,12 @@ package drain
 import (
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateChecked blocks the VerifyingDestinations phase until every destination has finished its second block repair.
-const GateChecked = "DestinationsChecked"
+// GateChecked waits for every remaining node to finish a second block repair.
+var GateChecked = wait.Gate{Name: "DestinationsChecked", Patience: wait.Unlimited}
 
 // repairGap is the minimum time between a destination's two repairs. A resync worker that misses a wake-up can stay
 // idle this long while work is due.

@@ -1,18 +1,22 @@
 package drain
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Gates of the VerifyingSourceEmpty phase.
-const (
-	GateListed = "DirectoriesEmpty"
-	// GateFiles blocks while the source has block files that no row or queue references. The user must resolve it.
-	GateFiles = "FilesWithoutReferences"
+var (
+	// GateListed waits for the disk-scan Pod to count the block files on the draining node.
+	GateListed = wait.Gate{Name: "DirectoriesEmpty", Patience: 30 * time.Minute}
+	// GateRecounted waits for the draining node to recount its block references, because block files remain.
+	GateRecounted = wait.Gate{Name: "ReferencesRecounted", Patience: wait.Unlimited}
+	// GateFiles waits for the user to move away block files that nothing refers to.
+	GateFiles = wait.Gate{Name: "FilesWithoutReferences"}
 )
 
 // rescanInterval is the time between disk scans while GateFiles blocks.
@@ -30,20 +34,28 @@ func verifySourceEmpty(p *proof) stepResult {
 	case !seen.passed() || found.Blocks == 0:
 		return seen
 	case p.j.Recount != nil && !p.j.Recount.DoneAt.IsZero():
-		why := fmt.Sprintf("%s has unreferenced block files; inspect them and move them out of its data directories",
-			p.j.Name)
 		if p.now.Sub(p.j.FirstScan.At) >= rescanInterval {
 			p.j.FirstScan = nil // rescan on the next reconcile, in case the user has moved the files
 		}
-		return stepResult{gates: []gates.Gate{{Name: GateFiles, Why: why}}}
+		return blocked(p.unreferencedFiles())
 	}
 	return p.recount()
 }
 
+func (p *proof) unreferencedFiles() wait.Wait {
+	directories, _ := p.Directories.Get()
+	where := cmp.Or(msgfmt.Names(directories), "its data directories")
+	return GateFiles.Closedf("%s has unreferenced block files in %s", p.j.Name, where).On(p.j.Name).With(
+		wait.Do("Inspect the files and move them out of " + where + ". The operator scans again every ten minutes"))
+}
+
 // scan requests a disk scan and returns its result once available. A scan counts only if the source responds and has
 // not restarted since the request.
-func (p *proof) scan(gate string, record **ScanRecord) (ScanResult, stepResult) {
-	blockOn := func(why string) stepResult { return stepResult{gates: []gates.Gate{{Name: gate, Why: why}}} }
+func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResult) {
+	blockOn := func(why string) stepResult {
+		return blocked(gate.Closed(why).On(p.j.Name).With(wait.Do("Check the state and events of the disk-scan Pod",
+			"kubectl", "describe", "pod", p.j.Name+"-listing-", "-n", p.Namespace))) // describe accepts a prefix
+	}
 	if _, responded := p.sourceState(); !responded {
 		return ScanResult{}, blockOn(p.sourceUnknown())
 	}
@@ -88,12 +100,12 @@ func (p *proof) recount() stepResult {
 	}
 	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlockRC, false)
 	p.j.Recount = &record
-	seen := stepResult{gates: []gates.Gate{{Name: GateListed, Why: why}}}
+	seen := blocked(GateRecounted.Closed(why).On(p.j.Name))
 	switch {
 	case launch:
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlockRC}
 	case why == "":
-		seen.gates[0].Why = p.j.Name + " still has block files; their reference counts were recalculated"
+		seen.gates[0].Cause = p.j.Name + " still has block files; their reference counts were recalculated"
 		p.j.EmptyAt = p.now
 		p.resetSource()
 	}

@@ -4,25 +4,16 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateDelays blocks the WaitingForBlockGC phase until Garage's delayed block checks on the source are due.
-// It also blocks a cancellation until those on the destinations are due.
-const GateDelays = "DelaysPassed"
+// GateDelays waits for Garage's delayed block checks to become due, at the time that the cause states.
+var GateDelays = wait.Gate{Name: "DelaysPassed", Patience: wait.Unlimited}
 
 func waitForBlockGC(p *proof) stepResult {
-	if end := p.delayEnd(); p.now.Before(end) {
-		return stepResult{
-			gates: []gates.Gate{
-				{
-					Name: GateDelays, Why: "Garage delays block deletion on the draining node until " + end.UTC().
-						Format(time.TimeOnly) + " UTC",
-				},
-			},
-		}
-	}
-	return stepResult{}
+	end := p.delayEnd()
+	return blocked(GateDelays.If(p.now.Before(end),
+		"Garage delays block deletion on the draining node until "+end.UTC().Format(time.TimeOnly)+" UTC"))
 }
 
 // delayEnd returns when all delayed work on the source is due: the deletion of blocks whose rows were offloaded, and

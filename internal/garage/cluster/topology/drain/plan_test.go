@@ -2,7 +2,6 @@ package drain
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -141,7 +140,7 @@ func TestClearedBlockErrorsCountUntilTheRetry(t *testing.T) {
 	}
 	state := MemberState{Workers: []adminapi.Worker{worker, {Name: adminapi.ResyncBuffer}}}
 	state.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1})
-	if why := blockErrors("a", state); len(why) != 1 || why[0] != "a"+resyncFailed {
+	if why := blockErrors("a", state); len(why) != 1 || why[0] != "a"+" has blocks that failed to resync" {
 		t.Errorf("the node is blocked by %q", why)
 	}
 }
@@ -168,15 +167,6 @@ func TestOnlyDanglingBlockErrorsAreIgnored(t *testing.T) {
 		state.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: c.counted})
 		if why := blockErrors("a", state); len(why) > 0 != c.blocks {
 			t.Errorf("%s: the node is blocked by %q", name, why)
-		}
-	}
-}
-
-func TestBlockErrorHintAppearsOnce(t *testing.T) {
-	const hint = "retry-now"
-	for want, why := range map[int][]string{0: {"a repairs"}, 1: {"a" + resyncFailed, "b" + resyncFailed, "c repairs"}} {
-		if got := joinReasons(why); strings.Count(got, hint) != want {
-			t.Errorf("%q should contain %q %d times", got, hint, want)
 		}
 	}
 }

@@ -49,6 +49,10 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	}
 	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
 	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node), blocker(node)
+	if in.Journal == nil && node.Suspended() != "" {
+		in.Obstacle = in.Suspended(name, node.Suspended())
+	}
+	in.Cancel = CancelRemedy(snap.Cluster, node)
 	in.Scan, in.RunningScan = latestScan(node, in.Journal)
 	return in
 }

@@ -18,7 +18,8 @@ import (
 func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float64) Input {
 	policy := ptr.Deref(snap.Cluster.Spec.LayoutManagement.Drain, v1beta2.DrainSpec{}).UnverifiedPeersPolicy
 	in := Input{
-		Namespace:        snap.Cluster.Namespace,
+		Advisor:          layout.NewAdvisor(snap),
+		Reported:         snap.Cluster.Status.Waits,
 		Mode:             string(render.Consistency(snap.Cluster)),
 		Factor:           int(render.Factor(snap.Cluster)),
 		MinHealthy:       int(ptr.Deref(snap.Cluster.Spec.LayoutManagement.MinNodesHealthy, 0)),

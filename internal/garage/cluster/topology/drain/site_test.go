@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // retiringSite returns a driver in which nodes 2 and 3 retire, and nodes 0 and 1 belong to another site.
@@ -20,7 +21,7 @@ func retiringSite(t *testing.T) *driver {
 }
 
 func TestPreflightCoversTheRetiringSite(t *testing.T) {
-	for gate, change := range map[string]func(*Input){
+	for gate, change := range map[wait.Gate]func(*Input){
 		GatePeers:             func(w *Input) { w.AssumeConsistent = false },
 		GateSurvivors:         func(w *Input) { w.Factor = 3 },
 		layout.GateMinHealthy: func(w *Input) { w.MinHealthy = 3 },
@@ -30,7 +31,7 @@ func TestPreflightCoversTheRetiringSite(t *testing.T) {
 			editAll(w, func(s *MemberState) { s.Status.Nodes[0].Data = fact.Known(adminapi.Space{Total: 2}) })
 		},
 	} {
-		t.Run(gate, func(t *testing.T) {
+		t.Run(gate.Name, func(t *testing.T) {
 			d := retiringSite(t)
 			change(&d.w)
 			d.expect(0, PhasePreflight, "", gate)

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// GateTranquility blocks the end of a drain until every node's resync-tranquility is known to be restored.
-const GateTranquility = "TranquilityRestored"
+// GateTranquility waits for every node's resync-tranquility to be restored at the end of a drain.
+var GateTranquility = wait.Gate{Name: "TranquilityRestored", Patience: wait.Startup}
 
 // unthrottleAfter is how long after its repair a node may keep resyncing at its own tranquility. Garage resyncs every
 // written block, so under heavy writes a throttled worker is never seen idle, which the drain requires. The pause is
@@ -63,41 +63,39 @@ func (p *proof) recordTranquility(node adminapi.NodeID, setting uint64) {
 // a non-zero value, which the user must have set. It skips nodes that are deleted, or unreachable and without a role.
 func (p *proof) restoreTranquility() stepResult {
 	var (
-		open []UnthrottledNode
-		why  []string
+		open  []UnthrottledNode
+		found layout.Findings
 	)
 	for i, paced := range p.j.Unthrottled {
-		setting, reason := p.tranquilityOf(paced.Node)
+		name, setting, reason := p.tranquilityOf(paced.Node)
 		tranquility, known := setting.Get()
 		switch {
 		case known && tranquility == 0:
 			p.j.Unthrottled = append(open, p.j.Unthrottled[i:]...)
 			return stepResult{action: &Action{Kind: SetTranquility, Node: paced.Node, Tranquility: paced.Previous}}
 		case reason != "":
-			open, why = append(open, paced), append(why, reason)
+			open = append(open, paced)
+			found.Add(name, reason)
 		}
 	}
 	p.j.Unthrottled = open
-	if len(why) == 0 {
-		return stepResult{}
-	}
-	return stepResult{gates: []gates.Gate{{Name: GateTranquility, Why: msgfmt.Reasons(why)}}}
+	return blocked(p.unreachable(found.At(GateTranquility)))
 }
 
-// tranquilityOf returns a node's resync-tranquility, and a reason to block if the value is unknown but expected.
-func (p *proof) tranquilityOf(node adminapi.NodeID) (setting fact.Fact[uint64], reason string) {
+// tranquilityOf returns a node's name and resync-tranquility, and a reason to block if an expected value is unknown.
+func (p *proof) tranquilityOf(node adminapi.NodeID) (name string, setting fact.Fact[uint64], reason string) {
 	i := slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == node })
 	if i < 0 {
-		return setting, ""
+		return "", setting, ""
 	}
 	m := &p.Members[i]
 	state, responded := m.State.Get()
 	_, known := state.Tranquility.Get()
 	switch {
 	case !responded && adminapi.HasRole(p.latest.Roles, node):
-		reason = m.Name + ": " + m.State.Why() + p.lostMemberHint(m)
+		reason = m.Name + ": " + m.State.Why()
 	case responded && !known:
 		reason = m.Name + ": " + state.Tranquility.Why()
 	}
-	return state.Tranquility, reason
+	return m.Name, state.Tranquility, reason
 }

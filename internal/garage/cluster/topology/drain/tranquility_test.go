@@ -156,7 +156,7 @@ func TestUnknownTranquilityBlocks(t *testing.T) {
 		d.w.Request, d.w.Journal.Unthrottled = nil, []UnthrottledNode{{id(0), 2}}
 		c.change(&d.w)
 		if d.decide(); (d.plan.Journal != nil) != c.waits ||
-			c.waits && (d.plan.Gates[0].Name != GateTranquility || len(d.plan.Journal.Unthrottled) != 1) {
+			c.waits && (d.plan.Gates[0].Gate != GateTranquility || len(d.plan.Journal.Unthrottled) != 1) {
 			t.Errorf("%s: %+v", name, d.plan)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 )
 
 func withoutVersionNumber(s *MemberState) {
@@ -26,7 +27,7 @@ func TestOldGarageCannotDrainButRegainsRemovedRole(t *testing.T) {
 	editAll(&d.w, applied)
 	d.w.Request, d.w.Lost = nil, &Request{Name: "g-3", ID: id(source), Role: role}
 	editState(&d.w, 0, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
-	d.expect(0, PhaseCancelling, "", GateErrors)
+	d.expect(0, PhaseCancelling, "", layout.GateErrors)
 	editState(&d.w, 0, func(s *MemberState) { s.BlockErrors = nil })
 	d.expect(0, PhaseCancelling, "")
 	d.expect(0, PhaseCancelling, Launch, GateCopied)

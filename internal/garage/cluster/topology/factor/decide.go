@@ -2,7 +2,6 @@ package factor
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,15 +10,17 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 	maxMessage    = 2048
 )
 
-// Input is the observed state that Decide works from. Each fact explains what to wait for, and is "" if nothing.
+// Input is the observed state that Decide works from. Each fact explains what to wait for, and is empty if nothing.
 type Input struct {
 	observe.Snapshot
 	Layout layout.Plan
@@ -39,18 +40,18 @@ type Input struct {
 	// Unhealthy covers the members' health and their agreement on the layout.
 	Unhealthy fact.Fact[string]
 	// Unsynced covers the blocks that are moving or failing to resync before the migration.
-	Unsynced fact.Fact[string]
+	Unsynced fact.Fact[wait.Wait]
 	// Rejected is why the API server would refuse a task Pod, or empty.
 	Rejected string
 	// Snapshots covers the metadata snapshots.
-	Snapshots fact.Fact[string]
+	Snapshots fact.Fact[wait.Wait]
 	// Rebuild covers the verification of the new replicas. TablesSynced and BlocksFetched are its milestones.
-	Rebuild                     fact.Fact[string]
+	Rebuild                     fact.Fact[wait.Wait]
 	TablesSynced, BlocksFetched bool
 	// Drifted is the set of nodes whose workload differs from the rendered one in any field.
 	Drifted map[string]bool
 	// PVCProblems explains, for each node that the migration may stop, why a new Pod may not get its current volumes.
-	PVCProblems map[string]string
+	PVCProblems map[string]wait.Wait
 }
 
 // Kind is the type of an Action.
@@ -80,11 +81,34 @@ type Plan struct {
 	// Record is the next status.factorMigration, and Factor is the next status.replicationFactor.
 	Record v1beta2.FactorMigration
 	Factor int32
-	// Gates block the start of the migration.
-	Gates []gates.Gate
+	// Gates block the current phase.
+	Gates []wait.Wait
 	// TakeSnapshots reports whether only the metadata snapshots are missing for the start.
 	TakeSnapshots bool
 	Actions       []Action
+}
+
+// Operation names a change of the replication factor in status.waits.
+const Operation = "FactorMigration"
+
+var phases = []v1beta2.FactorMigrationPhase{
+	v1beta2.FactorValidating, v1beta2.FactorScalingDown, v1beta2.FactorPurging, v1beta2.FactorVerifying,
+	v1beta2.FactorRebuildingLayout, v1beta2.FactorConverging,
+}
+
+// Waits returns what the migration waits for. It is empty if none is requested or running.
+func (p Plan) Waits() []wait.Wait {
+	done := slices.Index(phases, p.Record.Phase)
+	if done < 0 {
+		return nil
+	}
+	waits := p.Gates
+	if wait.Has(waits, GateBusy) { // the other operation changes the state of the members, and reports it
+		waits = layout.Only(waits, GateBusy, GateConfirmed, GateSupported, layout.GateEnoughNodes, layout.GateSuspended)
+	}
+	waits = layout.Explained(waits, GateRoles, health.GateHealthy, GateForeign, GateSpace, rollout.GatePVCsFound)
+	waits = layout.Explained(waits, health.GateHealthy, layout.GateAnswers)
+	return wait.Operation{Name: Operation, Step: string(p.Record.Phase), Done: done, Total: len(phases)}.Running(waits...)
 }
 
 // Pending reports whether spec.replication.factor differs from the factor that the nodes use.
@@ -113,7 +137,7 @@ func Decide(in Input) Plan {
 		d.validate()
 	case phase == v1beta2.FactorScalingDown:
 		d.scaleDown()
-	case d.Cluster.Annotations[v1beta2.AnnotationPurgeClusterLayoutAbort] == d.Record.PurgeID:
+	case d.abort().Given():
 		d.finish(v1beta2.FactorFailed)
 		d.Record.Message = "the migration was abandoned, and the replicas are not verified"
 	case phase == v1beta2.FactorPurging:
@@ -140,10 +164,17 @@ func (d *decision) finish(phase v1beta2.FactorMigrationPhase) {
 	d.Record.CompletedAt = d.Record.PhaseStartedAt
 }
 
-// waitFor records the reason for waiting and reports whether there is one.
-func (d *decision) waitFor(why string) bool {
-	d.Record.Message = msgfmt.Truncate(why, maxMessage)
-	return why != ""
+// waitFor records the closed gates and reports whether there are any.
+func (d *decision) waitFor(waits ...wait.Wait) bool {
+	d.Gates = wait.Closed(waits...)
+	shown := slices.Clone(d.Gates)
+	for i := range shown {
+		if shown[i].Gate.Patience > 0 { // status.waits has the remedies, for when the wait is overdue
+			shown[i].Remedies = nil
+		}
+	}
+	d.Record.Message = msgfmt.Truncate(wait.Describe(shown...), maxMessage)
+	return len(d.Gates) > 0
 }
 
 // problem returns the fact's value, or an explanation if it is unknown.
@@ -165,28 +196,19 @@ func (d *decision) validate() {
 		d.Record = v1beta2.FactorMigration{FromFactor: d.Factor, ToFactor: render.DesiredFactor(d.Cluster)}
 		d.enter(v1beta2.FactorValidating)
 	}
-	d.Gates = gates.Closed(d.Input, slices.Concat(specChecks, liveChecks))
-	if d.waitFor(describe(d.Gates)) {
+	if d.waitFor(wait.Check(d.Input, slices.Concat(specChecks, liveChecks)...)...) {
 		return
 	}
-	if d.TakeSnapshots = d.waitFor(problem(d.Snapshots)); !d.TakeSnapshots {
+	if d.TakeSnapshots = d.waitFor(d.orUnknown(d.Snapshots)); !d.TakeSnapshots {
 		d.enter(v1beta2.FactorScalingDown)
 		d.Record.StartedAt = d.Record.PhaseStartedAt
 		d.Record.PurgeID = digest.Of([]any{d.Cluster.UID, d.Cluster.ResourceVersion})[:purgeIDLength]
 	}
 }
 
-func describe(closed []gates.Gate) string {
-	var why []string
-	for _, gate := range closed {
-		why = append(why, gate.Why)
-	}
-	return msgfmt.Clauses(why)
-}
-
 // scaleDown cancels the migration if the request no longer holds. The regular steps then restart the nodes.
 func (d *decision) scaleDown() {
-	if d.Record.ToFactor != render.DesiredFactor(d.Cluster) || len(gates.Closed(d.Input, specChecks)) > 0 {
+	if d.Record.ToFactor != render.DesiredFactor(d.Cluster) || len(wait.Check(d.Input, specChecks...)) > 0 {
 		d.Record = v1beta2.FactorMigration{}
 		return
 	}
@@ -196,8 +218,8 @@ func (d *decision) scaleDown() {
 	}
 }
 
-func (d *decision) stopNodes() string {
-	return forEach(d.Nodes, func(node observe.Node) string {
+func (d *decision) stopNodes() wait.Wait {
+	return d.inspect(forEach(GateStopped, d.Nodes, func(node observe.Node) string {
 		switch {
 		case node.Workload != nil:
 			d.Actions = append(d.Actions, Action{Kind: Stop, Node: node.Name()})
@@ -205,12 +227,12 @@ func (d *decision) stopNodes() string {
 			return ""
 		}
 		return "is stopping"
-	})
+	}))
 }
 
 // runTask runs the task on every metadata volume that may have a layout, and returns what it is waiting for.
-func (d *decision) runTask(task string) string {
-	return forEach(members(d.Nodes), func(node observe.Node) string {
+func (d *decision) runTask(task string) wait.Wait {
+	closed := forEach(GateTasks, members(d.Nodes), func(node observe.Node) string {
 		switch set := d.Rendered[node.Name()].StatefulSet; {
 		case set == nil:
 			return "has no valid StatefulSet spec"
@@ -219,6 +241,8 @@ func (d *decision) runTask(task string) string {
 		}
 		return d.runTaskOn(node, task)
 	})
+	pod := render.MetadataTaskName(cmp.Or(closed.Members...), task, d.Record.PurgeID)
+	return closed.With(wait.InspectPod(d.Cluster.Namespace, pod))
 }
 
 func (d *decision) runTaskOn(node observe.Node, task string) string {
@@ -265,7 +289,7 @@ func (d *decision) restore() {
 	case d.waitFor(d.unverified()):
 	case d.Record.Phase == v1beta2.FactorVerifying:
 		d.enter(v1beta2.FactorRebuildingLayout)
-	case d.waitFor(cmp.Or(d.unassigned(), problem(d.Unhealthy))):
+	case d.waitFor(d.unassigned()), d.waitFor(d.unhealthy()):
 	case d.Record.Phase == v1beta2.FactorRebuildingLayout:
 		d.enter(v1beta2.FactorConverging)
 	default:
@@ -294,7 +318,7 @@ func (d *decision) repairNodes() {
 // repair returns the action that may bring back a node that is not ready or does not respond, or "".
 func (in Input) repair(node observe.Node) Kind {
 	if isWorking(in.Snapshot, node) || node.Workload == nil || node.Suspended() != "" ||
-		in.PVCProblems[node.Name()] != "" {
+		in.PVCProblems[node.Name()].Blocks() {
 		return ""
 	}
 	switch newSpec := in.isOutdated(node, node.Workload.Template().Annotations); {
@@ -350,33 +374,28 @@ func (in Input) isOutdated(node observe.Node, annotations map[string]string) boo
 
 // unverified names the storage nodes that do not respond. It advises at most one restart, because the cause may affect
 // every node.
-func (d *decision) unverified() string {
-	advised := false
-	return forEach(storageNodes(d.Snapshot), func(node observe.Node) string {
+func (d *decision) unverified() wait.Wait {
+	var restart wait.Remedy
+	closed := forEach(layout.GateAnswers, storageNodes(d.Snapshot), func(node observe.Node) string {
 		response := d.Processes.Verified(node)
 		if _, known := response.Get(); known {
 			return ""
 		}
 		why := "has not reported its node ID: " + cmp.Or(node.Suspended(), response.Why())
 		switch {
-		case d.PVCProblems[node.Name()] != "":
-			why += " (" + d.PVCProblems[node.Name()] + ")"
-		case !advised && d.mayServe(node) && d.needsNewPod(node) && node.Suspended() == "" && d.othersAvailable(node):
-			advised = true
-			why += fmt.Sprintf(" (to restart it with the current spec, which interrupts its clients, "+
-				"run kubectl delete statefulset %s -n %s)", node.Name(), d.Cluster.Namespace)
+		case d.PVCProblems[node.Name()].Blocks():
+			why += " (" + d.PVCProblems[node.Name()].Cause + ")"
+		case restart.Text == "" && d.mayServe(node) && d.needsNewPod(node) && node.Suspended() == "" && d.othersAvailable(node):
+			restart = wait.Do("Restart "+node.Name()+" with the current spec, which interrupts its clients",
+				"kubectl", "delete", "statefulset", node.Name(), "-n", d.Cluster.Namespace)
 		}
 		return why
 	})
+	return d.inspect(closed).With(restart)
 }
 
-func (d *decision) unassigned() string {
-	missing := d.withoutRole(storageNodes(d.Snapshot))
-	if missing == "" {
-		return ""
-	}
-	return cmp.Or(d.Layout.Refused, describe(d.Layout.Gates), missing)
-}
+// unassigned leaves it to the layout change to report why it assigns no roles.
+func (d *decision) unassigned() wait.Wait { return d.withoutRole(storageNodes(d.Snapshot)) }
 
 func (d *decision) converge() {
 	// With this many replicas, one of a block's new owners is also an old one, and the others can read it there.
@@ -384,16 +403,20 @@ func (d *decision) converge() {
 	if d.Record.ResumedAt == nil && (d.BlocksFetched || overlaps && d.TablesSynced) {
 		d.Record.ResumedAt = new(metav1.NewTime(d.Now))
 	}
-	if !d.waitFor(problem(d.Rebuild)) {
+	if !d.waitFor(d.orUnknown(d.Rebuild)) {
 		d.finish(v1beta2.FactorCompleted)
 	}
 }
 
 // RestrictLayout returns the layout plan without its action, if a running migration does not allow that.
 func RestrictLayout(snap observe.Snapshot, plan layout.Plan) layout.Plan {
-	if snap.Cluster.Status.FactorMigration.Running() && plan.Action != nil && !AllowsLayout(snap, *plan.Action) {
+	record := snap.Cluster.Status.FactorMigration
+	forbidden := record.Running() && plan.Action != nil && !AllowsLayout(snap, *plan.Action)
+	if forbidden {
 		plan.Action, plan.Journal = nil, layout.JournalFromStatus(snap.Cluster.Status.LayoutChange)
-		plan.Gates = []gates.Gate{{Name: "NoFactorMigration", Why: "the replication factor is changing"}}
+	}
+	if forbidden || KeepsNodesStopped(record.Phase) || record.Phase == v1beta2.FactorVerifying {
+		plan.Gates = wait.Closed(layout.GateMigration.Closed("the replication factor is changing"))
 	}
 	return plan
 }
@@ -427,13 +450,23 @@ func members(nodes observe.Nodes) observe.Nodes {
 
 func storageNodes(snap observe.Snapshot) observe.Nodes { return members(snap.WithoutGateways().Nodes) }
 
-// forEach joins the non-empty results of check, each preceded by the node's name.
-func forEach(nodes observe.Nodes, check func(observe.Node) string) string {
-	var all []string
+// forEach closes the gate with the non-empty results of check, each preceded by the node's name.
+func forEach(gate wait.Gate, nodes observe.Nodes, check func(observe.Node) string) wait.Wait {
+	var found layout.Findings
 	for _, node := range nodes {
 		if why := check(node); why != "" {
-			all = append(all, node.Name()+" "+why)
+			found.Add(node.Name(), node.Name()+" "+why)
 		}
 	}
-	return msgfmt.Reasons(all)
+	return found.At(gate)
+}
+
+// firstOf returns the wait of the first node that blocks.
+func firstOf(nodes observe.Nodes, check func(observe.Node) wait.Wait) wait.Wait {
+	for _, node := range nodes {
+		if closed := check(node); closed.Blocks() {
+			return closed.On(node.Name())
+		}
+	}
+	return wait.Wait{}
 }

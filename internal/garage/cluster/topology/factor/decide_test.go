@@ -24,18 +24,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 type change = func(*Input)
 
 // inputIn returns a healthy cluster of the nodes a, b and c in a phase of the migration from factor 1 to 3.
 func inputIn(phase v1beta2.FactorMigrationPhase, changes ...change) Input {
-	ok := fact.Known("")
-	in := Input{Now: time.Unix(1e9, 0), Image: "operator", Unhealthy: ok, Unsynced: ok, Snapshots: ok}
+	ok := fact.Known(wait.Wait{})
+	in := Input{Now: time.Unix(1e9, 0), Image: "operator", Unhealthy: fact.Known(""), Unsynced: ok, Snapshots: ok}
 	in.Cluster, in.Rendered, in.Processes = &v1beta2.GarageCluster{}, map[string]render.Node{}, observe.Processes{}
 	in.Cluster.Annotations = map[string]string{v1beta2.AnnotationPurgeClusterLayout: "factor=3"}
 	in.Cluster.Spec.Storage.Replicas = new(int32(0))
@@ -169,9 +170,8 @@ func TestGatesBlockTheStart(t *testing.T) {
 			"federated": func(in *Input) { in.Sites = make([]observe.Site, 1) },
 			"no image":  func(in *Input) { in.Image = "" },
 			"external":  func(in *Input) { delete(in.Rendered, "a") },
-			"suspended": suspended, "drain": annotated(v1beta2.AnnotationDrain), "cycle": annotated(v1beta2.AnnotationCycle),
-			"deleted": func(in *Input) { in.Nodes[0].GarageNode.DeletionTimestamp = &metav1.Time{} },
 		},
+		"NotSuspended": {"suspended": suspended},
 		"EnoughNodes": {
 			"factor 4": all(specFactor(4), request("factor=4,force")),
 			"gateway":  gateway,
@@ -179,30 +179,38 @@ func TestGatesBlockTheStart(t *testing.T) {
 		},
 		"ClusterHealthy": {"down": all(force, unhealthy), "unknown": func(in *Input) { in.Unhealthy = fact.Fact[string]{} }},
 		"NoOtherOperation": {
-			"rollout": outdated, "no Pod": noPod, "no role": noRole,
+			"rollout": outdated, "no Pod": noPod,
+			"drain request": annotated(v1beta2.AnnotationDrain), "cycle": annotated(v1beta2.AnnotationCycle),
+			"deleted":  func(in *Input) { in.Nodes[0].GarageNode.DeletionTimestamp = &metav1.Time{} },
 			"drain":    func(in *Input) { in.Cluster.Status.StorageDrain.GarageNodeName = "a" },
 			"layout":   func(in *Input) { in.Layout.Wanted = true },
 			"Pod spec": func(in *Input) { in.Nodes[0].Pod.Annotations = map[string]string{v1beta2.AnnotationPodSpecHash: "x"} },
 			"staged":   func(in *Input) { in.Layout.Foreign = []string{"x"} },
+		},
+		"RolesAssigned": {
+			"no role":  noRole,
 			"scale-up": func(in *Input) { in.Cluster.Spec.Storage.Replicas = new(int32(1)) },
 		},
 		"NoForeignNodes": {"role": all(force, foreignRole), "peer": peer(true), "tombstone": tombstone},
 		"EnoughSpace":    {"too small": space(599, 900), "full shared disk": space(0, 9000)},
-		"PVCsRetained":   {"deleted": func(in *Input) { in.PVCProblems = map[string]string{"a": "its PVC is gone"} }},
+		"PVCsRetained": {"deleted": func(in *Input) {
+			in.PVCProblems = map[string]wait.Wait{"a": rollout.GatePVCs.Closed("its PVC is gone")}
+		}},
 		"TaskPodsAdmitted": {
 			"policy": func(in *Input) { in.Rejected = "the API server would reject the task Pod of a: denied" },
 		},
-		"BlocksInPlace": {"moving": func(in *Input) { in.Unsynced = fact.Known("moving") }},
+		"BlocksMoved": {"moving": func(in *Input) { in.Unsynced = fact.Known(layout.GateBlocks.Closed("moving")) }},
 	} {
 		for name, edit := range cases {
 			plan := Decide(inputIn(v1beta2.FactorValidating, edit))
-			if got := fmt.Sprint(gates.Names(plan.Gates)); got != "["+gate+"]" || plan.Record.Running() != (gate == "") ||
+			if got := fmt.Sprint(wait.Names(plan.Gates)); got != "["+gate+"]" || plan.Record.Running() != (gate == "") ||
 				plan.Factor != 1 || plan.TakeSnapshots || len(plan.Actions) > 0 {
 				t.Errorf("%s: want gate %q, got %+v", name, gate, plan)
 			}
-			canPass := slices.Contains([]string{"", "ClusterHealthy", "NoOtherOperation", "BlocksInPlace"}, gate) ||
-				strings.HasSuffix(plan.Record.Message, "is being removed")
-			if NeedsUser(plan.Record) == canPass {
+			canPass := slices.Contains([]string{"", "ClusterHealthy", "NoOtherOperation", "RolesAssigned", "BlocksMoved"}, gate)
+			waits := wait.Publish(nil, nil, time.Unix(0, 0), plan.Waits(), nil)
+			waits = wait.Publish(nil, waits, time.Unix(60, 0), plan.Waits(), nil)
+			if len(waits) == 0 || (len(wait.Remedies(waits)) > 0) == canPass {
 				t.Errorf("%s: NeedsUser is %t for %q", name, canPass, plan.Record.Message)
 			}
 		}
@@ -214,13 +222,13 @@ func TestPhasesAdvanceOnlyOnEvidence(t *testing.T) {
 	probed, purged := ran(probe, "id", done), ran(purge, "id", done)
 	terminating := func(in *Input) { in.Nodes[0].Pod = &corev1.Pod{} }
 	later := func(in *Input) { in.Now = in.Now.Add(taskRetry) }
-	verified := func(in *Input) { in.Rebuild = fact.Known("") }
+	verified := func(in *Input) { in.Rebuild = fact.Known(wait.Wait{}) }
 	for name, c := range map[string]struct {
 		from, to v1beta2.FactorMigrationPhase
 		edit     change
 		actions  string
 	}{
-		"no snapshots":   {"Validating", "Validating", func(in *Input) { in.Snapshots = fact.Known("writing") }, ""},
+		"no snapshots":   {"Validating", "Validating", func(in *Input) { in.Snapshots = fact.Known(GateSnapshots.Closed("writing")) }, ""},
 		"reverted":       {"Validating", "", specFactor(1), ""},
 		"running":        {"ScalingDown", "ScalingDown", all(), "Stop a;Stop b;Stop c;"},
 		"terminating":    {"ScalingDown", "ScalingDown", all(probed, terminating), ""},
@@ -269,7 +277,9 @@ func TestUnavailableNodeIsRepaired(t *testing.T) {
 	edited := func(in *Input) { in.Drifted = map[string]bool{"a": true} }
 	oldPod := func(in *Input) { in.Nodes[0].Workload.(statefulset.Workload).Set.Status.UpdateRevision = "new" }
 	resumed := func(in *Input) { in.Cluster.Status.FactorMigration.ResumedAt = &metav1.Time{} }
-	noPVC := func(in *Input) { in.PVCProblems = map[string]string{"a": "PVC data is missing"} }
+	noPVC := func(in *Input) {
+		in.PVCProblems = map[string]wait.Wait{"a": rollout.GatePVCs.Closed("PVC data is missing")}
+	}
 	for name, c := range map[string]struct {
 		edit    change
 		actions string
@@ -291,7 +301,7 @@ func TestUnavailableNodeIsRepaired(t *testing.T) {
 		"unready, no PVC":         {all(unready, outdated, noPVC), "[]", false},
 	} {
 		plan := Decide(inputIn(v1beta2.FactorConverging, c.edit))
-		if hint := strings.Contains(plan.Record.Message, "kubectl delete statefulset a"); hint != c.hint ||
+		if hint := strings.Contains(wait.Describe(plan.Waits()...), "kubectl delete statefulset a"); hint != c.hint ||
 			fmt.Sprint(plan.Actions) != c.actions {
 			t.Errorf("%s: want actions %s and hint %t, got %+v", name, c.actions, c.hint, plan)
 		}
@@ -324,7 +334,7 @@ func TestPVCProblemsIncludeExistingClaims(t *testing.T) {
 	in := inputIn(v1beta2.FactorValidating)
 	in.Rendered["a"] = render.Node{StatefulSet: &appsv1.StatefulSet{}, PVCs: []render.PVC{{Name: "data", Existing: true}}}
 	in.PVCProblems = pvcProblems(t.Context(), live, in.Snapshot)
-	if plan := Decide(in); len(plan.Gates) != 1 || plan.Gates[0].Name != "PVCsRetained" {
+	if plan := Decide(in); len(plan.Gates) != 1 || plan.Gates[0].Gate.Name != "PVCsRetained" {
 		t.Errorf("before the start: got %+v", plan)
 	}
 }
@@ -362,7 +372,8 @@ func TestServingNodesRestartOneAtATime(t *testing.T) {
 	} {
 		resumed := func(in *Input) { in.Cluster.Status.FactorMigration.ResumedAt = &metav1.Time{} }
 		plan := Decide(inputIn(v1beta2.FactorConverging, resumed, c.edit))
-		if fmt.Sprint(plan.Actions) != c.actions || strings.Count(plan.Record.Message, "kubectl") != c.commands {
+		commands := strings.Count(wait.Describe(plan.Waits()...), "kubectl delete")
+		if fmt.Sprint(plan.Actions) != c.actions || commands != c.commands {
 			t.Errorf("%s: want actions %s and %d commands, got %+v", name, c.actions, c.commands, plan)
 		}
 	}
@@ -437,8 +448,8 @@ func TestOnlyKnownEmptyQueuesPass(t *testing.T) {
 	} {
 		memory := Memory{Resync: &resync.Memory{}}
 		blocks, rows := memory.failedBlocks(t.Context(), api, c.in), queuedRows(t.Context(), api, c.in)
-		if (blocks == "") != c.blocksPass || (rows == "") != c.rowsPass || strings.Contains(blocks, "did not report") {
-			t.Errorf("%s: got %q and %q", name, blocks, rows)
+		if !blocks.Blocks() != c.blocksPass || !rows.Blocks() != c.rowsPass || strings.Contains(blocks.Cause, "did not report") {
+			t.Errorf("%s: got %v and %v", name, blocks, rows)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -40,11 +41,11 @@ func (s *snapshot) state(now time.Time) (why string, due bool) {
 	return "", false
 }
 
-func (m *Memory) missingSnapshots(snap observe.Snapshot, now time.Time) string {
-	return forEach(storageNodes(snap), func(node observe.Node) string {
+func (m *Memory) missingSnapshots(snap observe.Snapshot, now time.Time) wait.Wait {
+	return forEach(GateSnapshots, storageNodes(snap), func(node observe.Node) string {
 		why, _ := m.snapshots[node.Name()].state(now)
 		return why
-	})
+	}).With(wait.EditSpec("Make sure that the metadata volumes have room for a snapshot"))
 }
 
 func (m *Memory) takeSnapshots(ctx context.Context, env step.Env, snap observe.Snapshot) error {

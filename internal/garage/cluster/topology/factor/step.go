@@ -22,10 +22,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const eventReason = v1beta2.ReasonFactorMigration
@@ -62,7 +62,7 @@ func Run(
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
-	confirmed := Pending(snap.Cluster) && Input{Snapshot: snap}.unconfirmed() == ""
+	confirmed := Pending(snap.Cluster) && !Input{Snapshot: snap}.unconfirmed().Blocks()
 	return &plan, outcome.Outcome{Incomplete: confirmed || before.Running()}
 }
 
@@ -161,10 +161,10 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	case Pending(snap.Cluster):
 		in.Layout = layout.Decide(build(ctx, snap))
 		in.Unhealthy = fact.Known(health.Unstable(snap, m.Health, in.Now))
-		in.Unsynced = fact.Known(cmp.Or(
+		in.Unsynced = fact.Known(mostUrgent(
 			resync.Moving(ctx, env, snap, m.Resync, in.Layout), query(ctx, env, snap, m.failedBlocks)))
 		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
-		if len(gates.Closed(in, specChecks)) == 0 {
+		if len(wait.Check(in, specChecks...)) == 0 {
 			in.PVCProblems = pvcProblems(ctx, env.Live, snap)
 			in.Rejected = rejectedTask(in, func(node observe.Node, pod *corev1.Pod) error {
 				return env.Applier.Try(ctx, node.GarageNode, pod)
@@ -187,8 +187,8 @@ func driftedNodes(applier *apply.Applier, snap observe.Snapshot) map[string]bool
 }
 
 // pvcProblems returns Input.PVCProblems. A node that has never run has nothing to lose, and may have no PVCs yet.
-func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot) map[string]string {
-	problems, running := map[string]string{}, snap.Cluster.Status.FactorMigration.Running()
+func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot) map[string]wait.Wait {
+	problems, running := map[string]wait.Wait{}, snap.Cluster.Status.FactorMigration.Running()
 	for _, node := range snap.Nodes {
 		if mayStop := !running || !isWorking(snap, node); mayStop && !node.Unscheduled() {
 			problems[node.Name()] = rollout.PVCProblem(ctx, live, snap, node)
@@ -216,11 +216,11 @@ func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string
 }
 
 // verify advances the repairs on the snapshot's nodes, and returns what they are waiting for.
-func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) string {
+func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
 	if synced, _ := m.rebuild.Copied(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
-		if why := query(ctx, env, snap, queuedRows); why != "" {
+		if closed := query(ctx, env, snap, queuedRows); closed.Blocks() {
 			m.rebuild = rebuild.Progress{}
-			return why
+			return closed
 		}
 	}
 	var ids []adminapi.NodeID
@@ -229,61 +229,76 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 		ids, processes[node.Name()] = append(ids, observe.Recorded(node.GarageNode)), snap.Processes.Of(node.Name())
 	}
 	snap.Processes = processes
-	return rebuild.Advance(ctx, env, snap, &m.rebuild, ids, eventReason)
+	why := rebuild.Advance(ctx, env, snap, &m.rebuild, ids, eventReason)
+	return GateVerified.If(why != "", why)
 }
 
-// query checks the statistics of every storage node and joins the problems.
+// mostUrgent returns the closed gate with the least patience, so that bulk work does not hide a failure.
+func mostUrgent(waits ...wait.Wait) wait.Wait {
+	if waits = wait.Closed(waits...); len(waits) == 0 {
+		return wait.Wait{}
+	}
+	return slices.MinFunc(waits, func(a, b wait.Wait) int { return cmp.Compare(a.Gate.Patience, b.Gate.Patience) })
+}
+
+// query checks the statistics of every storage node. It puts the node's name before the cause that check returns.
 func query(
 	ctx context.Context, env step.Env, snap observe.Snapshot,
-	check func(context.Context, *adminapi.Client, adminapi.NodeStatistics) string,
-) string {
-	all := observe.Concurrently(storageNodes(snap), func(node observe.Node) string {
+	check func(context.Context, *adminapi.Client, adminapi.NodeStatistics) wait.Wait,
+) wait.Wait {
+	closed := mostUrgent(observe.Concurrently(storageNodes(snap), func(node observe.Node) wait.Wait {
 		api, err := env.Admin.Client(ctx, node)
 		if _, responds := snap.Processes.Verified(node).Get(); err != nil || !responds {
-			return node.Name() + " does not respond"
+			return layout.GateAnswers.Closed("does not respond").On(node.Name())
 		}
 		statistics, err := api.GetNodeStatistics(ctx)
 		if err != nil {
-			return node.Name() + " did not report its statistics: " + err.Error()
+			return layout.GateAnswers.Closedf("did not report its statistics: %v", err).On(node.Name())
 		}
-		if why := check(ctx, api, statistics.Value); why != "" {
-			return node.Name() + " " + why
-		}
-		return ""
-	})
-	return msgfmt.Reasons(slices.DeleteFunc(all, func(why string) bool { return why == "" }))
+		return check(ctx, api, statistics.Value).On(node.Name())
+	})...)
+	if !closed.Blocks() {
+		return closed
+	}
+	advisor, name := layout.NewAdvisor(snap), closed.Members[0]
+	closed.Cause = name + " " + closed.Cause
+	if closed.Gate == layout.GateErrors {
+		return closed.With(advisor.Garage("List the errors", name, "block", "list-errors"))
+	}
+	return advisor.Inspect(closed)
 }
 
-const noStatistics = "reports no statistics, which need Garage 2.3 or later"
+var noStatistics = GateStatistics.Closed("reports no statistics, which need Garage 2.3 or later").
+	With(wait.EditSpec("Set spec.image to Garage 2.3 or later"))
 
 // failedBlocks reports resync errors, which would keep the migration from completing.
-func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statistics adminapi.NodeStatistics) string {
+func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
 	switch blocks, known := statistics.Blocks.Get(); {
 	case !known:
 		return noStatistics
 	case blocks.ResyncErrors == 0:
-		return ""
+		return wait.Wait{}
 	}
 	failed, err := api.ListBlockErrors(ctx)
 	if err != nil {
-		return "did not report its block errors: " + err.Error()
+		return layout.GateAnswers.Closedf("did not report its block errors: %v", err)
 	}
 	if m.Resync.Dangling.Count(ctx, api, failed, resync.IgnoreParts) < len(failed.Value) {
-		return "has blocks that fail to resync (run /garage block list-errors there)"
+		return layout.GateErrors.Closed("has blocks that fail to resync")
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // queuedRows reports rows that a table sync would miss, such as the last writes before the node stopped.
-func queuedRows(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeStatistics) string {
+func queuedRows(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
 	tables, known := statistics.Tables.Get()
 	if !known {
 		return noStatistics
 	}
 	for _, table := range tables {
 		if table.Queued() > 0 {
-			return "is indexing metadata"
+			return GateIndexed.Closed("is indexing metadata")
 		}
 	}
-	return ""
+	return wait.Wait{}
 }

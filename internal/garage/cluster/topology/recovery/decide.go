@@ -346,7 +346,7 @@ func (d *decision) mayHaveLastReplica(node observe.Node) string {
 		}
 	}
 	members := append(health.Members(d.WithoutLost()), health.RemoteMembers(d.Snapshot)...)
-	return cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync)
+	return cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
 }
 
 // deletedPVCs returns the names of the node's deleted PVCs that the operator's finalizer preserves.

@@ -79,8 +79,8 @@ func TestChangesAtOtherSitesDelayTheNextChange(t *testing.T) {
 		}
 		why := Check(t.Context(), step.Env{Clock: clock.RealClock{}}, snap, &Memory{},
 			layout.Plan{Version: view.Layout.Version, SingleVersion: true})
-		if (why != "") != c.waits {
-			t.Errorf("%s: %q", name, why)
+		if why.Blocks() != c.waits {
+			t.Errorf("%s: %q", name, why.Cause)
 		}
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Member is a node that may store blocks.
@@ -94,16 +93,15 @@ func WriteCheckDelay(rpcTimeout time.Duration) time.Duration {
 	return 2 * cmp.Or(rpcTimeout, adminapi.DefaultRPCTimeout)
 }
 
-// Decide returns a message naming the members that may still have blocks to move, or "" if none has. It records its
-// observations in progress.
-func Decide(members []Member, progress Progress, now time.Time) string {
-	var why []string
+// Decide blocks while a member may still have blocks to move. It records its observations in progress.
+func Decide(advisor layout.Advisor, members []Member, progress Progress, now time.Time) wait.Wait {
+	var moving, failing layout.Findings
 	for _, member := range members {
 		if progress.Done(member.Name) {
 			continue
 		}
 		if _, known := member.State.Get(); !known {
-			why = append(why, member.Name+" did not report whether it has blocks to move: "+member.State.Why())
+			failing.Add(member.Name, member.Name+" did not report whether it has blocks to move: "+member.State.Why())
 			continue
 		}
 		s := progress[member.Name]
@@ -111,13 +109,18 @@ func Decide(members []Member, progress Progress, now time.Time) string {
 			s = &memberProgress{incarnation: member.Incarnation, since: now, idle: map[uint64]bool{}}
 			progress[member.Name] = s
 		}
-		pending := member.pendingWork(s, now)
+		pending, failed := member.pendingWork(s, now)
 		s.done = pending == ""
-		if !s.done {
-			why = append(why, member.Name+" "+pending)
+		if failed {
+			failing.Add(member.Name, member.Name+" "+pending)
+		} else if !s.done {
+			moving.Add(member.Name, member.Name+" "+pending)
 		}
 	}
-	return msgfmt.Reasons(why)
+	if closed := advisor.BlockErrors(failing); closed.Blocks() {
+		return closed
+	}
+	return moving.At(layout.GateBlocks)
 }
 
 // due returns the delay after which every block affected by the moved rows is due for resync.
@@ -125,7 +128,7 @@ func (m Member) due() time.Duration {
 	return max(DeletionDelay, WriteCheckDelay(m.RPCTimeout)) + Margin
 }
 
-func (m Member) pendingWork(s *memberProgress, now time.Time) string {
+func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, failed bool) {
 	state, _ := m.State.Get() // the caller has checked that it is known
 	if s.offloadedAt.IsZero() && !adminapi.TableSyncPending(state.Workers) && now.Sub(s.since) >= startupGrace {
 		s.offloadedAt = now
@@ -134,22 +137,21 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) string {
 	end := s.offloadedAt.Add(m.due())
 	switch {
 	case s.offloadedAt.IsZero():
-		return "is offloading metadata or has just started"
+		return "is offloading metadata or has just started", false
 	case state.Untransferred > 0:
-		return "failed to transfer blocks that may have no other replica. Expand the other nodes' volumes if they " +
-			"are full. Garage retries within about an hour; to retry now, " + adminapi.RetryAdvice + " in its Pod"
+		return "failed to transfer blocks that may have no other replica", true
 	case state.Unfetched == 0 && adminapi.AwaitsRetry(state.Workers, 0):
-		return NotRetried
+		return "has not retried its failed blocks yet", true
 	case len(workers) == 0:
-		return "reported no resync workers"
+		return "reported no resync workers", true
 	case queueEmpty(workers):
-		return ""
+		return "", false
 	case now.Before(end):
-		return "may have blocks to move until " + end.UTC().Format(time.TimeOnly)
+		return "may have blocks to move until " + end.UTC().Format(time.TimeOnly), false
 	case !s.allSeenIdle(workers):
-		return "is still resyncing blocks"
+		return "is still resyncing blocks", false
 	}
-	return ""
+	return "", false
 }
 
 // queueEmpty reports whether the resync queue, which all workers share, has no entries, due or not.
@@ -203,32 +205,31 @@ func (m *Memory) Progress(cluster types.UID, number uint64) Progress {
 	return progress
 }
 
-// Check explains why blocks may still be moving between nodes after the last layout change. It returns "" if no
-// blocks are moving, or if another change is safe regardless.
-func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) string {
+// Check blocks while blocks may still be moving after the last layout change, unless another change is safe regardless.
+func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) wait.Wait {
 	if oneReplicaStays(snap, current.Version) {
-		return ""
+		return wait.Wait{}
 	}
 	return Moving(ctx, env, snap, memory, current)
 }
 
-// Moving is like Check, but returns "" only if no blocks are moving.
-func Moving(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) string {
+// Moving is like Check, but passes only if no blocks are moving.
+func Moving(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) wait.Wait {
 	switch {
 	case current.Version < 2: // the first layout moves no data
-		return ""
+		return wait.Wait{}
 	case !current.SingleVersion:
-		return fmt.Sprintf("layout version %d is still syncing", current.Version)
+		return layout.GateBlocks.Closedf("layout version %d is still syncing", current.Version)
 	}
 	progress, holders := memory.Progress(snap.Cluster.UID, current.Version), dataHolders(snap)
 	if len(holders) < 2 && federationChanges(snap) == 0 { // a retiring site has blocks, but no role
-		return ""
+		return wait.Wait{}
 	}
 	pending := slices.DeleteFunc(holders, func(node observe.Node) bool { return progress.Done(node.Name()) })
 	members := observe.Concurrently(pending, func(node observe.Node) Member {
 		return queryMember(ctx, env, snap, node, progress)
 	})
-	return Decide(members, progress, env.Clock.Now())
+	return Decide(layout.NewAdvisor(snap), members, progress, env.Clock.Now())
 }
 
 func dataHolders(snap observe.Snapshot) observe.Nodes {

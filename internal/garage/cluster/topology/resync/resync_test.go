@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -99,7 +100,7 @@ func TestDecide(t *testing.T) {
 	} {
 		progress := Progress{}
 		for _, l := range observations {
-			got := Decide([]Member{{Name: "a", Incarnation: l.incarnation, State: fact.Known(l.state)}}, progress, at(l.at))
+			got := Decide(layout.Advisor{}, []Member{{Name: "a", Incarnation: l.incarnation, State: fact.Known(l.state)}}, progress, at(l.at)).Cause
 			if !strings.HasPrefix(got, l.want) || l.want == "" && got != "" {
 				t.Errorf("%s, after %d s: %q, want %q", name, l.at, got, l.want)
 			}
@@ -127,7 +128,7 @@ func TestRPCTimeoutExtendsDelay(t *testing.T) {
 		if due := progress.Due(member, at(c.at)); due != c.due {
 			t.Errorf("after %d s: Due = %t", c.at, due)
 		}
-		if got := Decide([]Member{member}, progress, at(c.at)); got != c.want {
+		if got := Decide(layout.Advisor{}, []Member{member}, progress, at(c.at)).Cause; got != c.want {
 			t.Errorf("after %d s: %q, want %q", c.at, got, c.want)
 		}
 	}
@@ -149,7 +150,7 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 		{silent, silent, "a did not report whether it has blocks to move: no answer"}, // b was done
 		{done, silent, ""},
 	} {
-		if got := Decide([]Member{{Name: "a", State: c.a}, {Name: "b", State: c.b}}, progress, at(60*i)); got != c.want {
+		if got := Decide(layout.Advisor{}, []Member{{Name: "a", State: c.a}, {Name: "b", State: c.b}}, progress, at(60*i)).Cause; got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
@@ -157,7 +158,7 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 
 func TestFinishedMemberDoesNotHideOthers(t *testing.T) {
 	quiet := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
-	got := Decide([]Member{{Name: "a", State: quiet}, {Name: "b", State: quiet}}, Progress{"a": {done: true}}, at(0))
+	got := Decide(layout.Advisor{}, []Member{{Name: "a", State: quiet}, {Name: "b", State: quiet}}, Progress{"a": {done: true}}, at(0)).Cause
 	if want := "b is offloading metadata or has just started"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -1,0 +1,141 @@
+package drain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Operation names a drain in status.waits.
+const Operation = "Drain"
+
+var (
+	// GateDeleted waits for the deletion of a drained GarageNode, until which no other topology change starts.
+	GateDeleted = wait.Gate{Name: "SourceDeleted", Patience: time.Hour}
+	// GateTableErrors waits for a node without a role to stop failing to offload its metadata.
+	GateTableErrors = wait.Gate{Name: "NoTableErrors", Patience: 30 * time.Minute}
+)
+
+// Waits returns what the drain waits for. It is empty if no drain is requested or running.
+func (p Plan) Waits() []wait.Wait {
+	if p.Step == "" {
+		return nil
+	}
+	waits := slices.Concat(p.notes, p.Gates)
+	// The other checks say little while another operation changes the members, or while one does not answer.
+	for _, cause := range []wait.Gate{GateBusy, layout.GateAnswers} {
+		if wait.Has(waits, cause) {
+			waits = layout.Only(waits, cause, GateMode, GatePeers, GateRefused, GateOwnersUp, layout.GateWritable, layout.GateSuspended)
+		}
+	}
+	waits = layout.Explained(waits, layout.GateSettled, health.GateHealthy)
+	waits = layout.Explained(waits, layout.GateAgrees, health.GateHealthy, layout.GateStaging)
+	operation := wait.Operation{Name: Operation, Step: strings.TrimSpace(p.source + " " + string(p.Step))}
+	if i := slices.IndexFunc(Steps(), func(s Step) bool { return s.Name == p.Step }); i >= 0 {
+		operation.Done, operation.Total = i, len(Steps())
+	}
+	if p.Proved {
+		operation.Done = operation.Total
+	}
+	for i := range waits {
+		waits[i] = waits[i].With(p.cancel)
+	}
+	return operation.Running(waits...)
+}
+
+// explain adds what Waits needs beside the gates, including the failures of work that can otherwise take any time.
+func (p *proof) explain(plan Plan) Plan {
+	plan.source = p.j.Name
+	if plan.Step != p.exitPhase() {
+		plan.cancel = p.Cancel
+	}
+	senders := p.filterMembers(func(m *Member) bool { return m.ID == p.j.ID })
+	if p.j.Cancelled {
+		senders = p.formerOwners()
+	}
+	hadFiles := slices.ContainsFunc(p.Reported, func(w common.Wait) bool { return w.Gate == GateFiles.Name })
+	switch {
+	case hadFiles && wait.Has(plan.Gates, GateListed): // they are there until the next scan shows otherwise
+		plan.notes = wait.Closed(p.unreferencedFiles())
+	case plan.Proved:
+		plan.notes = wait.Closed(GateDeleted.Closed(p.j.Name + " is drained and can be deleted").On(p.j.Name).With(
+			wait.Do("Delete the drained GarageNode", "kubectl", "delete", "garagenode", p.j.Name, "-n", p.Namespace)))
+	case wait.Has(plan.Gates, GateCopied, GateChecked):
+		plan.notes = wait.Closed(p.failedBlockWork(p.destinations(), adminapi.RepairBlocks))
+	case wait.Has(plan.Gates, GateQueue):
+		plan.notes = wait.Closed(p.failedBlockWork(senders, adminapi.RepairBlocks))
+	case wait.Has(plan.Gates, GateRecounted):
+		plan.notes = wait.Closed(p.failedBlockWork(senders, adminapi.RepairBlockRC))
+	case wait.Has(plan.Gates, GateEmpty):
+		plan.notes = wait.Closed(p.failedOffload(senders))
+	}
+	return plan
+}
+
+// failedBlockWork reports block errors and failed repairs. A repair counts as failed until a later one has succeeded,
+// so that a retry does not restart the wait.
+func (p *proof) failedBlockWork(members []*Member, repair adminapi.Repair) wait.Wait {
+	var found layout.Findings
+	name, _ := repair.Worker()
+	for _, m := range members {
+		state, _ := m.State.Get()
+		found.Add(m.Name, blockErrors(m.Name, state)...)
+		var last adminapi.Worker
+		for _, worker := range state.Workers {
+			conclusive := worker.State == adminapi.WorkerDone || worker.ConsecutiveErrors > 0
+			if worker.Name == name && conclusive && worker.ID > last.ID {
+				last = worker
+			}
+		}
+		if last.Errors > 0 || last.LastError != nil {
+			found.Add(m.Name, m.Name+" reported errors during its repair")
+		}
+	}
+	return p.BlockErrors(found)
+}
+
+func (p *proof) failedOffload(members []*Member) wait.Wait {
+	fails := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
+	for _, m := range members {
+		if state, _ := m.State.Get(); slices.ContainsFunc(adminapi.SyncWorkers(state.Workers), fails) {
+			return GateTableErrors.Closed(m.Name + " has a failing table sync worker").On(m.Name).With(
+				p.Garage("Expand any metadata volume that is full, and check the errors", m.Name, "worker", "list", "--errors"))
+		}
+	}
+	return wait.Wait{}
+}
+
+// CancelRemedy returns how to cancel the drain of a node. Its text is empty if it is too late.
+func CancelRemedy(cluster *v1beta2.GarageCluster, node observe.Node) wait.Remedy {
+	const cancel = "To cancel the drain, "
+	spec := node.GarageNode.Spec
+	request := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain}
+	switch ordinal, auto := render.Ordinal(node.GarageNode); {
+	case node.GarageNode.DeletionTimestamp != nil:
+	case cluster.IsRetiring():
+		request.On = cluster
+		return request.Withdraw(cancel + "remove the drain annotation from the GarageCluster")
+	case node.GarageNode.InPool() && observe.IsSurplus(cluster, node.GarageNode):
+		return wait.Do(cancel + fmt.Sprintf("select Node %s for pool %s again", spec.KubernetesNodeName, spec.NodeLocalPoolName))
+	case node.CycleRequested():
+		remedy := request.Withdraw(cancel + "remove the cycle and drain annotations")
+		remedy.Command = append(remedy.Command, v1beta2.AnnotationCycle+"-")
+		return remedy
+	case node.DrainRequested():
+		return request.Withdraw(cancel + "remove its annotation")
+	case auto:
+		return wait.EditSpec(cancel + fmt.Sprintf("set spec.storage.replicas back to %d", ordinal+1))
+	}
+	return wait.Remedy{}
+}

@@ -1,0 +1,144 @@
+package drain
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// publishFor decides every minute for the duration, and returns the last status and when it first needed the user.
+func (d *driver) publishFor(duration time.Duration, each func(*driver)) (waits common.Waits, needed time.Duration) {
+	needed = never
+	for elapsed := time.Duration(0); elapsed <= duration; elapsed += time.Minute {
+		d.w.Reported = waits
+		each(d)
+		d.decide()
+		waits = wait.Publish(nil, waits, d.now, d.plan.Waits(), nil)
+		switch {
+		case len(waits) == 0:
+			d.Fatalf("no wait after %s", elapsed)
+		case needed == never && wait.NeedsUser(waits):
+			needed = elapsed
+		case needed != never && !wait.NeedsUser(waits):
+			d.Fatalf("no longer needs the user after %s: %+v", elapsed, waits)
+		}
+		d.now = d.now.Add(time.Minute)
+	}
+	return waits, needed
+}
+
+const never = wait.Unlimited
+
+func scanReports(result ScanResult) func(*driver) {
+	return func(d *driver) {
+		if record := d.w.Journal.FirstScan; record != nil {
+			result.Token = record.Token
+			d.w.Scan = fact.Known(result)
+		}
+	}
+}
+
+func stateOf(i int, change func(*MemberState)) func(*driver) {
+	return func(d *driver) { editState(&d.w, i, change) }
+}
+
+// failRepairs makes the last repair fail, and starts another one.
+func failRepairs(s *MemberState) {
+	if last := &s.Workers[len(s.Workers)-1]; last.State == adminapi.WorkerBusy {
+		last.State, last.Errors = adminapi.WorkerDone, 1
+		return
+	}
+	repaired(highestWorkerID(s.Workers) + 1)(s)
+	s.Workers[len(s.Workers)-1].State = adminapi.WorkerBusy
+}
+
+func TestStuckDrainNeedsTheUser(t *testing.T) {
+	for name, c := range map[string]struct {
+		at    Phase
+		each  func(*driver)
+		after time.Duration
+		gate  wait.Gate
+		text  string
+	}{
+		"unreferenced files": {PhaseVerifyingSourceEmpty, func(d *driver) {
+			d.w.Journal.Recount = &Repair{DoneAt: start}
+			if d.w.Journal.FirstScan == nil && !wait.Has(d.plan.Gates, GateFiles) {
+				d.decide()
+			}
+			scanReports(ScanResult{Blocks: 1})(d)
+		}, 0, GateFiles, "out of /data"},
+		"foreign staging": {PhaseCopyingBlocks, stateOf(0, stagedForeign), 0, layout.GateStaging, "revert-layout=true"},
+		"a block cannot be fetched": {
+			PhaseWaitingForBlockGC, stateOf(1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} }),
+			2 * time.Hour, layout.GateErrors, "list-errors on g-1",
+		},
+		"every repair fails": {
+			PhaseCopyingBlocks, stateOf(1, failRepairs), 2*time.Hour + time.Minute, layout.GateErrors, "during its repair",
+		},
+		"every scan fails": {
+			PhaseVerifyingSourceEmpty, scanReports(ScanResult{Failed: "denied"}), 30 * time.Minute, GateListed, "describe pod g-3-listing-",
+		},
+		"the scan never starts": {PhaseVerifyingSourceEmpty, func(*driver) {}, 30 * time.Minute, GateListed, "disk scan"},
+		"a volume is missing": {
+			end, stateOf(1, func(s *MemberState) { s.Status.Nodes[1].Data = fact.Fact[adminapi.Space]{} }),
+			wait.Startup, GatePartitions, "g-1 does not report",
+		},
+		"much metadata": {at: PhaseMovingMetadata, each: func(*driver) {}, after: never},
+		"many blocks":   {at: PhaseCopyingBlocks, each: func(*driver) {}, after: never},
+	} {
+		t.Run(name, func(t *testing.T) {
+			waits, needed := advanceTo(t, c.at).publishFor(5*time.Hour, c.each)
+			if needed != c.after || wait.Reason(wait.ForUser(waits)) != c.gate.Name ||
+				!strings.Contains(wait.Message(waits), c.text) || waits[0].Total != 9 {
+				t.Errorf("needed the user after %s: %+v", needed, waits)
+			}
+		})
+	}
+}
+
+func TestGateGivesTheSameAnswerInEveryPhase(t *testing.T) {
+	for gate, change := range map[wait.Gate]func(*driver){
+		GateVersions:    stateOf(1, func(s *MemberState) { s.Info.Version = adminapi.ParseVersion("2.4.1") }),
+		GateEngine:      stateOf(source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }),
+		GateSurvivors:   func(d *driver) { d.w.Factor = 4 },
+		GateDirectories: func(d *driver) { d.w.Directories = fact.Unknown[[]string]("the PVC is ReadWriteOncePod") },
+		GateMode:        func(d *driver) { d.w.Mode = "degraded" },
+	} {
+		for phase, d := range map[Phase]*driver{
+			PhasePreflight: {T: t, w: newInput(), now: start}, PhaseRemovingRole: advanceTo(t, PhaseRemovingRole),
+		} {
+			waits, needed := d.publishFor(time.Hour, change)
+			if needed > time.Minute || waits[0].Gate != gate.Name || waits[0].Step != "g-3 "+string(phase) ||
+				len(wait.Remedies(waits)) == 0 {
+				t.Errorf("%s in %s: needed the user after %s: %+v", gate.Name, phase, needed, waits)
+			}
+		}
+	}
+}
+
+func TestPassingStatesDoNotStallADrain(t *testing.T) {
+	for name, change := range map[string]func(*Input){
+		"an upgrade is rolling out": func(w *Input) {
+			w.Busy = fact.Known("a pending rollout must finish first")
+			editState(w, 1, func(s *MemberState) { s.Info.Version = adminapi.ParseVersion("2.4.1") })
+		},
+		"a further node is starting": func(w *Input) { w.Factor, w.Members = 4, append(w.Members, Member{Name: "g-4"}) },
+		"no member answers": func(w *Input) {
+			for i := range w.Members {
+				unreachable(i)(w)
+			}
+		},
+	} {
+		d := &driver{T: t, w: newInput(), now: start}
+		change(&d.w)
+		if waits, needed := d.publishFor(wait.Brief, func(*driver) {}); needed != never || d.plan.Journal != nil {
+			t.Errorf("%s: %+v", name, waits)
+		}
+	}
+}
