@@ -21,7 +21,9 @@ spec:
   - name: protected
     expression: "'cluster.nats.mikluko.io/jetstream-data' in oldObject.metadata.?finalizers.orValue([])"
   - name: forced
-    expression: "'cluster.nats.mikluko.io/force-delete' in oldObject.metadata.?annotations.orValue({})"
+    expression: |-
+      oldObject.metadata.?annotations[?'cluster.nats.mikluko.io/force-delete'].orValue('false').trim().lowerAscii() !=
+      'false'
   validations:
   - expression: "variables.policy != 'Foreground' || !variables.protected || variables.forced"
     reason: Forbidden

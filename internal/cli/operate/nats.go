@@ -60,7 +60,7 @@ func acknowledgement(ctx context.Context, reader client.Reader, cluster *v1beta1
 	if pvc != nil && pvc.Labels[v1beta1.LabelCluster] != cluster.Name {
 		pvc = nil
 	}
-	return removal.Acknowledgement(cluster, observe.Server{Name: name, PVC: pvc})
+	return removal.Acknowledgement(cluster, observe.Server{Name: name, PVC: pvc}).Token
 }
 
 func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name string) (*Request, error) {

@@ -28,7 +28,7 @@ func TestLostServerGetsTheAcknowledgementThatTheControllerExpects(t *testing.T) 
 		if err != nil || !known {
 			t.Fatal(err, known)
 		}
-		want := removal.Acknowledgement(cluster, servers.Get("q-1"))
+		want := removal.Acknowledgement(cluster, servers.Get("q-1")).Token
 		if got := fmt.Sprint(request.patch(cluster)); !strings.Contains(got, want) {
 			t.Errorf("labels %v: got %s, want %s", labels, got, want)
 		}

@@ -198,6 +198,27 @@ func (v *Verdict) worst(order roster) (reason, message string) {
 	return "", ""
 }
 
+// Concerns reports whether the problem in Message involves the server.
+func (v *Verdict) Concerns(server string) bool {
+	switch {
+	case v.Reason == v1beta1.ReasonWriteFailed:
+		return slices.Contains(v.WriteFailed, server)
+	case v.Reason == v1beta1.ReasonServersSilent:
+		return slices.Contains(v.Silent, server)
+	case v.Reason == v1beta1.ReasonMembersOffline && len(v.Down) > 0:
+		return slices.Contains(v.Down, server)
+	}
+	return slices.ContainsFunc(v.Groups, func(g Unsettled) bool {
+		return g.Reason == v.Reason && slices.Contains(g.Servers, server)
+	})
+}
+
+// CopiesStreams reports whether lag is the only problem, and a stream is among the groups that lag.
+func (v *Verdict) CopiesStreams() bool {
+	return v.Reason == v1beta1.ReasonGroupsCatchingUp &&
+		slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return kind(g.Group) == kind("stream") })
+}
+
 // summarizeGroups describes the groups that share the most severe reason.
 func (v *Verdict) summarizeGroups(order roster) string {
 	reason := v.Groups[0].Reason

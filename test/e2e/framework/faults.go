@@ -113,10 +113,11 @@ func (f *Test) UntilBlockedBy(before *v1beta1.NatsCluster, away string) {
 			}
 			c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing)
 			// The next server can change, because the meta leader restarts last.
-			sentence := fmt.Sprintf("before restarting %s (%d of %d); waiting for Settled: %s does not answer. "+
-				"No action is needed",
-				cluster.Status.Rollout.Pending[0], len(was.Updated)+2, len(before.Status.Servers), away)
-			return c.Reason == v1beta1.ReasonRollingRestart && strings.HasPrefix(c.Message, sentence), Summary(cluster)
+			sentence := fmt.Sprintf("before restarting %s (%d of %d); waiting for Settled: ",
+				cluster.Status.Rollout.Pending[0], len(was.Updated)+2, len(before.Status.Servers))
+			cause, found := strings.CutPrefix(c.Message, sentence)
+			onlyAway := strings.Contains(cause, away) && !strings.Contains(cause, was.Current)
+			return c.Reason == v1beta1.ReasonRollingRestart && found && onlyAway, Summary(cluster)
 		})
 	f.Must(err)
 	now := blocked.Status.Rollout

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
@@ -164,7 +165,13 @@ func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 // conformsOptional checks the conditions that are present only while they apply. wanted counts the others.
 func (l *lab) conformsOptional(cluster *v1beta1.NatsCluster, wanted int) {
 	status := cluster.Status
-	if condition(cluster, v1beta1.ConditionProgressing).Reason != v1beta1.ReasonUpToDate {
+	stalled := condition(cluster, v1beta1.ConditionStalled).Status == metav1.ConditionTrue
+	changing := condition(cluster, v1beta1.ConditionProgressing).Reason != v1beta1.ReasonUpToDate
+	unexplained := changing && len(status.Waits) == 0
+	if unexplained || stalled != slices.ContainsFunc(status.Waits, func(w common.Wait) bool { return w.NeedsUser }) {
+		l.Errorf("%s: waits %+v with %s", cluster.Name, status.Waits, conditionsOf(cluster))
+	}
+	if stalled || changing {
 		wanted++ // Reconciling or Stalled
 	}
 	if condition(cluster, v1beta1.ConditionReplicasColocated).Message != "" {
@@ -206,4 +213,11 @@ func (l *lab) panics() float64 {
 		}
 	}
 	return total
+}
+
+// rolloutAwaits reports whether the server keeps the Settled gate of a rolling restart closed.
+func rolloutAwaits(cluster *v1beta1.NatsCluster, server string) bool {
+	return slices.ContainsFunc(cluster.Status.Waits, func(w common.Wait) bool {
+		return w.Operation == "RollingRestart" && w.Gate == "Settled" && slices.Contains(w.Members, server)
+	})
 }

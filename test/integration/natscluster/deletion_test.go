@@ -48,10 +48,11 @@ func TestDeletionGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
-	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To keep the cluster, apply its " +
-		"manifest again; with a tool other than Flux or kubectl, first run kubectl delete natscluster demo -n " +
-		l.Namespace + " --cascade=orphan. To delete the cluster anyway, " +
-		"run: kubectl annotate natscluster demo -n " + l.Namespace + " cluster.nats.mikluko.io/force-delete="
+	want := "1 stream is on NATS cluster demo: $G/KEEP. Move the streams, or delete those that you no longer need. " +
+		"To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first orphan the servers: " +
+		"kubectl delete natscluster demo -n " + l.Namespace + " --cascade=orphan. Or delete the cluster anyway " +
+		"(can discard the streams without a PVC of NATS cluster demo): kubectl annotate natscluster demo -n " +
+		l.Namespace + " --overwrite cluster.nats.mikluko.io/force-delete=true"
 	if diff := cmp.Diff(want, condition(blocked, v1beta1.ConditionDeleting).Message); diff != "" {
 		t.Error(diff)
 	}
@@ -131,6 +132,11 @@ func TestDeletionInTheForeground(t *testing.T) {
 	if err := l.Client.Delete(t.Context(), l.cluster("demo"), client.DryRunAll); err != nil {
 		t.Errorf("in the background: %v", err)
 	}
+	l.edit(l.cluster("demo"), func(o client.Object) {
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceDelete: "False"})
+	})
+	l.Expect(l.Client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)).
+		To(gomega.MatchError(gomega.ContainSubstring("--cascade=background")))
 	l.edit(l.cluster("demo"), func(o client.Object) {
 		metav1.SetMetaDataAnnotation(&o.(*v1beta1.NatsCluster).ObjectMeta, v1beta1.AnnotationForceDelete, "")
 	})

@@ -4,7 +4,6 @@ package natscluster
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -80,7 +79,7 @@ func (l *lab) failDuringRollout(from mark, leader string) {
 	blocked := l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonRollingRestart &&
-			strings.Contains(c.Message, "waiting for Settled: "+followers[1]+" does not answer") &&
+			rolloutAwaits(cluster, followers[1]) &&
 			*cluster.Status.ReadyReplicas == 2
 	})
 	if gate := blocked.Status.Rollout.Gate; gate == nil || gate.WaitingFor != v1beta1.GateSettled || gate.Since.IsZero() {

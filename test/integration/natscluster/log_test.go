@@ -4,7 +4,6 @@ package natscluster
 
 import (
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -24,8 +23,7 @@ type eventLog struct {
 }
 
 type logLine struct {
-	Msg, Reason, Condition string
-	Gates                  []string
+	Msg, Reason, Condition, Action string
 }
 
 func (e *eventLog) logger() logr.Logger { return logr.FromSlogHandler(slog.NewJSONHandler(e, nil)) }
@@ -40,6 +38,15 @@ func (e *eventLog) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
+func (e *eventLog) reasons() (reasons []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, line := range e.lines {
+		reasons = append(reasons, line.Reason)
+	}
+	return reasons
+}
+
 // summary returns one string per line. It omits health changes and gate details, which depend on timing.
 func (e *eventLog) summary() []string {
 	e.mu.Lock()
@@ -50,8 +57,10 @@ func (e *eventLog) summary() []string {
 		case line.Condition == v1beta1.ConditionReady, line.Condition == v1beta1.ConditionStoragePressure,
 			strings.HasPrefix(line.Reason, "Evictions"):
 		case line.Reason == events.ReasonWaiting:
-			out = append(out, fmt.Sprint("Waiting ", line.Gates))
-		case line.Condition != "" || line.Reason == "Unblocked":
+			if line.Action == "RollingRestart" {
+				out = append(out, "Waiting "+line.Msg)
+			}
+		case line.Condition != "":
 			out = append(out, line.Reason)
 		default:
 			out = append(out, line.Msg)
@@ -64,20 +73,20 @@ func (e *eventLog) summary() []string {
 // waited for, and that no line is repeated while the controller polls.
 func (l *lab) checkRolloutLog(order []string) {
 	l.Helper()
-	const waits = `(Waiting .+\n|Unblocked\n)*`
+	const waits = `(Waiting .+\n)*`
 	want := []string{`UpToDate\nRollingRestart\n`, waits}
 	for i, server := range order {
 		want = append(want, `Restarting server `+server+`: the StatefulSet spec is restart-only\nWaiting .+\n`, waits)
 		if i == len(order)-1 {
 			want = append(want, `UpToDate\n`)
 		}
-		want = append(want, `Unblocked\n`)
 	}
 	text := func() string { return strings.Join(l.log.summary(), "\n") + "\n" }
-	l.Eventually(text).Should(gomega.HaveSuffix("UpToDate\nUnblocked\n"))
+	l.Eventually(text).Should(gomega.HaveSuffix("UpToDate\n"))
 	l.Log("controller log:\n" + text())
 	l.Expect(text()).To(gomega.MatchRegexp(strings.Join(want, "") + "$"))
 
+	l.Expect(l.log.reasons()).NotTo(gomega.ContainElement(events.ReasonActionNeeded), "a healthy run was Stalled")
 	lines := l.log.summary()
 	l.Expect(lines).To(gomega.Equal(slices.Compact(slices.Clone(lines))), "a line is repeated")
 	for _, action := range []string{

@@ -64,8 +64,8 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 	blocked := p.until("demo", "blocked", func(c *v1beta1.NatsCluster) bool {
 		return len(c.Annotations) == 0 && reason(v1beta1.ConditionProgressing, v1beta1.ReasonReplacementBlocked)(c)
 	})
-	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring(
-		"accept-data-loss=demo-3:%s. That loses the messages of %s", pvc.UID, stream))
+	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring("accept-data-loss=demo-3:%s", pvc.UID))
+	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring("the volume of server demo-3, stream %s", stream))
 	p.Expect(blocked.Status.Removals).To(gomega.ConsistOf(gomega.HaveField("Phase", v1beta1.RemovalRequested)))
 
 	p.kubelet.MarkSchedulable("demo-3-0")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -149,8 +148,7 @@ func silentServer(l *lab, with fault) []string {
 		for _, server := range l.stops(from) {
 			found = append(found, server+" is stopped while "+silent+" does not answer")
 		}
-		message := condition(l.cluster("demo"), v1beta1.ConditionProgressing).Message
-		return len(found) > 0 || strings.Contains(message, "waiting for Settled: "+silent+" does not answer")
+		return len(found) > 0 || rolloutAwaits(l.cluster("demo"), silent)
 	}).Should(gomega.BeTrue(), "the step is taken, or %s holds it", silent)
 	return found
 }

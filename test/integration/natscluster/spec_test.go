@@ -3,6 +3,7 @@
 package natscluster
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -44,7 +45,7 @@ func TestInvalidSpecsAreReported(t *testing.T) {
 	l.until("relay", "stuck", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonRollingRestart && strings.Contains(c.Message, "container nats, ImagePullBackOff") &&
-			strings.Contains(c.Message, "fix the spec")
+			strings.Contains(fmt.Sprint(cluster.Status.Waits), "Fix the spec")
 	})
 	if diff := cmp.Diff([]string{"relay-2"}, l.stops(from)); diff != "" {
 		t.Error(diff)

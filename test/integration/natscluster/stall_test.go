@@ -129,8 +129,7 @@ func TestLeaderThatStalls(t *testing.T) {
 			gomega.And(gomega.HaveField("Type", corev1.PodReady), gomega.HaveField("Status", corev1.ConditionFalse))))
 	blocked.resume()
 	l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
-		return strings.Contains(condition(cluster, v1beta1.ConditionProgressing).Message,
-			"waiting for Settled: "+failed+" does not answer")
+		return rolloutAwaits(cluster, failed)
 	})
 	if stops := l.stops(from); len(stops) > 0 {
 		t.Errorf("%v stopped while %s was down", stops, failed)

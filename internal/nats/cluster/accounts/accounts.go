@@ -33,12 +33,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/systemuser"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
@@ -53,14 +54,23 @@ const (
 	keyApplied = "applied.json"
 )
 
+var (
+	// gateSecrets waits for the Secrets that spec.staticAuth selects.
+	gateSecrets = wait.Gate{Name: "StaticAuthSecrets", Patience: wait.Brief, Reason: v1beta1.ReasonUserSecretNotReady}
+	// gateReloaded waits for every server to load spec.staticAuth. Until then, previous passwords stay valid.
+	gateReloaded = wait.Gate{Name: "StaticAuthReloaded", Patience: wait.Brief, Reason: v1beta1.ReasonReloadPending}
+	// gateAccepted waits for a correction or a restart after a server has refused to reload spec.staticAuth.
+	gateAccepted = wait.Gate{Name: "StaticAuthAccepted", Reason: v1beta1.ReasonAccountsNotLoaded}
+)
+
 // Result is the state of spec.staticAuth on the servers.
 type Result struct {
 	// Revision identifies the content of the file.
 	Revision string
 	// Pending lists the servers that have yet to reload it.
 	Pending []string
-	// Problem explains why a part of spec.staticAuth has no effect, or is nil. It does not block other changes.
-	Problem *workload.Blocker
+	// Problem explains why a part of spec.staticAuth has no effect. It does not block other changes.
+	Problem wait.Wait
 	// Conflict is the error for Secrets that belong to something else. Nothing was written then.
 	Conflict error
 }
@@ -68,14 +78,14 @@ type Result struct {
 // Run writes the file unless that is unsafe, and reloads the servers that do not have it.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
 	cluster := snap.Cluster
-	if blocker := checkSystemAccount(env.Applier, snap); blocker != nil || cluster.Spec.StaticAuth == nil {
-		return Result{}, blocker.Outcome()
+	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() || cluster.Spec.StaticAuth == nil {
+		return Result{}, step.Block(blocker)
 	}
 	if _, known := snap.Servers.Get(); !known {
 		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
 	}
 	if err := validate(cluster.Spec); err != nil {
-		return keepApplied(ctx, env, snap), step.Block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: "+err.Error()+".")
+		return keepApplied(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
 	}
 	live, errLive := readSecret(ctx, env, cluster)
 	file, err := readFile(ctx, env, cluster)
@@ -146,27 +156,24 @@ func update(
 	inUse := slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
 	result := Result{Revision: string(live.Data[keyRevision])}
 	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
+		result.Problem = gateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
 		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
 		// leaving the token out would admit everyone.
 		if !inUse || f.hasToken() {
-			return keepApplied(ctx, env, snap),
-				step.Block(v1beta1.ReasonUserSecretNotReady, missing+". Correct the Secret or spec.staticAuth.")
+			return keepApplied(ctx, env, snap), step.Block(result.Problem)
 		}
-		result.Problem = &workload.Blocker{
-			Reason:  v1beta1.ReasonUserSecretNotReady,
-			Message: missing + ". The servers refuse such a user until you correct the Secret or spec.staticAuth.",
-		}
+		result.Problem.Cause += ". The servers refuse such a user"
 	}
 	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
 	blocker := checkEdit(snap, live.Data[keyJetStream], inUse)
-	if blocker != nil && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
-		return keepApplied(ctx, env, snap), blocker.Outcome()
+	if blocker.Blocks() && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
+		return keepApplied(ctx, env, snap), step.Block(blocker)
 	}
 	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
 	if err := result.write(ctx, env, snap, f, live); err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
-	return result, blocker.Outcome()
+	return result, step.Block(blocker)
 }
 
 // write updates the Secret if it differs, and brings the servers up to date with it.
@@ -244,14 +251,22 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 			r.Pending = append(r.Pending, server.Name)
 			continue
 		}
-		r.Problem = &workload.Blocker{Reason: v1beta1.ReasonAccountsNotLoaded, Message: fmt.Sprintf(
-			"%s keeps its previous users and accounts: %v. If its log names an error in them, revert the edit before a "+
-				"server restarts. Otherwise run: %s", server.Name, reload.WithoutValues(err, server), RestartCommand(snap.Cluster))}
+		r.Problem = gateAccepted.Closedf("%s keeps its previous users and accounts: %v", server.Name,
+			reload.WithoutValues(err, server)).On(server.Name).With(
+			wait.EditSpec("If its log names an error in them, revert the edit before a server restarts"), restart(snap))
 	}
 }
 
-// RestartCommand returns the command that applies the file without a reload.
-func RestartCommand(cluster *v1beta1.NatsCluster) string {
-	return fmt.Sprintf("kubectl rollout restart statefulset -l %s=%s -n %s",
-		v1beta1.LabelCluster, cluster.Name, cluster.Namespace)
+// Waits returns why the servers do not run spec.staticAuth yet.
+func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
+	pending := gateReloaded.If(len(r.Pending) > 0, "Waiting for "+msgfmt.Names(r.Pending)+" to reload spec.staticAuth, "+
+		"which the kubelet can take two minutes to update").On(r.Pending...)
+	return wait.Closed(pending.With(wait.Do("Let the controller reach the client port"), restart(snap)), r.Problem)
+}
+
+// restart returns the remedy that applies the file without a reload.
+func restart(snap observe.Snapshot) wait.Remedy {
+	return wait.Do("Otherwise restart the servers", "kubectl", "rollout", "restart", "statefulset",
+		"-l", v1beta1.LabelCluster+"="+snap.Cluster.Name, "-n", snap.Cluster.Namespace,
+	).Discarding(rollout.TotalLoss(snap, false)...)
 }

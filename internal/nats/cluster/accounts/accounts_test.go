@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -129,8 +130,8 @@ func TestCheckEdit(t *testing.T) {
 			c.change(&snap)
 		}
 		got := ""
-		if blocker := checkEdit(snap, []byte(`{"A": {}, "B": {}}`), true); blocker != nil {
-			got = blocker.Message
+		if blocker := checkEdit(snap, []byte(`{"A": {}, "B": {}}`), true); blocker.Blocks() {
+			got = wait.Describe(blocker)
 		}
 		expect(t, name, got, c.want)
 	}

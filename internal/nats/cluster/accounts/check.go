@@ -3,7 +3,6 @@ package accounts
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,9 +11,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -22,15 +24,21 @@ import (
 // limits maps each account that has JetStream to its limits.
 type limits = map[string]v1beta1.AccountJetStream
 
-func block(reason, format string, args ...any) *workload.Blocker {
-	return &workload.Blocker{Reason: reason, Message: fmt.Sprintf(format, args...)}
-}
+var (
+	// gateUnused waits for a spec that keeps JetStream for every account that has streams.
+	gateUnused = wait.Gate{Name: "AccountKeepsStreams", Reason: v1beta1.ReasonAccountInUse}
+	// gateReported waits for every server to report its streams before an account loses JetStream or gets lower
+	// limits.
+	gateReported = wait.Gate{
+		Name: "AccountStreamsReported", Patience: wait.Startup, Reason: v1beta1.ReasonAccountInUse,
+	}
+)
 
 // checkSystemAccount blocks renaming the system account of existing servers, which would delete their streams. Only a
 // recreated NatsCluster gets that past the CRD.
-func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) *workload.Blocker {
+func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) wait.Wait {
 	if snap.Cluster.Spec.Auth != nil || snap.NeverReady() {
-		return nil
+		return wait.Wait{}
 	}
 	for _, server := range snap.Known().Existing() {
 		var config struct {
@@ -44,41 +52,42 @@ func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) *workload
 		has, wants := cmp.Or(config.SystemAccount, render.DefaultSystemAccount), render.StaticSystemAccount(snap.Cluster.Spec)
 		toggled := config.Operator != "" && wants == render.DefaultSystemAccount // package workload reports that
 		if has != wants && !toggled {
-			return block(v1beta1.ReasonUnsupportedSpec, "The system account would be %s, but %s runs with %s, and a change "+
-				"would delete every stream. Delete the NatsCluster with --cascade=orphan, which keeps the servers running, and "+
-				"apply it with the previous spec.auth or spec.staticAuth.systemAccount.", wants, server.Name, has)
+			return step.GateSupported.Closedf("The system account would be %s, but %s runs with %s, and a change would "+
+				"delete every stream", wants, server.Name, has).With(wait.Do("Delete the NatsCluster with --cascade=orphan, "+
+				"which keeps the servers running, and apply it with the previous spec.auth or spec.staticAuth.systemAccount",
+				wait.Kubectl("delete", snap.Cluster, "--cascade=orphan")...))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkEdit blocks a file that the servers' streams do not fit. record is the value of keyJetStream, and inUse is true
 // if a server mounts the file.
-func checkEdit(snap observe.Snapshot, record []byte, inUse bool) *workload.Blocker {
+func checkEdit(snap observe.Snapshot, record []byte, inUse bool) wait.Wait {
 	spec := snap.Cluster.Spec
 	if spec.JetStream == nil {
-		return nil
+		return wait.Wait{}
 	}
 	wanted, streams := render.JetStreamAccounts(spec), streamsOf(snap)
-	if blocker := cmp.Or(
+	if blocker := step.First(
 		CheckStranded(snap, wanted), checkLimits(wanted, streams), checkStandalone(snap, wanted, streams),
-	); blocker != nil {
+	); blocker.Blocks() {
 		return blocker
 	}
 	var previous limits
 	_ = json.Unmarshal(record, &previous) // a lost file is restored without waiting, since no server can start without it
 	if inUse && !shrinks(previous, wanted) || snap.NeverReady() {
-		return nil
+		return wait.Wait{}
 	}
 	for _, server := range snap.Known().Existing() {
 		_, answers := snap.Settled.Servers[server.Name]
 		if (!answers || server.WithoutSidecars().NotServing() != "") && !server.Stuck() {
-			return block(v1beta1.ReasonAccountInUse, "spec.staticAuth may take JetStream from streams of %s, which is not "+
-				"ready or does not respond. The change applies once that server has reported its streams. To cancel, revert it.",
-				server.Name)
+			return gateReported.Closedf("spec.staticAuth may take JetStream from streams of %s, which is not ready or does "+
+				"not respond", server.Name).With(
+				wait.InspectPod(snap.Cluster.Namespace, server.Name+"-0"), wait.EditSpec("To cancel, revert the change"))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // shrinks reports whether an account loses JetStream or has a lower limit.
@@ -119,9 +128,9 @@ func streamsOf(snap observe.Snapshot) map[string]settled.StoredStream {
 
 // CheckStranded blocks a configuration without JetStream for an account that has streams. It checks nothing if wanted
 // is nil.
-func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetStream) *workload.Blocker {
+func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetStream) wait.Wait {
 	if wanted == nil {
-		return nil
+		return wait.Wait{}
 	}
 	var stranded []string
 	advice := "Keep their account with jetstream enabled"
@@ -137,17 +146,18 @@ func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetSt
 		return checkVolumes(snap, wanted)
 	}
 	slices.Sort(stranded)
-	return block(v1beta1.ReasonAccountInUse, "The change would make these streams unreachable: %s. %s, or back them "+
-		"up and delete them first.", msgfmt.Within(stranded, maxStreamListBytes), advice)
+	return gateUnused.Closed("The change would make these streams unreachable: "+
+		msgfmt.Within(stranded, maxStreamListBytes)).With(wait.EditSpec(advice),
+		wait.Do("Or back them up and delete them first").Discarding(loss.Whole("the messages of", "those streams")))
 }
 
 // checkVolumes is CheckStranded while no server responds, as in a recreated cluster. It uses the records on the PVCs.
-func checkVolumes(snap observe.Snapshot, wanted limits) *workload.Blocker {
+func checkVolumes(snap observe.Snapshot, wanted limits) wait.Wait {
 	if snap.Cluster.Spec.JetStream == nil || slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		_, answers := snap.Settled.Servers[s.Name]
 		return answers
 	}) {
-		return nil
+		return wait.Wait{}
 	}
 	for _, server := range snap.Known() {
 		missing := slices.DeleteFunc(server.History().Accounts, func(account string) bool {
@@ -161,11 +171,11 @@ func checkVolumes(snap observe.Snapshot, wanted limits) *workload.Blocker {
 		if slices.Contains(missing, render.GlobalAccount) {
 			advice = "Account $G has JetStream only if there is no other account, so use only spec.staticAuth.users"
 		}
-		return block(v1beta1.ReasonAccountInUse, "PVC %s was last seen with streams of account %s, which would be "+
-			"unreachable. %s until the servers are ready and those streams are deleted. To start without that data, give "+
-			"the NatsCluster another name.", server.PVC.Name, msgfmt.Within(missing, maxStreamListBytes), advice)
+		return gateUnused.Closedf("PVC %s was last seen with streams of account %s, which would be unreachable",
+			server.PVC.Name, msgfmt.Within(missing, maxStreamListBytes)).With(
+			wait.EditSpec(advice+" until the servers are ready and those streams are deleted"), workload.StartEmpty)
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // maxStreamListBytes keeps a message within the limit of a condition.
@@ -238,7 +248,7 @@ func (s store) exceedsServer(snap observe.Snapshot, bytes int64) bool {
 func size(bytes int64) *resource.Quantity { return resource.NewQuantity(bytes, resource.BinarySI) }
 
 // checkLimits blocks limits with which a restarted server would not load a stream or consumer.
-func checkLimits(wanted limits, streams map[string]settled.StoredStream) *workload.Blocker {
+func checkLimits(wanted limits, streams map[string]settled.StoredStream) wait.Wait {
 	for _, account := range slices.Sorted(maps.Keys(wanted)) {
 		for _, store := range stores {
 			limit := store.ofAccount(wanted[account])
@@ -246,26 +256,26 @@ func checkLimits(wanted limits, streams map[string]settled.StoredStream) *worklo
 				continue
 			}
 			if total, names := reserved(streams, account, store.memory); total > limit.Value() {
-				return block(v1beta1.ReasonLimitBelowUsage, "%s of account %s would be %s, but %s is reserved for %s. "+
-					"Raise the limit, or lower the max_bytes of those streams.",
-					store.field, account, limit, size(total), msgfmt.Within(names, maxStreamListBytes))
+				return step.GateUsage.Closedf("%s of account %s would be %s, but %s is reserved for %s",
+					store.field, account, limit, size(total), msgfmt.Within(names, maxStreamListBytes)).With(
+					wait.EditSpec("Raise the limit, or lower the max_bytes of those streams"))
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(streams)) {
 		stream := streams[name]
 		if limit := int(wanted[stream.Account].MaxConsumers); limit > 0 && stream.Consumers > limit {
-			return block(v1beta1.ReasonLimitBelowUsage, "maxConsumers of account %s would be %d, but stream %s has or "+
-				"allows %d. Raise the limit, or change that stream.", stream.Account, limit, name, stream.Consumers)
+			return step.GateUsage.Closedf("maxConsumers of account %s would be %d, but stream %s has or allows %d",
+				stream.Account, limit, name, stream.Consumers).With(wait.EditSpec("Raise the limit, or change that stream"))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkStandalone blocks account limits that a single server cannot reserve, because it would not start.
-func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]settled.StoredStream) *workload.Blocker {
+func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]settled.StoredStream) wait.Wait {
 	if snap.Cluster.Spec.Replicas > 1 {
-		return nil
+		return wait.Wait{}
 	}
 	planned := render.EffectiveLimits(snap.Cluster.Spec)
 	process := snap.Settled.Servers[render.ServerName(snap.Cluster.Name, 0)]
@@ -275,12 +285,12 @@ func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]se
 			available = cmp.Or(planned.MaxMemoryStore, size(process.Memory.Limit))
 		}
 		if needed := store.needed(wanted, streams); !available.IsZero() && needed > available.Value() {
-			return block(v1beta1.ReasonUnsupportedSpec, "spec.staticAuth: the accounts need a %s of %s together, but the "+
-				"standalone server has %s and would not start. Lower their limits, or raise spec.jetstream.limits.%[1]s.",
-				store.field, size(needed), available)
+			return step.GateSupported.Closedf("spec.staticAuth: the accounts need a %s of %s together, but the "+
+				"standalone server has %s and would not start", store.field, size(needed), available).With(
+				wait.EditSpec("Lower their limits, or raise spec.jetstream.limits." + store.field))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // deferLimits returns spec.staticAuth without the new or higher limits that a standalone server cannot reserve yet. Its

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -133,9 +134,9 @@ func TestRun(t *testing.T) {
 			c.change(&snap)
 		}
 		result, out := Run(t.Context(), env, snap)
-		if reason, message := out.Problem(); reason != c.reason || len(result.Pending) > 0 != c.reloads {
+		if w := step.First(out.Waits...); w.Gate.Reason != c.reason || len(result.Pending) > 0 != c.reloads {
 			t.Errorf("%s: got %q (%s) and reloads %v, want %q and %t",
-				name, reason, message, result.Pending, c.reason, c.reloads)
+				name, w.Gate.Reason, w.Cause, result.Pending, c.reason, c.reloads)
 		}
 	}
 }
@@ -156,9 +157,17 @@ func TestAccountsOnRetainedPVCs(t *testing.T) {
 			Servers: fact.Known(observe.Servers{{Name: "q-0", PVC: pvc}}),
 		}
 		got := ""
-		if blocker := CheckStranded(snap, render.JetStreamAccounts(snap.Cluster.Spec)); blocker != nil {
-			got = blocker.Message
+		if blocker := CheckStranded(snap, render.JetStreamAccounts(snap.Cluster.Spec)); blocker.Blocks() {
+			got = wait.Describe(blocker)
 		}
 		expect(t, name, got, c.want)
 	}
+}
+
+// RunWithNewPassword lets the external test publish the result of a password change that no server has loaded.
+func RunWithNewPassword(t *testing.T) (observe.Snapshot, Result) {
+	t.Helper()
+	env, snap := running(t, `{name: A, jetstream: {}, users: [{name: u, passwordSecretRef: {name: s, key: u}}]}`, "new")
+	result, _ := Run(t.Context(), env, snap)
+	return snap, result
 }

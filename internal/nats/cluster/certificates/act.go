@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -49,7 +50,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	err = errors.Join(err, copies.sync(ctx, in, &certs))
 	if len(apply.Foreign(err)) > 0 {
 		certs.Conflict = err
-		certs.Waiting = append(certs.Waiting, Wait{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: err.Error()})
+		certs.Waiting = append(certs.Waiting, apply.GateNames.Closed(err.Error()))
 	} else if err != nil {
 		return Result{}, step.Fail(cluster, err)
 	}
@@ -63,10 +64,10 @@ func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
 	plan := Decide(in, copies.Clock.Now())
 	err := errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), copies.sync(ctx, in, &plan.Result))
 	if len(apply.Foreign(err)) > 0 {
-		return plan.Result, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
+		return plan.Result, step.Block(step.GateSupported.Closed(err.Error()))
 	}
 	if plan.Action != nil {
-		plan.wait(v1beta1.ReasonRouteCertificateNotReady, "")
+		plan.wait(gateRoute, "")
 	}
 	return plan.Result, step.Fail(cluster, err)
 }
@@ -75,16 +76,16 @@ func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
 // cluster can stay blocked for longer than they are valid. It returns the CA changes in progress.
 func RenewIfStopped(
 	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome,
-) []Wait {
+) []wait.Wait {
 	servers := snap.Known()
-	reason, message := out.Problem()
-	if env.DryRun || len(servers.Existing()) == 0 || message == "" && len(certs.Waiting) == 0 {
+	stopped := len(out.Waits)+len(certs.Waiting) > 0
+	if env.DryRun || len(servers.Existing()) == 0 || !stopped {
 		return certs.Rotations
 	}
-	if reason != "" && reason != v1beta1.ReasonReconcileFailed {
+	if w := step.First(out.Waits...); w.Blocks() && !step.IsFailure(w) {
 		cluster := snap.Cluster.DeepCopy()
 		mounted := render.RoutesSecretOf(servers.Existing()[0].StatefulSet)
-		if mounted != render.MountedRoutesSecret(cluster) && mounted != render.RoutesSecret(cluster) {
+		if mounted != render.MountedRoutesSecret(cluster) {
 			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
 		}
 		in, renewed, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())

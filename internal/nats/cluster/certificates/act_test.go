@@ -170,8 +170,8 @@ func TestEnsureReadsOnlyReferencedSecrets(t *testing.T) {
 				t.Errorf("Secrets read (-want +got):\n%s", diff)
 			}
 			var waits []string
-			for _, wait := range result.Waiting {
-				waits = append(waits, wait.Reason)
+			for _, w := range result.Waiting {
+				waits = append(waits, w.Gate.Reason)
 			}
 			if diff := cmp.Diff(test.waits, waits); diff != "" || b.writes != 0 {
 				t.Errorf("%d writes, waits (-want +got):\n%s", b.writes, diff)

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -24,23 +25,24 @@ type copier struct {
 	create bool
 }
 
+// A decision is a method of rotation.
+type decision func(rotation) (map[string][]byte, wait.Wait)
+
 // sync updates the copies of the usable certificates, and replaces those in result with them.
 func (c copier) sync(ctx context.Context, in Input, result *Result) error {
 	var errs []error
-	update := func(name string, from Reference, decide func(rotation) (map[string][]byte, *Wait)) *render.Certificate {
+	update := func(name string, from Reference, decide decision) *render.Certificate {
 		source, _ := from.Secret.Get()
-		secret, wait, err := c.update(ctx, name, source, decide)
+		secret, w, err := c.update(ctx, name, source, decide)
 		switch errs = append(errs, err); {
 		case err != nil:
 			return nil
-		case secret == nil: // the spec is blocked, and the servers may still mount the source
+		case secret == nil: // the spec is blocked
 			return routesCertificate(source)
-		case wait != nil:
-			result.Rotations = append(result.Rotations, *wait)
+		case w.Blocks():
+			result.Rotations = append(result.Rotations, w)
 		}
-		mounted := routesCertificate(secret)
-		mounted.Source = source.Name
-		return mounted
+		return routesCertificate(secret)
 	}
 	cluster := c.snap.Cluster.Name
 	if result.Listeners[render.Gateway] != nil {
@@ -60,28 +62,28 @@ func (c copier) sync(ctx context.Context, in Input, result *Result) error {
 
 // update writes the named copy if its content must change. It returns the new content, or nil if there is no copy.
 func (c copier) update(
-	ctx context.Context, name string, source *corev1.Secret, decide func(rotation) (map[string][]byte, *Wait),
-) (*corev1.Secret, *Wait, error) {
+	ctx context.Context, name string, source *corev1.Secret, decide decision,
+) (*corev1.Secret, wait.Wait, error) {
 	cluster := c.snap.Cluster
 	current, err := c.read(ctx, name)
 	if err != nil || current == nil && !c.create {
-		return nil, nil, err
+		return nil, wait.Wait{}, err
 	}
-	data, wait := decide(rotation{snap: c.snap, source: source, current: current, now: c.Clock.Now()})
+	data, w := decide(rotation{snap: c.snap, source: source, current: current, now: c.Clock.Now()})
 	next := render.Secret(cluster, name, data)
 	if c.DryRun {
-		return next, wait, nil
+		return next, w, nil
 	}
 	if current != nil {
 		if same, err := c.Applier.Matches(cluster, next, current); same && err == nil {
-			return next, wait, nil
+			return next, w, nil
 		}
 	}
 	if err := c.Applier.ApplyAt(ctx, cluster, next, step.AsRead(current)); err != nil {
-		return nil, nil, err
+		return nil, wait.Wait{}, err
 	}
 	c.Events.Action(cluster, next, "ObjectApplied", "Apply", "Applied Secret "+name)
-	return next, wait, nil
+	return next, w, nil
 }
 
 // read returns the named copy, or nil if it does not exist. It takes back the copy of an earlier NatsCluster.

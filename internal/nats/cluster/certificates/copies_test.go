@@ -32,20 +32,20 @@ func TestGatewayCertificateWhileTheSpecIsBlocked(t *testing.T) {
 	in := readInput(t.Context(), b.applier, b.cluster)
 	certs := Decide(in, startTime).Result
 	err := copier{Env: env, snap: snap}.sync(t.Context(), in, &certs)
-	if got := certs.Listeners[render.Gateway]; err != nil || got == nil || !got.IsIn(source.Name) {
+	if got := certs.Listeners[render.Gateway]; err != nil || got == nil || got.SecretName != source.Name {
 		t.Errorf("without a copy, the servers cannot reload the source: %+v, %v", got, err)
 	}
 
 	certs, out := Run(t.Context(), env, snap)
-	if got := certs.Listeners[render.Gateway]; out.Stops() || got.SecretName == source.Name || !got.IsIn(source.Name) {
+	if got := certs.Listeners[render.Gateway]; out.Stops() || got.SecretName == source.Name {
 		t.Fatalf("want a copy of the source: %+v, %+v", got, out)
 	}
 	source.Data = issued(t).Data
 	if err := b.store.Update(t.Context(), source); err != nil {
 		t.Fatal(err)
 	}
-	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(v1beta1.ReasonUnsupportedSpec, "blocked"))
-	if len(rotations) != 1 || rotations[0].Reason != v1beta1.ReasonAwaitingConfirmation {
+	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(step.Invalid("blocked")))
+	if len(rotations) != 1 || rotations[0].Gate.Reason != v1beta1.ReasonAwaitingConfirmation {
 		t.Errorf("the CA change is not reported: %+v", rotations)
 	}
 }

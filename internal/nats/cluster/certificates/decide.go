@@ -10,7 +10,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -22,19 +24,11 @@ type Result struct {
 	// Listeners has the usable certificates of the optional listeners by name.
 	Listeners map[string]*render.Certificate
 	// Waiting lists the certificates that are not ready, the client certificate first.
-	Waiting []Wait
+	Waiting []wait.Wait
 	// Rotations describes the CA changes in progress, the gateway's first. Only Run sets it.
-	Rotations []Wait
+	Rotations []wait.Wait
 	// Conflict names the Secrets that the cluster does not control. Only Run sets it.
 	Conflict error
-}
-
-// Wait explains why a certificate is not ready or not in use.
-type Wait struct {
-	// Reason is a condition reason, such as ClientCertificateNotReady.
-	Reason string
-	// Message names the Secret and the problem.
-	Message string
 }
 
 // ActionKind identifies a change to one of the two route certificate Secrets.
@@ -74,7 +68,7 @@ func Decide(in Input, now time.Time) Plan {
 		if problem == "" {
 			plan.Result.Client = clientCertificate(secret)
 		} else {
-			plan.wait(v1beta1.ReasonClientCertificateNotReady, problem)
+			plan.wait(gateClient, problem)
 		}
 	}
 	if in.Routes != nil {
@@ -85,7 +79,7 @@ func Decide(in Input, now time.Time) Plan {
 		if problem == "" {
 			plan.Result.Routes = routesCertificate(secret)
 		} else {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady, problem)
+			plan.wait(gateRoute, problem)
 		}
 	}
 	if in.SelfSigned != nil {
@@ -95,8 +89,8 @@ func Decide(in Input, now time.Time) Plan {
 	return plan
 }
 
-func (p *Plan) wait(reason, message string) {
-	p.Result.Waiting = append(p.Result.Waiting, Wait{Reason: reason, Message: message})
+func (p *Plan) wait(gate wait.Gate, cause string) {
+	p.Result.Waiting = append(p.Result.Waiting, gate.Closed(cause).With(wait.Do("Create or correct the Secret")))
 }
 
 // usable returns the referenced Secret, or a message explaining why it cannot be used.
@@ -136,7 +130,7 @@ func (in Input) decideSelfSigned(plan *Plan, now time.Time) {
 	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
 		secret, known := of.Secret.Get()
 		if !known {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady,
+			plan.wait(gateRoute,
 				fmt.Sprintf("Secret %s cannot be read: %s", of.Name, of.Secret.Why()))
 			return
 		}
@@ -199,22 +193,26 @@ func (in Input) renew(ca authority, current bundle, now time.Time) *Action {
 	return ca.issue(current.otherCAs(ca, now), now)
 }
 
+// gateCARestored waits for a decision after both Secrets of the self-signed route CA were lost.
+var gateCARestored = wait.Gate{Name: "RouteCARestored", Reason: v1beta1.ReasonRouteCertificateNotReady}
+
 // bootstrapCA plans the first CA. If servers are already running, both Secrets were lost and a new CA would isolate
 // each server as it restarts, so the user has to decide.
 func (in Input) bootstrapCA(plan *Plan) {
 	servers, known := in.SelfSigned.Servers.Get()
 	if !known {
-		plan.wait(v1beta1.ReasonRouteCertificateNotReady, "Cannot determine whether running servers use an earlier CA: "+
+		plan.wait(gateRoute, "Cannot determine whether running servers use an earlier CA: "+
 			in.SelfSigned.Servers.Why())
 		return
 	}
 	for _, server := range servers {
 		if runsWithSecret(server, in.SelfSigned.TLS.Name) {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady,
-				fmt.Sprintf("Secrets %s and %s contain no CA that the running servers "+
-					"trust, and a new CA would isolate each restarted server. Restore either Secret, or delete both and "+
-					"then all Pods of the NatsCluster so that they start together with a new CA.", in.SelfSigned.CA.Name,
-					in.SelfSigned.TLS.Name))
+			plan.Result.Waiting = append(plan.Result.Waiting, gateCARestored.Closedf(
+				"Secrets %s and %s contain no CA that the running servers trust, and a new CA would isolate each "+
+					"restarted server", in.SelfSigned.CA.Name, in.SelfSigned.TLS.Name).With(
+				wait.Do("Restore either Secret"),
+				wait.Do("Or delete both and then all Pods of the NatsCluster, so that they start together with a new CA").
+					Discarding(loss.Whole("the streams without a PVC of NATS cluster", in.Cluster))))
 			return
 		}
 	}

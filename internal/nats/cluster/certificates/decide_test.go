@@ -13,7 +13,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 func TestSelfSignedCertificate(t *testing.T) {
@@ -234,8 +236,8 @@ func TestSelfSignedCertificate(t *testing.T) {
 
 func waitsForRoutes(t *testing.T, result Result, want string) {
 	t.Helper()
-	if len(result.Waiting) != 1 || result.Waiting[0].Reason != v1beta1.ReasonRouteCertificateNotReady ||
-		!strings.Contains(result.Waiting[0].Message, want) || result.Routes != nil {
+	if len(result.Waiting) != 1 || result.Waiting[0].Gate.Reason != v1beta1.ReasonRouteCertificateNotReady ||
+		!strings.Contains(wait.Describe(result.Waiting...), want) || result.Routes != nil {
 		t.Errorf("result %+v, want wait message %q", result, want)
 	}
 }
@@ -280,11 +282,7 @@ func TestUnreadableOrForeignSecretBlocks(t *testing.T) {
 			if plan.Action != nil || plan.Result.Routes != nil {
 				t.Errorf("unexpected action or certificate: %v, %v", plan.Action, plan.Result.Routes)
 			}
-			var waits []Wait
-			if test.waits != "" {
-				waits = []Wait{{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: test.waits}}
-			}
-			if diff := cmp.Diff(waits, plan.Result.Waiting); diff != "" {
+			if diff := cmp.Diff(test.waits, step.First(plan.Result.Waiting...).Cause); diff != "" {
 				t.Errorf("waits (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(test.foreign, plan.Foreign); diff != "" {
@@ -393,12 +391,12 @@ func TestReferencedCertificate(t *testing.T) {
 				t.Errorf("plan writes a referenced Secret: %+v", plan)
 			}
 			messages := map[string]string{}
-			for _, wait := range plan.Result.Waiting {
-				messages[wait.Reason] = wait.Message
+			for _, w := range plan.Result.Waiting {
+				messages[w.Gate.Reason] = w.Cause
 			}
 			checkResult(t, messages[v1beta1.ReasonClientCertificateNotReady], test.client, plan.Result.Client)
 			checkResult(t, messages[v1beta1.ReasonRouteCertificateNotReady], test.routes, plan.Result.Routes)
-			if len(plan.Result.Waiting) == 2 && plan.Result.Waiting[0].Reason != v1beta1.ReasonClientCertificateNotReady {
+			if len(plan.Result.Waiting) == 2 && plan.Result.Waiting[0].Gate.Reason != v1beta1.ReasonClientCertificateNotReady {
 				t.Error("the client listener's wait is not the first")
 			}
 		})

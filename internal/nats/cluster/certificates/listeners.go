@@ -6,17 +6,41 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// waitReasons maps each listener to the reason that reports its missing certificate.
-var waitReasons = map[string]string{
-	render.Client:    v1beta1.ReasonClientCertificateNotReady,
-	render.Routes:    v1beta1.ReasonRouteCertificateNotReady,
-	render.Gateway:   v1beta1.ReasonGatewayCertificateNotReady,
-	render.Leafnodes: v1beta1.ReasonLeafnodesCertificateNotReady,
-	render.WebSocket: v1beta1.ReasonWebSocketCertificateNotReady,
-	render.MQTT:      v1beta1.ReasonMQTTCertificateNotReady,
+var (
+	// gateClient waits for a usable certificate for the client port.
+	gateClient = wait.Gate{
+		Name: "ClientCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonClientCertificateNotReady,
+	}
+	// gateRoute waits for a usable certificate for the routes.
+	gateRoute = wait.Gate{
+		Name: "RouteCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonRouteCertificateNotReady,
+	}
+	// gateGateway waits for a usable certificate for the gateway.
+	gateGateway = wait.Gate{
+		Name: "GatewayCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonGatewayCertificateNotReady,
+	}
+	// gateLeafnodes waits for a usable certificate for the leaf node port.
+	gateLeafnodes = wait.Gate{
+		Name: "LeafnodesCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonLeafnodesCertificateNotReady,
+	}
+	// gateWebSocket waits for a usable certificate for the WebSocket port.
+	gateWebSocket = wait.Gate{
+		Name: "WebSocketCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonWebSocketCertificateNotReady,
+	}
+	// gateMQTT waits for a usable certificate for the MQTT port.
+	gateMQTT = wait.Gate{
+		Name: "MQTTCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonMQTTCertificateNotReady,
+	}
+)
+
+// gateOf maps each listener to the gate that reports its missing certificate.
+var gateOf = map[string]wait.Gate{
+	render.Client: gateClient, render.Routes: gateRoute, render.Gateway: gateGateway,
+	render.Leafnodes: gateLeafnodes, render.WebSocket: gateWebSocket, render.MQTT: gateMQTT,
 }
 
 // decideListeners validates the certificates of the optional listeners.
@@ -28,11 +52,11 @@ func (in Input) decideListeners(plan *Plan, now time.Time) {
 		secret, problem := in.Listeners[name].usable(now)
 		switch {
 		case problem != "":
-			plan.wait(waitReasons[name], problem)
+			plan.wait(gateOf[name], problem)
 		case name != render.Gateway:
 			plan.Result.Listeners[name] = clientCertificate(secret)
 		case len(rootsOf(secret.Data[render.KeyCA])) == 0:
-			plan.wait(waitReasons[name], "Secret "+secret.Name+" has no certificate in ca.crt, so any publicly trusted "+
+			plan.wait(gateOf[name], "Secret "+secret.Name+" has no certificate in ca.crt, so any publicly trusted "+
 				"certificate could join the supercluster; use a private CA")
 		default:
 			plan.Result.Listeners[name] = routesCertificate(secret)
@@ -40,17 +64,17 @@ func (in Input) decideListeners(plan *Plan, now time.Time) {
 	}
 }
 
-// Explain adds advice to the message of a listener whose certificate is not ready.
-func (r Result) Explain(listener, advice string) {
-	for i, wait := range r.Waiting {
-		if wait.Reason == waitReasons[listener] {
-			r.Waiting[i].Message += ": " + advice
+// Advise sets the remedy of a listener whose certificate is not ready.
+func (r Result) Advise(listener string, remedy wait.Remedy) {
+	for i, w := range r.Waiting {
+		if w.Gate == gateOf[listener] {
+			r.Waiting[i].Remedies = []wait.Remedy{remedy}
 		}
 	}
 }
 
 // Block reports the listener's certificate as not ready, even if its Secret is usable.
-func (r *Result) Block(listener, why string) {
-	r.Waiting = slices.DeleteFunc(r.Waiting, func(wait Wait) bool { return wait.Reason == waitReasons[listener] })
-	r.Waiting = append(r.Waiting, Wait{Reason: waitReasons[listener], Message: why})
+func (r *Result) Block(listener, cause, advice string) {
+	r.Waiting = slices.DeleteFunc(r.Waiting, func(w wait.Wait) bool { return w.Gate == gateOf[listener] })
+	r.Waiting = append(r.Waiting, gateOf[listener].Closed(cause).With(wait.EditSpec(advice)))
 }

@@ -3,13 +3,14 @@ package certificates
 import (
 	"bytes"
 	"crypto/x509"
-	"fmt"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -17,6 +18,15 @@ import (
 
 // keyPreviousCA is the key of the gateway copy with the CAs that other members may still use. It is not mounted.
 const keyPreviousCA = "previous-ca.crt"
+
+var (
+	// gateTrusted waits for the rolling restart that makes every server trust a new route CA.
+	gateTrusted = wait.Gate{Name: "NewCATrusted", Patience: wait.Unlimited, Reason: v1beta1.ReasonTrustingNewCA}
+	// gateRetired waits for the reload or restart that makes every server present its new route certificate.
+	gateRetired = wait.Gate{Name: "OldCARetired", Patience: wait.Unlimited, Reason: v1beta1.ReasonRetiringOldCA}
+	// gateConfirmed waits for confirmation that the other members are ready for the next phase of a gateway CA change.
+	gateConfirmed = wait.Gate{Name: "GatewayCAConfirmed", Reason: v1beta1.ReasonAwaitingConfirmation}
+)
 
 // A rotation decides the next content of a copy. Its methods return that content and, while the copy differs from the
 // source, the explanation.
@@ -28,9 +38,9 @@ type rotation struct {
 }
 
 // routes keeps every certificate that a server may present valid for the CAs that any server may have loaded.
-func (r rotation) routes() (map[string][]byte, *Wait) {
+func (r rotation) routes() (map[string][]byte, wait.Wait) {
 	if !r.mounted() {
-		return files(r.source, r.source.Data[render.KeyCA]), nil
+		return files(r.source, r.source.Data[render.KeyCA]), wait.Wait{}
 	}
 	trusted, previous := rootsOf(r.current.Data[render.KeyCA]), r.previous(render.KeyCA)
 	// Every server is known to trust the anchors. There are none if the certificate has expired, so it is not kept.
@@ -40,54 +50,53 @@ func (r rotation) routes() (map[string][]byte, *Wait) {
 	}
 	switch {
 	case len(anchors) > 0 && len(anchorsOf(r.source, anchors, r.now)) == 0:
-		return files(r.current, r.bundle(previous)), &Wait{v1beta1.ReasonTrustingNewCA, fmt.Sprintf(
+		return files(r.current, r.bundle(previous)), gateTrusted.Closedf(
 			"Secret %s has a new route CA. The servers restart to trust it, and keep their certificate, which expires on "+
-				"%s, until all of them have. See Progressing.", r.source.Name, r.expiryDate())}
+				"%s, until all of them have", r.source.Name, r.expiryDate())
 	case len(previous) == 0, bytes.Equal(r.current.Data[corev1.TLSCertKey], r.source.Data[corev1.TLSCertKey]) &&
 		r.allPresent(v1beta1.AnnotationRouteCertificate, routesCertificate(r.current),
 			func(process settled.ServerFacts) time.Time { return process.RouteCertNotAfter }):
-		return files(r.source, r.source.Data[render.KeyCA]), nil
+		return files(r.source, r.source.Data[render.KeyCA]), wait.Wait{}
 	}
-	return files(r.source, r.bundle(previous)), &Wait{v1beta1.ReasonRetiringOldCA, fmt.Sprintf(
+	return files(r.source, r.bundle(previous)), gateRetired.Closedf(
 		"The servers trust a route CA that is no longer in Secret %s. They restart without it once all of them present "+
-			"the certificate in that Secret. See Progressing.", r.source.Name)}
+			"the certificate in that Secret", r.source.Name)
 }
 
 // gateway handles a source that no longer trusts the CA of the mounted certificate. The other members may not know the
 // new CA yet, and the controller cannot observe that. Every other change is copied at once.
-func (r rotation) gateway() (map[string][]byte, *Wait) {
+func (r rotation) gateway() (map[string][]byte, wait.Wait) {
 	cluster, hash := r.snap.Cluster, authoritiesOf(r.source)
-	confirmed := cluster.Annotations[v1beta1.AnnotationGatewayCA]
-	if !r.mounted() || r.snap.NeverReady() || confirmed == "only:"+hash {
-		return files(r.source, r.source.Data[render.KeyCA]), nil
+	present := consent.Consent{On: cluster, Key: v1beta1.AnnotationGatewayCA, Token: "present:" + hash}
+	only := consent.Consent{On: cluster, Key: v1beta1.AnnotationGatewayCA, Token: "only:" + hash}
+	if !r.mounted() || r.snap.NeverReady() || only.Given() {
+		return files(r.source, r.source.Data[render.KeyCA]), wait.Wait{}
 	}
 	replaced := r.missing(anchorsOf(r.current, rootsOf(r.current.Data[render.KeyCA]), r.now))
 	previous := distinct(append(r.previous(keyPreviousCA), replaced...))
 	if len(previous) == 0 {
-		return files(r.source, r.source.Data[render.KeyCA]), nil
+		return files(r.source, r.source.Data[render.KeyCA]), wait.Wait{}
 	}
-	confirm := fmt.Sprintf("kubectl annotate natscluster %s -n %s --overwrite %s=", cluster.Name, cluster.Namespace,
-		v1beta1.AnnotationGatewayCA)
-	from, message := r.source, "The servers present the new gateway certificate and still trust the old CA. Once every "+
-		"member reports this and is up to date, run: "+confirm+"only:"+hash
-	if len(replaced) > 0 && confirmed != "present:"+hash && !r.nearlyExpired() {
-		from, message = r.current, fmt.Sprintf("Secret %s has a new gateway CA. The servers trust both CAs and keep their "+
-			"certificate, which expires on %s. Once every member trusts the new CA and is up to date, run: %spresent:%s",
-			r.source.Name, r.expiryDate(), confirm, hash)
+	from, w := r.source, gateConfirmed.Closed("The servers present the new gateway certificate and still trust the "+
+		"old CA").With(only.Remedy("Once every member reports this and is up to date, drop the old CA"))
+	if len(replaced) > 0 && !present.Given() && !r.nearlyExpired() {
+		from, w = r.current, gateConfirmed.Closedf("Secret %s has a new gateway CA. The servers trust both CAs and keep "+
+			"their certificate, which expires on %s", r.source.Name, r.expiryDate()).With(
+			present.Remedy("Once every member trusts the new CA and is up to date, present the new certificate"))
 	}
 	data := files(from, r.bundle(previous))
 	data[keyPreviousCA] = encodeAll(previous...)
-	return data, &Wait{v1beta1.ReasonAwaitingConfirmation, message}
+	return data, w
 }
 
 // clientCAs keeps the CAs that the controller needs to reach servers that have not loaded the source yet.
-func (r rotation) clientCAs() (map[string][]byte, *Wait) {
+func (r rotation) clientCAs() (map[string][]byte, wait.Wait) {
 	var previous []*x509.Certificate
 	if r.current != nil && !r.allPresent(v1beta1.AnnotationClientCertificate, clientCertificate(r.source),
 		func(process settled.ServerFacts) time.Time { return process.ClientCertNotAfter }) {
 		previous = r.previous(render.KeyCA)
 	}
-	return map[string][]byte{render.KeyCA: r.bundle(previous)}, nil
+	return map[string][]byte{render.KeyCA: r.bundle(previous)}, wait.Wait{}
 }
 
 // all reports whether the servers are known, and each that may be running has a Pod, responds and satisfies is.

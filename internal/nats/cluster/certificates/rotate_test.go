@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -124,12 +125,12 @@ func TestGatewayCAChange(t *testing.T) {
 			for i, s := range stages {
 				r := rotation{snap: startedWith(current), source: s.source, current: current, now: startTime.Add(s.after)}
 				r.snap.Cluster.Annotations = map[string]string{v1beta1.AnnotationGatewayCA: s.confirm + authoritiesOf(next)}
-				data, wait := r.gateway()
+				data, w := r.gateway()
 				current = secret("copy", data)
 				if !cmp.Equal(data[corev1.TLSCertKey], s.want.Data[corev1.TLSCertKey]) ||
-					len(rootsOf(data[render.KeyCA])) != s.cas || (wait == nil) != (s.advice == "") ||
-					wait != nil && !strings.HasSuffix(wait.Message, s.advice+authoritiesOf(next)) {
-					t.Errorf("stage %d: wrong certificate, or %d CAs and %+v", i, len(rootsOf(data[render.KeyCA])), wait)
+					len(rootsOf(data[render.KeyCA])) != s.cas || w.Blocks() != (s.advice != "") ||
+					w.Blocks() && !strings.HasSuffix(wait.Describe(w), s.advice+authoritiesOf(next)) {
+					t.Errorf("stage %d: wrong certificate, or %d CAs and %+v", i, len(rootsOf(data[render.KeyCA])), w)
 				}
 			}
 		})
@@ -168,9 +169,9 @@ func TestCAChangeEndsBeforeTheOldCAExpires(t *testing.T) {
 	}
 	current := secret("copy", old)
 	r := rotation{snap: startedWith(current), source: issued(t), current: current, now: startTime}
-	for _, decide := range []func() (map[string][]byte, *Wait){r.routes, r.gateway} {
-		if _, wait := decide(); !strings.Contains(wait.Message, end.UTC().Format(time.DateOnly)) {
-			t.Errorf("wrong date: %s", wait.Message)
+	for _, decide := range []func() (map[string][]byte, wait.Wait){r.routes, r.gateway} {
+		if _, w := decide(); !strings.Contains(wait.Describe(w), end.UTC().Format(time.DateOnly)) {
+			t.Errorf("wrong date: %s", wait.Describe(w))
 		}
 	}
 	r.now = end.Add(-time.Hour)

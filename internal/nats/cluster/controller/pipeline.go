@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -13,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
@@ -49,10 +48,8 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 	applier := &apply.Applier{
 		Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta1.AnnotationSpecDigest, OwnerID: r.OwnerID,
 	}
-	failure := kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation,
-		v1beta1.ConditionProgressing, v1beta1.ReasonReconcileFailed)
 	return &reconciliation{
-		Reconciler: r, cluster: cluster, report: status.Report{Cluster: cluster, Failure: kitstatus.Failure{Before: failure}},
+		Reconciler: r, cluster: cluster, report: status.Report{Cluster: cluster},
 		env: step.Env{
 			Client: r.Client, Live: r.Live, Applier: applier, NATS: r.Observer(cluster), Events: r.Events, Clock: r.Clock,
 		},
@@ -72,7 +69,7 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 	if rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled; cancellation.Stops() {
 		return cancellation
 	}
-	_, rc.report.Failure.Text = cancellation.Problem()
+	rc.report.Failure = step.First(cancellation.Waits...)
 	if rc.report.Deletion, out = deletion.Run(ctx, rc.env, snap); out.Stops() { // before any server is created
 		return out
 	}
@@ -107,7 +104,7 @@ func (rc *reconciliation) converge(
 	if spec.SystemUsers, out = rc.ensureSystemUsers(ctx, spec, &certs); out.Stops() {
 		return certs, out
 	}
-	rc.report.Waiting, spec.certs = certs.Waiting, certs
+	rc.report.Waiting, rc.report.Rotations, spec.certs = certs.Waiting, certs.Rotations, certs
 	rendered, out := workload.Render(snap, spec.Input, certs)
 	if out.Stops() {
 		return certs, out
@@ -137,10 +134,10 @@ func (rc *reconciliation) ensureSystemUsers(
 	case len(apply.Foreign(err)) == 0:
 		return users, step.Fail(rc.cluster, err)
 	case rc.env.DryRun:
-		return users, step.Block(v1beta1.ReasonUnsupportedSpec, err.Error())
+		return users, step.Block(step.GateSupported.Closed(err.Error()))
 	}
 	certs.Conflict = errors.Join(certs.Conflict, err)
-	certs.Waiting = append(certs.Waiting, certificates.Wait{Reason: v1beta1.ReasonReconcileFailed, Message: err.Error()})
+	certs.Waiting = append(certs.Waiting, apply.GateNames.Closed(err.Error()))
 	return users, outcome.Continue()
 }
 
@@ -195,27 +192,27 @@ func (rc *reconciliation) resolve(
 	if spec.ExtraFiles, out = workload.ReadExtraFiles(ctx, rc.Live, snap); out.Stops() {
 		return spec, out
 	}
-	var blocker *workload.Blocker
-	if spec.Keys, blocker = encryption.ReadKeys(ctx, rc.Live, rc.cluster); blocker != nil {
-		return spec, blocker.Outcome()
+	var blocker wait.Wait
+	if spec.Keys, blocker = encryption.ReadKeys(ctx, rc.Live, rc.cluster); blocker.Blocks() {
+		return spec, step.Block(blocker)
 	}
 	rendered, out := workload.Render(snap, spec.Input, certificates.Result{})
 	if out.Stops() {
 		return spec, out
 	}
 	spec.generatesUsers = rendered.GeneratesUsers
-	return spec, rc.plan(snap, spec, *rendered).Blocker.Outcome()
+	return spec, step.Block(rc.plan(snap, spec, *rendered).Blocker)
 }
 
 // plan returns the servers to create, or the first check that blocks the spec.
 func (rc *reconciliation) plan(snap observe.Snapshot, spec resolved, rendered render.Output) workload.Plan {
 	in := workload.NewInput(rc.env.Applier, snap, rendered)
 	in.CertificateMissing, in.Supercluster = len(spec.certs.Waiting) > 0, spec.supercluster
-	if blocker := cmp.Or(
+	if blocker := step.First(
 		storage.CheckLimits(rc.cluster.Spec, rendered.Limits, snap.Known(), snap.Settled),
 		accounts.CheckStranded(snap, rendered.JetStreamAccounts),
 		encryption.Check(rendered, snap.Known(), snap.Settled, in.NeverReady),
-	); blocker != nil {
+	); blocker.Blocks() {
 		return workload.Plan{Blocker: blocker}
 	}
 	return workload.Decide(in)
@@ -240,8 +237,8 @@ func (rc *reconciliation) update(
 	}
 	reread := func(ctx context.Context) observe.Snapshot {
 		fresh := rc.env.NATS.Reread(ctx)
-		if blocker := rc.plan(fresh, spec, *rendered).Blocker; blocker != nil {
-			fresh.Servers = fact.Unknown[observe.Servers](blocker.Message)
+		if blocker := rc.plan(fresh, spec, *rendered).Blocker; blocker.Blocks() {
+			fresh.Servers = fact.Unknown[observe.Servers](blocker.Cause)
 		}
 		return fresh
 	}
@@ -253,7 +250,7 @@ func (rc *reconciliation) update(
 		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(snap, changes), Changes: changes,
 		NoSystemUser: rendered.NoSystemUser, Reread: reread, Journal: rc.journalRemoval,
 	}.Run(ctx, snap)
-	if rc.setRemoval(restarter.Removal); out.Stops() {
+	if rc.report.Removal = restarter.Removal; out.Stops() {
 		return out
 	}
 	restart, out := restarter.Run(ctx, snap, changes)

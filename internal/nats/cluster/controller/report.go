@@ -1,29 +1,30 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.
 var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
+	Waits:      func(s v1beta1.NatsClusterStatus) common.Waits { return s.Waits },
 	Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, EventRules: events.Rules{
 		Types: []string{
 			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
@@ -46,44 +47,43 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 	},
 }
 
-func (rc *reconciliation) setRemoval(plan *removal.Plan) {
-	if rc.report.Removal = plan; plan != nil && plan.ForeignPVC {
-		rc.report.Failure.Text = plan.Waiting
-	}
-}
-
 func (rc *reconciliation) setRollout(result rollout.Result) {
 	rc.report.Rollout, rc.report.Restarts = result.Plan, result.Restarts
 	if result.Plan != nil && result.Plan.Next != nil {
 		rc.report.RestartReason = result.Restarts[result.Plan.Next.Server]
 	}
-	if result.Skipped {
-		rc.report.Failure.KeepPrevious()
-	}
+	rc.report.Unfinished = result.Skipped
 }
 
 func (rc *reconciliation) journalRemoval(ctx context.Context, plan *removal.Plan) error {
-	if rc.setRemoval(plan); rc.env.DryRun {
+	if rc.report.Removal = plan; rc.env.DryRun {
 		rc.cluster.Status.Removals = plan.Journal
 		return nil
 	}
-	return rc.writeStatus(ctx)
+	return rc.journal(ctx)
 }
 
 func (rc *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
 	rc.setRollout(result)
-	return rc.report.Failure.Journal(ctx, rc.writeStatus)
+	return rc.journal(ctx)
+}
+
+// journal writes the status before an action.
+func (rc *reconciliation) journal(ctx context.Context) error {
+	report := rc.report
+	report.Unfinished = true
+	return rc.writeStatus(ctx, report)
 }
 
 // explain reports the problem that ended the steps. For a blocked cluster it returns outcome.Continue, which leaves the
 // polling interval to the report.
 func (rc *reconciliation) explain(out outcome.Outcome) outcome.Outcome {
-	reason, message := out.Problem()
-	if reason == "" || reason == v1beta1.ReasonReconcileFailed {
-		rc.report.Failure.Text = cmp.Or(message, rc.report.Failure.Text)
+	w := step.First(out.Waits...)
+	if !w.Blocks() || step.IsFailure(w) {
+		rc.report.Failure = step.First(w, rc.report.Failure)
 		return out
 	}
-	rc.report.Blocker = &workload.Blocker{Reason: reason, Message: message}
+	rc.report.Blocker = w
 	return outcome.Continue()
 }
 
@@ -97,27 +97,18 @@ func (rc *reconciliation) finish(ctx context.Context, out outcome.Outcome) (reco
 			return outcome.Result(discarded)
 		}
 	}
-	out = rc.explain(out)
-	return outcome.Finish(out, rc.report.Failure.Text, func() error { return rc.writeStatus(ctx) },
+	return outcome.End(rc.explain(out), func() error { return rc.writeStatus(ctx, rc.report) },
 		func() time.Duration { return status.NextPoll(rc.report, rc.ResyncPeriod, rc.Clock.Now()) })
 }
 
-// writeStatus writes the status if it changed, updates the metrics, and reports changes to the closed gates.
-func (rc *reconciliation) writeStatus(ctx context.Context) error {
-	next := status.Build(rc.report, rc.Clock.Now())
+// writeStatus writes the status if it changed, and updates the metrics.
+func (rc *reconciliation) writeStatus(ctx context.Context, report status.Report) error {
+	next := status.Build(report, rc.Clock.Now())
 	key := client.ObjectKeyFromObject(rc.cluster)
 	defer func() {
 		rc.Metrics.Conditions(v1beta1.KindNatsCluster, key, rc.cluster.Status.Conditions)
-		if rc.report.Rollout != nil { // keep the previous values if the rollout step did not run
-			pending := 0
-			if journal := rc.report.Rollout.Journal; journal != nil {
-				pending = len(journal.Pending)
-			}
-			closed := rc.report.Rollout.Gates
-			if rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, pending, gates.Names(closed)...) {
-				rc.Events.Gates(rc.cluster, "Rollout", closed)
-			}
-		}
+		rc.Metrics.Waits(v1beta1.KindNatsCluster, key, rc.cluster.Status.Waits)
+		rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, len(ptr.Deref(next.Rollout, v1beta1.RolloutStatus{}).Pending))
 	}()
 	emptied, removals := status.EmptiedServers(rc.cluster, next), slices.Clone(rc.cluster.Status.Removals)
 	if err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next); err != nil {

@@ -2,17 +2,21 @@ package deletion
 
 import (
 	"context"
-	"fmt"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
+
+// gateCancelled waits for the API server to accept the NatsCluster that replaces one whose deletion is cancelled.
+var gateCancelled = wait.Gate{
+	Name: "DeletionCancellable", Patience: wait.Brief, Reason: v1beta1.ReasonReconcileFailed,
+}
 
 // Cancel cancels a pending deletion once the manifest is applied again. Its outcome is then outcome.Wait. It needs no
 // observation, so that it can run before the slow steps.
@@ -22,7 +26,7 @@ import (
 func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) outcome.Outcome {
 	if env.DryRun || cluster.DeletionTimestamp.IsZero() ||
 		!controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData) ||
-		metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationForceDelete) {
+		isForced(cluster) {
 		return outcome.Continue()
 	}
 	canceller := undelete.Canceller{
@@ -33,9 +37,10 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 		return step.Fail(cluster, err)
 	}
 	if err := canceller.Check(ctx, cluster); err != nil {
-		return outcome.Continue().Reporting(v1beta1.ReasonReconcileFailed, fmt.Sprintf("The deletion cannot be "+
-			"cancelled. To keep the servers, run kubectl delete natscluster %s -n %s --cascade=orphan, and apply the "+
-			"manifest again. Creating the NatsCluster was refused: %v", cluster.Name, cluster.Namespace, err))
+		return outcome.Continue().With(gateCancelled.Closedf(
+			"The deletion cannot be cancelled. Creating the NatsCluster was refused: %v", err).With(
+			wait.Do("To keep the servers, orphan them and apply the manifest again",
+				wait.Kubectl("delete", cluster, "--cascade=orphan")...)))
 	}
 	err := reclaim.Orphan(ctx, env, cluster)
 	if err == nil {

@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -37,10 +38,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -86,11 +89,22 @@ const (
 type Plan struct {
 	// Action is empty if the finalizer needs no change.
 	Action Action
-	// Reason and Message fill the Deleting condition. They are empty unless deletion is blocked.
-	Reason, Message string
+	// Wait blocks the deletion.
+	Wait wait.Wait
 	// Loss is what a forced deletion discards. Only Run sets it.
 	Loss loss.Loss
 }
+
+var (
+	// gateEmpty waits for the streams of a deleted NatsCluster to be moved or deleted.
+	gateEmpty = wait.Gate{Name: "ClusterEmpty", Reason: v1beta1.ReasonJetStreamDataRemains}
+	// gateObserved waits for every server of a deleted NatsCluster to report its streams.
+	gateObserved = wait.Gate{
+		Name: "ClusterStreamsListed", Patience: wait.Brief, Reason: v1beta1.ReasonObservationFailed,
+	}
+	// gateQuorum waits for the other members of a supercluster to have a quorum without the deleted NatsCluster.
+	gateQuorum = wait.Gate{Name: "QuorumWithoutCluster", Reason: v1beta1.ReasonNeededForQuorum}
+)
 
 // Decide returns whether to add, keep or remove the finalizer.
 func Decide(in Input) Plan {
@@ -119,12 +133,12 @@ func (in Input) checkServers() Plan {
 	if gone := in.missingServers(servers); len(gone) > 0 {
 		return in.notObserved(fmt.Sprintf("%s cannot answer without a Pod", msgfmt.Names(gone)))
 	}
-	if plan := in.checkStreams(); plan.Reason != "" {
+	if plan := in.checkStreams(); plan.Wait.Blocks() {
 		return plan
 	}
 	for _, server := range servers {
-		if why := server.Downgraded(); why != "" {
-			return in.notObserved(why)
+		if w := server.Downgraded(); w.Blocks() {
+			return in.notObserved(w.Cause, w.Remedies...)
 		}
 	}
 	return in.checkQuorum(servers)
@@ -146,12 +160,9 @@ func (in Input) checkQuorum(servers observe.Servers) Plan {
 	if online < others {
 		advice = "Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(in.Settled.MetaOffline)
 	}
-	return Plan{
-		Reason: v1beta1.ReasonNeededForQuorum,
-		Message: fmt.Sprintf("Deleting NATS cluster %s would stop the JetStream API in the supercluster, with %d of %d "+
-			"meta group servers left online. %s. If you are deleting every member, run: %s",
-			in.Cluster, online, total, advice, in.forceCommand()),
-	}
+	return Plan{Wait: gateQuorum.Closedf("Deleting NATS cluster %s would stop the JetStream API in the supercluster, "+
+		"with %d of %d meta group servers left online", in.Cluster, online, total).With(
+		wait.Do(advice), in.force().Remedy("If you are deleting every member, force the deletion"))}
 }
 
 // missingServers returns the servers that ran before but have no StatefulSet or Pod. Their PVCs may contain streams.
@@ -178,29 +189,35 @@ func (in Input) checkStreams() Plan {
 	if len(streams) == 1 {
 		count = "1 stream is"
 	}
-	return Plan{
-		Reason: v1beta1.ReasonJetStreamDataRemains,
-		Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. %s",
-			count, in.Cluster, msgfmt.Names(streams), in.waysOut()),
+	return in.block(gateEmpty.Closedf("%s on NATS cluster %s: %s", count, in.Cluster, msgfmt.Names(streams)).With(
+		wait.Do("Move the streams, or delete those that you no longer need")))
+}
+
+func (in Input) notObserved(why string, remedies ...wait.Remedy) Plan {
+	return in.block(gateObserved.Closedf("Cannot list the streams on NATS cluster %s: %s", in.Cluster, why).
+		With(remedies...))
+}
+
+// block adds the remedies of cancelling and of forcing the deletion.
+func (in Input) block(w wait.Wait) Plan {
+	force := in.force()
+	return Plan{Wait: w.With(wait.Do("To keep the cluster, apply its manifest again; with a tool other than Flux or "+
+		"kubectl, first orphan the servers", wait.Kubectl("delete", force.On, "--cascade=orphan")...),
+		force.Remedy("Or delete the cluster anyway"))}
+}
+
+func (in Input) force() consent.Consent {
+	return consent.Consent{
+		On: consent.Object(v1beta1.KindNatsCluster, in.Namespace, in.Cluster, nil), Key: v1beta1.AnnotationForceDelete,
+		Token: consent.True, Loss: loss.Loss{loss.Whole("the streams without a PVC of NATS cluster", in.Cluster)},
 	}
 }
 
-func (in Input) notObserved(why string) Plan {
-	return Plan{
-		Reason:  v1beta1.ReasonObservationFailed,
-		Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. %s", in.Cluster, why, in.waysOut()),
-	}
-}
-
-func (in Input) waysOut() string {
-	return fmt.Sprintf("To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first "+
-		"run kubectl delete natscluster %s -n %s --cascade=orphan. To delete the cluster anyway, run: %s",
-		in.Cluster, in.Namespace, in.forceCommand())
-}
-
-func (in Input) forceCommand() string {
-	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=", in.Cluster, in.Namespace,
-		v1beta1.AnnotationForceDelete)
+// isForced reports whether force-delete has any value but "false". The API does not require a value.
+func isForced(cluster *v1beta1.NatsCluster) bool {
+	value, set := cluster.Annotations[v1beta1.AnnotationForceDelete]
+	hasNoValue := set && strings.TrimSpace(value) == ""
+	return hasNoValue || consent.Value(cluster, v1beta1.AnnotationForceDelete) != ""
 }
 
 // neverUp reports whether no server is running or has ever run. A server that has been ready can have run without ever
@@ -240,10 +257,10 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcom
 		}
 	}
 	switch {
-	case in.Deleting && plan.Reason == "":
+	case in.Deleting && !plan.Wait.Blocks():
 		return plan, outcome.Wait("deletion")
 	case in.Deleting && dependentsReleased(snap): // continuing would recreate objects, or report them as foreign
-		return plan, outcome.Retry(step.WhenUnsettled, plan.Message)
+		return plan, outcome.Retry(step.WhenUnsettled, plan.Wait.Cause)
 	}
 	return plan, outcome.Continue()
 }
@@ -256,7 +273,7 @@ func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 		Servers:   snap.Servers, EverUp: snap.EverUp(), NeverReady: ptr.Deref(cluster.Status.NeverReady, false),
 		HasFinalizer: controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData),
 		Deleting:     !cluster.DeletionTimestamp.IsZero(),
-		Forced:       metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationForceDelete),
+		Forced:       isForced(cluster),
 	}
 	in.Orphaned = in.Deleting && orphaned(snap)
 	if in.Deleting && in.HasFinalizer && !in.Forced && !in.Orphaned {

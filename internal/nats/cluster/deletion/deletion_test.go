@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
@@ -38,9 +39,11 @@ func deleted(changes ...func(*Input)) Input {
 }
 
 func TestDecide(t *testing.T) {
-	const order = "To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first run " +
-		"kubectl delete natscluster demo -n apps --cascade=orphan. To delete the cluster anyway, run: " +
-		"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-delete="
+	const order = "To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first " +
+		"orphan the servers: kubectl delete natscluster demo -n apps --cascade=orphan. Or delete the cluster anyway " +
+		"(can discard the streams without a PVC of NATS cluster demo): " +
+		"kubectl annotate natscluster demo -n apps --overwrite cluster.nats.mikluko.io/force-delete=true"
+	asText := cmp.Transformer("text", func(w wait.Wait) string { return w.Gate.Reason + wait.Describe(w) })
 	streams := func(names ...string) func(*Input) { return func(in *Input) { in.Streams = fact.Known(names) } }
 	silent := func(in *Input) { in.Streams = fact.Unknown[[]string]("demo-1 does not answer") }
 	servers := func(list ...observe.Server) func(*Input) {
@@ -58,14 +61,10 @@ func TestDecide(t *testing.T) {
 	forced := func(in *Input) { in.Forced = true }
 	stays := func(in *Input) { in.Deleting = false }
 	release, remains := Plan{Action: RemoveFinalizer}, func(message string) Plan {
-		return Plan{
-			Reason:  v1beta1.ReasonJetStreamDataRemains,
-			Message: message + ". Move or delete the streams. " + order,
-		}
+		return Plan{Wait: gateEmpty.Closed(message + ". Move the streams, or delete those that you no longer need. " + order)}
 	}
 	unknown := func(why string) Plan {
-		return Plan{Reason: v1beta1.ReasonObservationFailed, Message: "Cannot list the streams on NATS cluster demo: " + why +
-			". " + order}
+		return Plan{Wait: gateObserved.Closed("Cannot list the streams on NATS cluster demo: " + why + ". " + order)}
 	}
 	for name, tc := range map[string]struct {
 		world Input
@@ -129,7 +128,7 @@ func TestDecide(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, Decide(tc.world)); diff != "" {
+			if diff := cmp.Diff(tc.want, Decide(tc.world), asText); diff != "" {
 				t.Errorf("plan (-want +got):\n%s", diff)
 			}
 		})
@@ -149,12 +148,24 @@ func TestSuperclusterKeepsItsQuorum(t *testing.T) {
 		in.Settled.MetaPeers = strings.Fields("demo-0 demo-1 " + tc.others)
 		in.Settled.MetaOffline = strings.Fields(tc.offline)
 		plan := Decide(in)
-		if (plan.Action == RemoveFinalizer) != (tc.blocked == "") || !strings.Contains(plan.Message, tc.blocked) {
+		if (plan.Action == RemoveFinalizer) != (tc.blocked == "") || !strings.Contains(wait.Describe(plan.Wait), tc.blocked) {
 			t.Errorf("%s: %+v", name, plan)
 		}
 		in.Forced = true
 		if plan := Decide(in); plan.Action != RemoveFinalizer {
 			t.Errorf("%s, forced: %+v", name, plan)
+		}
+	}
+}
+
+func TestFalseDoesNotForceTheDeletion(t *testing.T) {
+	cluster := &v1beta1.NatsCluster{}
+	if isForced(cluster) {
+		t.Error("forced without the annotation")
+	}
+	for value, want := range map[string]bool{"": true, "true": true, "false": false, " False ": false} {
+		if cluster.Annotations = map[string]string{v1beta1.AnnotationForceDelete: value}; isForced(cluster) != want {
+			t.Errorf("%q: want %t", value, want)
 		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -26,19 +25,32 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateKey waits for the Secrets that spec.jetstream.encryption selects.
+	gateKey = wait.Gate{
+		Name: "EncryptionKeySecret", Patience: wait.Brief, Reason: v1beta1.ReasonEncryptionKeyNotReady,
+	}
+	// gateReadable waits for an encryption key with which every server keeps all its data.
+	gateReadable = wait.Gate{Name: "EncryptionKeyUsable", Reason: v1beta1.ReasonEncryptionKeyChanged}
+	// gateConsumers waits for a server to report its consumers before it gets a new encryption key.
+	gateConsumers = wait.Gate{
+		Name: "ConsumersReported", Patience: wait.Startup, Reason: v1beta1.ReasonEncryptionKeyChanged,
+	}
 )
 
 // ReadKeys returns the keys that spec.jetstream.encryption selects. secrets must bypass the cache.
 func ReadKeys(
 	ctx context.Context, secrets client.Reader, cluster *v1beta1.NatsCluster,
-) (render.Keys, *workload.Blocker) {
+) (render.Keys, wait.Wait) {
 	js := cluster.Spec.JetStream
 	if js == nil || js.Encryption == nil {
-		return render.Keys{}, nil
+		return render.Keys{}, wait.Wait{}
 	}
 	var keys [2]string
 	for i, ref := range []v1beta1.SecretKeyReference{js.Encryption.KeySecretRef, js.Encryption.PreviousKeySecretRef} {
@@ -51,17 +63,17 @@ func ReadKeys(
 			err = errors.New("it is missing or empty")
 		}
 		if err != nil {
-			return render.Keys{}, &workload.Blocker{Reason: v1beta1.ReasonEncryptionKeyNotReady, Message: fmt.Sprintf(
-				"Cannot read key %s of Secret %s: %v. Create it, or correct spec.jetstream.encryption.", ref.Key, ref.Name, err)}
+			return render.Keys{}, gateKey.Closedf("Cannot read key %s of Secret %s: %v", ref.Key, ref.Name, err).With(
+				wait.EditSpec("Create it, or correct spec.jetstream.encryption"))
 		}
 		keys[i] = string(secret.Data[ref.Key])
 	}
-	return render.Keys{Current: keys[0], Previous: keys[1]}, nil
+	return render.Keys{Current: keys[0], Previous: keys[1]}, wait.Wait{}
 }
 
-// Check returns a Blocker if a server could not read all its data with the rendered keys. If neverReady is true, a Pod
+// Check blocks if a server could not read all its data with the rendered keys. If neverReady is true, a Pod
 // that has not started can still get another key.
-func Check(out render.Output, servers observe.Servers, verdict settled.Verdict, neverReady bool) *workload.Blocker {
+func Check(out render.Output, servers observe.Servers, verdict settled.Verdict, neverReady bool) wait.Wait {
 	for _, server := range servers {
 		if _, planned := out.Server(server.Name); !planned || server.PVC == nil {
 			continue
@@ -70,38 +82,39 @@ func Check(out render.Output, servers observe.Servers, verdict settled.Verdict, 
 		if server.StatefulSet != nil && !neverReady {
 			used = with(used, server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationEncryptionKey])
 		}
-		if problem := problem(out, server, used, verdict); problem != "" {
-			return &workload.Blocker{Reason: v1beta1.ReasonEncryptionKeyChanged, Message: problem}
+		if problem := problem(out, server, used, verdict); problem.Blocks() {
+			return problem
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
-func problem(out render.Output, server observe.Server, used []string, verdict settled.Verdict) string {
-	const migrate = "Restore the key. To change it, create a new NatsCluster and mirror or restore the streams."
+func problem(out render.Output, server observe.Server, used []string, verdict settled.Verdict) wait.Wait {
+	migrate := wait.Do("Restore the key. To change it, create a new NatsCluster and mirror or restore the streams")
 	wanted, name := out.KeyFingerprints, server.Name
 	unreadable := slices.ContainsFunc(used, func(k string) bool { return k != wanted.Current && k != wanted.Previous })
 	switch consumers := verdict.Servers[name].StandaloneConsumers; {
 	case len(used) == 0, !unreadable && slices.Contains(used, wanted.Current):
-		return ""
+		return wait.Wait{}
 	case wanted.Current == "":
-		return "The data of " + name + " is encrypted, and nats-server cannot decrypt it. " + migrate
+		return gateReadable.Closedf("The data of %s is encrypted, and nats-server cannot decrypt it", name).With(migrate)
 	case len(out.Servers) > 1:
-		return "The data of " + name + " has another encryption key, which a clustered server cannot change. " + migrate
+		return gateReadable.Closedf("The data of %s has another encryption key, which a clustered server cannot change",
+			name).With(migrate)
 	case out.Authenticated:
-		return "The data of " + name + " has another encryption key. With spec.auth, the server would not convert the " +
-			"streams of expired or deleted accounts. " + migrate
+		return gateReadable.Closedf("The data of %s has another encryption key. With spec.auth, the server would not "+
+			"convert the streams of expired or deleted accounts", name).With(migrate)
 	case unreadable:
-		return "The data of " + name + " has another encryption key. Restore that key, or select it with " +
-			"spec.jetstream.encryption.previousKeySecretRef until the server has restarted and is Settled."
+		return gateReadable.Closedf("The data of %s has another encryption key", name).With(wait.Do("Restore that key, or " +
+			"select it with spec.jetstream.encryption.previousKeySecretRef until the server has restarted and is Settled"))
 	case !verdict.Settled || verdict.Servers[name].Health.Unlisted != "":
-		return "A new encryption key would discard every consumer, and " + name + " has not reported its consumers. " +
-			"Run it with the previous key until it is Settled and has loaded every stream."
+		return gateConsumers.Closedf("A new encryption key would discard every consumer, and %s has not reported its "+
+			"consumers", name).With(wait.Do("Run it with the previous key until it is Settled and has loaded every stream"))
 	case len(consumers) > 0:
-		return fmt.Sprintf("A new encryption key would discard %s, which nats-server cannot convert. "+
-			"Restore the key, or delete the consumers first.", consumers.Objects())
+		return gateReadable.Closedf("A new encryption key would discard %s, which nats-server cannot convert",
+			consumers.Objects()).With(wait.Do("Restore the key"), wait.Do("Or delete the consumers").Discarding(consumers...))
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // usedKeys returns the fingerprints of the keys with which the server may have written to its PVC, sorted.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -91,7 +92,7 @@ func TestCheck(t *testing.T) {
 			out.Servers = append(out.Servers, render.Server{Name: render.ServerName("demo", i)})
 		}
 		got := Check(out, observe.Servers{tc.server}, tc.verdict, tc.neverReady)
-		if (got == nil) != (tc.want == "") || got != nil && !strings.Contains(got.Message, tc.want) {
+		if got.Blocks() != (tc.want != "") || got.Blocks() && !strings.Contains(wait.Describe(got), tc.want) {
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
@@ -79,7 +80,7 @@ func TestResolveBlocksUnusableReferences(t *testing.T) {
 		l.Client = fake.NewClientBuilder().WithScheme(scheme).WithObjects(&l.connection, &l.account, token).Build()
 		l.Secrets = l.Client
 		_, got := l.Resolve(t.Context())
-		if got == nil && tc.want != "" || got != nil && (got.Reason != tc.want || strings.Contains(got.Message, "s3cret")) {
+		if got.Gate.Reason != tc.want || strings.Contains(wait.Describe(got), "s3cret") {
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 	}

@@ -8,7 +8,6 @@ package links
 import (
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,9 +22,9 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 )
@@ -50,60 +49,77 @@ type Resolver struct {
 	Trust *render.Trust
 }
 
-// reasons are the Progressing reasons for one kind of reference.
-type reasons struct{ notFound, notReady, invalid string }
-
 var (
-	ofRemote = reasons{
-		v1beta1.ReasonLeafRemoteNotFound, v1beta1.ReasonLeafRemoteNotReady, v1beta1.ReasonLeafRemoteInvalid,
+	// gateTLS waits for spec.gateway.tls.
+	gateTLS = wait.Gate{Name: "GatewayTLS", Reason: v1beta1.ReasonGatewayWithoutTLS}
+	// gateRemoteFound waits for the objects that spec.leafRemotes names.
+	gateRemoteFound = wait.Gate{
+		Name: "LeafRemoteFound", Patience: wait.Brief, Reason: v1beta1.ReasonLeafRemoteNotFound,
 	}
-	ofPreload = reasons{
-		v1beta1.ReasonAccountTrustNotReady, v1beta1.ReasonAccountTrustNotReady, v1beta1.ReasonAccountTrustInvalid,
+	// gateRemoteReady waits for the Secrets and the account JWT of a leaf remote.
+	gateRemoteReady = wait.Gate{
+		Name: "LeafRemoteReady", Patience: wait.Brief, Reason: v1beta1.ReasonLeafRemoteNotReady,
 	}
+	// gateRemoteValid waits for the correction of a NatsConnection or NatsAccountTrust that a leaf remote cannot use.
+	gateRemoteValid = wait.Gate{Name: "LeafRemoteValid", Reason: v1beta1.ReasonLeafRemoteInvalid}
+	// gatePreloadReady waits for the JWTs that spec.auth.accountTrustRefs names.
+	gatePreloadReady = wait.Gate{
+		Name: "PreloadReady", Patience: wait.Brief, Reason: v1beta1.ReasonAccountTrustNotReady,
+	}
+	// gatePreloadValid waits for the correction of an account JWT that cannot be preloaded.
+	gatePreloadValid = wait.Gate{Name: "PreloadValid", Reason: v1beta1.ReasonAccountTrustInvalid}
 )
 
-func block(reason, format string, args ...any) *workload.Blocker {
-	return &workload.Blocker{Reason: reason, Message: fmt.Sprintf(format, args...)}
+// reasons are the gates for one kind of reference.
+type reasons struct{ notFound, notReady, invalid wait.Gate }
+
+var (
+	ofRemote  = reasons{gateRemoteFound, gateRemoteReady, gateRemoteValid}
+	ofPreload = reasons{gatePreloadReady, gatePreloadReady, gatePreloadValid}
+)
+
+func block(gate wait.Gate, format string, args ...any) wait.Wait {
+	return gate.Closedf(format, args...).With(wait.EditSpec("Create or correct that object, or correct the reference"))
 }
 
 // Run checks the gateway, and resolves the leaf remotes and preloaded accounts.
 func (r Resolver) Run(ctx context.Context, allowGatewayWithoutTLS bool) (Resolved, outcome.Outcome) {
 	if g := r.Cluster.Spec.Gateway; g != nil && g.TLS == (v1beta1.CertificateSource{}) && !allowGatewayWithoutTLS {
-		return Resolved{}, step.Block(v1beta1.ReasonGatewayWithoutTLS,
-			"Without TLS, any host that reaches the gateway port can join the supercluster. "+
-				"Set spec.gateway.tls, or run the controller with --allow-gateway-without-tls.")
+		return Resolved{}, step.Block(
+			gateTLS.Closed("Without TLS, any host that reaches the gateway port can join the supercluster").With(
+				wait.EditSpec("Set spec.gateway.tls, or run the controller with --allow-gateway-without-tls")))
 	}
 	resolved, blocker := r.Resolve(ctx)
-	return resolved, blocker.Outcome()
+	return resolved, step.Block(blocker)
 }
 
 // Resolve returns the remotes and preloads, or the first problem.
-func (r Resolver) Resolve(ctx context.Context) (Resolved, *workload.Blocker) {
+func (r Resolver) Resolve(ctx context.Context) (Resolved, wait.Wait) {
 	out := Resolved{Preloads: map[string]string{}}
 	for _, ref := range ptr.Deref(r.Cluster.Spec.Auth, v1beta1.Auth{}).AccountTrustRefs {
 		key, blocker := r.account(ctx, ref, ofPreload, out.Preloads)
-		if blocker != nil {
+		if blocker.Blocks() {
 			return Resolved{}, blocker
 		}
 		if out.Preloads[key] == "" {
-			return Resolved{}, block(ofPreload.notReady, "NatsAccountTrust %s has no JWT to preload. Set its jwt.", ref.Name)
+			return Resolved{}, block(ofPreload.notReady, "NatsAccountTrust %s has no JWT to preload", ref.Name)
 		}
 	}
 	for _, spec := range r.Cluster.Spec.LeafRemotes {
 		remote, blocker := r.connection(ctx, spec.ConnectionRef)
-		if blocker == nil {
+		if !blocker.Blocks() {
 			remote.LocalAccount, blocker = r.localAccount(ctx, spec, out.Preloads)
 		}
-		if blocker != nil {
+		if blocker.Blocks() {
 			return Resolved{}, blocker
 		}
 		if slices.ContainsFunc(out.Remotes, func(o render.LeafRemote) bool { return duplicates(o, remote) }) {
-			return Resolved{}, block(v1beta1.ReasonUnsupportedSpec,
-				"spec.leafRemotes: NatsConnection %s repeats an earlier remote. Remove one of them.", remote.Connection)
+			return Resolved{}, step.GateSupported.Closedf("spec.leafRemotes: NatsConnection %s repeats an earlier remote",
+				remote.Connection).With(wait.EditSpec("Remove one of them"))
 		}
 		out.Remotes = append(out.Remotes, remote)
 	}
-	var blocker *workload.Blocker
+	var blocker wait.Wait
 	out.Neighbors, blocker = r.neighbors(ctx)
 	return out, blocker
 }
@@ -120,21 +136,20 @@ func duplicates(a, b render.LeafRemote) bool {
 
 func (r Resolver) get(
 	ctx context.Context, ref natsv1beta1.ObjectReference, why reasons, into client.Object,
-) *workload.Blocker {
+) wait.Wait {
 	from := grants.Referrer{
 		Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: r.Cluster.Namespace,
 	}
 	err := grants.Get(ctx, r.Client, r.Client.Scheme(), from, ref, into)
 	switch _, denied := errors.AsType[*grants.DeniedError](err); {
 	case denied:
-		return block(v1beta1.ReasonNoGrant, "%v", err)
+		return step.Denied(err.Error())
 	case apierrors.IsNotFound(err):
-		return block(why.notFound, "%v in namespace %s. Create it, or correct the reference.", err,
-			ref.NamespaceFrom(from.Namespace))
+		return block(why.notFound, "%v in namespace %s", err, ref.NamespaceFrom(from.Namespace))
 	case err != nil:
 		return block(why.notReady, "Cannot read %s: %v", ref.Name, err)
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // hubURL excludes user names and passwords, which would be stored in a ConfigMap.
@@ -142,15 +157,15 @@ var hubURL = regexp.MustCompile(`^[a-z-]+://([\w.-]+|\[[0-9A-Fa-f:]+\])(:\d{1,5}
 
 func (r Resolver) connection(
 	ctx context.Context, ref natsv1beta1.ObjectReference,
-) (render.LeafRemote, *workload.Blocker) {
+) (render.LeafRemote, wait.Wait) {
 	remote := render.LeafRemote{Connection: r.key(ref)}
 	var connection natsv1beta1.NatsConnection
-	if blocker := r.get(ctx, ref, ofRemote, &connection); blocker != nil {
-		if blocker.Reason != v1beta1.ReasonNoGrant {
+	if blocker := r.get(ctx, ref, ofRemote, &connection); blocker.Blocks() {
+		if blocker.Gate != step.GateGranted {
 			return remote, blocker
 		}
-		remote.Denied = blocker.Message
-		return remote, nil
+		remote.Denied = blocker.Cause
+		return remote, wait.Wait{}
 	}
 	settings, err := connect.Resolve(ctx, r.Secrets, &connection)
 	if resource.ReasonOf(err) == natsv1beta1.ReasonInvalidSecret {
@@ -171,34 +186,34 @@ func (r Resolver) connection(
 	remote.URLs, remote.CA, remote.Credentials = settings.Servers, settings.CA, settings.Credentials
 	remote.Certificate, remote.PrivateKey = settings.Certificate, settings.PrivateKey
 	remote.TLS, remote.HandshakeFirst = settings.TLS, settings.HandshakeFirst
-	return remote, nil
+	return remote, wait.Wait{}
 }
 
 func (r Resolver) localAccount(
 	ctx context.Context, spec v1beta1.LeafRemote, preloads map[string]string,
-) (string, *workload.Blocker) {
+) (string, wait.Wait) {
 	system, named := ptr.Deref(spec.LocalSystemAccount, false), spec.LocalAccountTrustRef.Name != ""
 	switch {
 	case (system || named) != (r.Trust != nil):
-		return "", block(v1beta1.ReasonUnsupportedSpec, "spec.leafRemotes: %s must set localAccountTrustRef or "+
-			"localSystemAccount if spec.auth is set, and neither otherwise.", spec.ConnectionRef.Name)
+		return "", step.Invalid("spec.leafRemotes: " + spec.ConnectionRef.Name + " must set localAccountTrustRef or " +
+			"localSystemAccount if spec.auth is set, and neither otherwise")
 	case spec.LocalAccount != "" && r.Cluster.Spec.StaticAuth == nil:
-		return "", block(v1beta1.ReasonUnsupportedSpec, "spec.leafRemotes: %s sets localAccount, which needs "+
-			"spec.staticAuth.", spec.ConnectionRef.Name)
+		return "", step.Invalid("spec.leafRemotes: " + spec.ConnectionRef.Name +
+			" sets localAccount, which needs spec.staticAuth")
 	case system:
-		return r.Trust.SystemAccount, nil
+		return r.Trust.SystemAccount, wait.Wait{}
 	case named:
 		return r.account(ctx, spec.LocalAccountTrustRef, ofRemote, preloads)
 	}
-	return string(spec.LocalAccount), nil
+	return string(spec.LocalAccount), wait.Wait{}
 }
 
 // account returns the public key of a NatsAccountTrust and adds its JWT, if any, to preloads.
 func (r Resolver) account(
 	ctx context.Context, ref natsv1beta1.ObjectReference, why reasons, preloads map[string]string,
-) (string, *workload.Blocker) {
+) (string, wait.Wait) {
 	var trust natsv1beta1.NatsAccountTrust
-	if blocker := r.get(ctx, ref, why, &trust); blocker != nil {
+	if blocker := r.get(ctx, ref, why, &trust); blocker.Blocks() {
 		return "", blocker
 	}
 	key, token := trust.Spec.PublicKey, trust.Spec.JWT
@@ -211,13 +226,13 @@ func (r Resolver) account(
 		return "", block(why.invalid, "The publicKey of NatsAccountTrust %s is not a valid account key.", ref.Name)
 	}
 	if token == "" {
-		return key, nil
+		return key, wait.Wait{}
 	}
 	if problem := r.preloadProblem(key, token, preloads[key]); problem != "" {
 		return "", block(why.invalid, "The JWT of NatsAccountTrust %s %s.", ref.Name, problem)
 	}
 	preloads[key] = token
-	return key, nil
+	return key, wait.Wait{}
 }
 
 func (r Resolver) preloadProblem(key, token, earlier string) string {

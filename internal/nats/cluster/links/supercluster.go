@@ -8,6 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -17,7 +19,7 @@ import (
 func Supercluster(cluster *v1beta1.NatsCluster, resolved Resolved, observed Observation) workload.Supercluster {
 	s := workload.Supercluster{
 		Name: cluster.Name, UID: string(cluster.UID), Neighbors: resolved.Neighbors, Replies: observed.Members,
-		Consent: cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange],
+		Namespace: cluster.Namespace, Consent: cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange],
 	}
 	for _, reply := range observed.Gateways {
 		s.Connected = slices.AppendSeq(s.Connected, maps.Keys(reply.Outbound))
@@ -50,13 +52,13 @@ func observeMembers(
 	return members
 }
 
-func (r Resolver) neighbors(ctx context.Context) (map[string]*v1beta1.NatsCluster, *workload.Blocker) {
+func (r Resolver) neighbors(ctx context.Context) (map[string]*v1beta1.NatsCluster, wait.Wait) {
 	if r.Cluster.Spec.Gateway == nil {
-		return nil, nil
+		return nil, wait.Wait{}
 	}
 	var list v1beta1.NatsClusterList
 	if err := r.Client.List(ctx, &list, client.InNamespace(r.Cluster.Namespace)); err != nil {
-		return nil, block(v1beta1.ReasonObservationFailed, "Cannot list the NatsClusters of the namespace: %v", err)
+		return nil, observe.GateObserved.Closedf("Cannot list the NatsClusters of the namespace: %v", err)
 	}
 	found := map[string]*v1beta1.NatsCluster{}
 	for _, cluster := range list.Items {
@@ -64,5 +66,5 @@ func (r Resolver) neighbors(ctx context.Context) (map[string]*v1beta1.NatsCluste
 			found[cluster.Name] = &cluster
 		}
 	}
-	return found, nil
+	return found, wait.Wait{}
 }

@@ -2,8 +2,8 @@ package observe
 
 import (
 	"context"
-	"fmt"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -12,12 +12,15 @@ type credentialsAPI interface {
 	IgnoresCredentials(ctx context.Context, at string) (bool, error)
 }
 
-// Lockout explains why adding the generated system users may lock out a connected client, or returns "". A server
+// GateLockout waits for clients to stop sending credentials that servers with a system user would refuse.
+var GateLockout = wait.Gate{Name: "ClientsAdmitted"}
+
+// Lockout blocks if adding the generated system users may lock out a connected client. A server
 // without any user ignores credentials, and one with users refuses those that it does not know.
-func (o *Observer) Lockout(ctx context.Context, snap Snapshot, rendered render.Output) string {
+func (o *Observer) Lockout(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
 	api, supported := o.Monitor.(credentialsAPI)
 	if !supported || !rendered.OnlyGeneratedUsers {
-		return ""
+		return wait.Wait{}
 	}
 	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
 	defer cancel()
@@ -28,11 +31,12 @@ func (o *Observer) Lockout(ctx context.Context, snap Snapshot, rendered render.O
 		}
 		switch found, err := api.IgnoresCredentials(ctx, address(server, "http", render.PortMonitor)); {
 		case err != nil:
-			return fmt.Sprintf("cannot tell whether spec.systemUser would lock out clients of %s: %v", server.Name, err)
+			return GateReady.Closedf("cannot tell whether spec.systemUser would lock out clients of %s: %v", server.Name, err)
 		case found:
-			return fmt.Sprintf("a client of %s sends credentials, which servers with a system user would refuse; remove "+
-				"them from the clients in its /connz?auth=true, or set spec.systemUser.enabled to false", server.Name)
+			return GateLockout.Closedf("a client of %s sends credentials, which servers with a system user would refuse",
+				server.Name).With(wait.Do("Remove them from the clients in its /connz?auth=true"),
+				wait.EditSpec("Or set spec.systemUser.enabled to false"))
 		}
 	}
-	return ""
+	return wait.Wait{}
 }

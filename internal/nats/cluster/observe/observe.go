@@ -305,16 +305,6 @@ func NewerMinor(a, b string) bool {
 	return errA == nil && errB == nil && first.GreaterThan(second)
 }
 
-// Downgraded explains that the server may store streams that its version cannot load, or returns "".
-func (s Server) Downgraded() string {
-	if s.PVC == nil || !NewerMinor(s.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], s.ImageTag()) {
-		return ""
-	}
-	return fmt.Sprintf("%s may store streams that only nats-server %s can load. Upgrade again, or give such streams up: "+
-		"kubectl annotate pvc %s -n %s %s-", s.Name, s.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], s.PVC.Name,
-		s.PVC.Namespace, v1beta1.AnnotationDowngradedFrom)
-}
-
 // NotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or
 // counters, so it changes only when the state does.
 func (s Server) NotReady() string {

@@ -31,10 +31,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
+
+// gateCollected waits for Kubernetes to delete the StatefulSets of an earlier NatsCluster with the same name.
+var gateCollected = wait.Gate{
+	Name: "PredecessorDeleted", Patience: wait.Startup, Reason: v1beta1.ReasonReconcileFailed,
+}
 
 // Run restores the status from the servers' records, takes back the cluster's objects and updates the records. It
 // updates the objects in snap in place. A dry run changes only those.
@@ -48,8 +54,10 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 	if !env.DryRun && slices.ContainsFunc(servers, func(s observe.Server) bool {
 		return s.OtherSet != nil && env.Applier.Identity(cluster).Relation(cluster, s.OtherSet) == owner.Orphaned
 	}) {
-		return outcome.Retry(step.WhenBusy, "garbage collection").Reporting(v1beta1.ReasonReconcileFailed,
-			"Waiting for Kubernetes to delete the StatefulSets of the previous NatsCluster with this name.")
+		return outcome.Blocked(step.WhenBusy, gateCollected.Closed(
+			"Waiting for Kubernetes to delete the StatefulSets of the previous NatsCluster with this name.").With(
+			wait.Do("Check their finalizers", "kubectl", "get", "statefulset", "-n", cluster.Namespace,
+				"-l", v1beta1.LabelCluster+"="+cluster.Name, "-o", "yaml")))
 	}
 	shared, err := list(ctx, env.Client, cluster, sharedKinds()...)
 	if err == nil {

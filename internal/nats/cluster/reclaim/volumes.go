@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -47,7 +48,9 @@ func updateVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) err
 }
 
 func requested(cluster *v1beta1.NatsCluster, object client.Object) bool {
-	return object.GetAnnotations()[owner.AnnotationAdopt] == v1beta1.KindNatsCluster+"/"+cluster.Name
+	return consent.Consent{
+		On: object, Key: owner.AnnotationAdopt, Token: v1beta1.KindNatsCluster + "/" + cluster.Name,
+	}.Given()
 }
 
 // update changes the metadata of holder in memory, and writes it if that made a difference.
@@ -90,7 +93,7 @@ func update(
 	return nil
 }
 
-// hasUnknownContent reports whether the server's PVC is adopted, or was retained before the marker existed. A restore
+// hasUnknownContent reports whether the server's PVC is adopted, or was retained and has lost its marker. A restore
 // tool may have yet to fill it.
 func hasUnknownContent(cluster *v1beta1.NatsCluster, server observe.Server) bool {
 	return server.History().Adopted || requested(cluster, server.PVC) ||

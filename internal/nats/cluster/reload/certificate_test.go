@@ -158,9 +158,6 @@ func TestRenewedWhileARestartWaits(t *testing.T) {
 		"without a system user": {newInput(t, newer, renewed), func(in *Input) { in.Credentials = false }, false},
 		"in another Secret":     {newInput(t, newer, renewed), mounts("other"), false},
 		"silent":                {newInput(t, newer, renewed), func(in *Input) { in.Processes = nil }, false},
-		"in the source of the copy": {
-			newInput(t, newer, renewed, func(in *render.Input) { in.RoutesTLS.Source = "source" }), mounts("source"), true,
-		},
 		"an earlier reload is pending": {
 			newInput(t, newer, renewed).reloadRequested(time.Hour), func(*Input) {}, true,
 		},

@@ -46,7 +46,7 @@ func (in Input) canRenewEarly(server observe.Server, routeAuthorities string) bo
 		return false
 	}
 	return slices.ContainsFunc(in.listeners(process), func(l listener) bool {
-		return l.isIn(l.mounted(server.Pod)) && !l.presented.IsZero() && !l.isCurrent() &&
+		return l.secret == l.mounted(server.Pod) && !l.presented.IsZero() && !l.isCurrent() &&
 			CanReload(in.version(server), l.path, nil, nil)
 	})
 }
@@ -185,8 +185,8 @@ type listener struct {
 	path, annotation string
 	// expiryAnnotation is the ConfigMap annotation that holds the expiry time.
 	expiryAnnotation string
-	// isIn reports whether a Secret has the desired certificate, and mounted returns the Secret that a Pod uses.
-	isIn    func(secret string) bool
+	// secret has the desired certificate, and mounted returns the Secret that a Pod uses.
+	secret  string
 	mounted func(*corev1.Pod) string
 	// wanted and presented are the expiry times of the desired and the reported certificate.
 	wanted, presented time.Time
@@ -199,20 +199,20 @@ func (in Input) listeners(process settled.ServerFacts) []listener {
 	if to := in.Rendered.ClientTLS; to != nil {
 		found = append(found, listener{
 			ClientCertificate, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationClientCertificateEnds,
-			to.IsIn, render.ClientCertificate, to.NotAfter, process.ClientCertNotAfter,
+			to.SecretName, render.ClientCertificate, to.NotAfter, process.ClientCertNotAfter,
 		})
 	}
 	if to := in.Rendered.RoutesTLS; to != nil {
 		found = append(found, listener{
 			RouteCertificate, v1beta1.AnnotationRouteCertificate, v1beta1.AnnotationRouteCertificateEnds,
-			to.IsIn, render.RouteCertificate, to.NotAfter, process.RouteCertNotAfter,
+			to.SecretName, render.RouteCertificate, to.NotAfter, process.RouteCertNotAfter,
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Rendered.ListenerTLS)) {
 		to := in.Rendered.ListenerTLS[name]
 		found = append(found, listener{
 			ListenerCertificate, render.CertificateAnnotation(name), render.ExpiryAnnotation(name),
-			to.IsIn, func(pod *corev1.Pod) string { return render.ListenerCertificate(pod, name) },
+			to.SecretName, func(pod *corev1.Pod) string { return render.ListenerCertificate(pod, name) },
 			to.NotAfter, process.ListenerCertNotAfter[name],
 		})
 	}

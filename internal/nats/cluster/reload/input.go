@@ -2,6 +2,8 @@ package reload
 
 import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -103,6 +105,20 @@ func (p Plan) Pending() []string {
 		}
 	}
 	return names
+}
+
+// gateReloaded waits for servers to load a new configuration. One that responds is restarted after three minutes
+// instead.
+var gateReloaded = wait.Gate{Name: "ConfigReloaded", Patience: wait.Startup, Reason: v1beta1.ReasonReloadPending}
+
+// Wait blocks while a reload is pending.
+func (p Plan) Wait(namespace string) wait.Wait {
+	pending := p.Pending()
+	if len(pending) == 0 {
+		return wait.Wait{}
+	}
+	return gateReloaded.Closedf("Waiting for %s to reload the configuration, which the kubelet can take two minutes to "+
+		"update", msgfmt.Names(pending)).On(pending...).With(wait.InspectPod(namespace, pending[0]+"-0"))
 }
 
 // Requested reports whether the server's ConfigMap marks revision as applied by reload.

@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -63,8 +65,8 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Plan, outcome.O
 func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (*Plan, error) {
 	requests := ReadRequests(in, now)
 	plan := &Plan{Journal: requests.Journal, Server: requests.Server, Spare: in.Cluster.Status.SpareServer}
-	if requests.Blocked != "" {
-		plan.Blocked, plan.Waiting = true, requests.Blocked
+	if requests.Wait.Blocks() {
+		plan.Wait = requests.Wait
 		return plan, nil
 	} else if len(requests.Consumed) == 0 {
 		return nil, nil
@@ -161,8 +163,8 @@ func (a Actor) perform(ctx context.Context, cluster *v1beta1.NatsCluster, plan *
 		return a.Delete(ctx, cluster, "ConfigMap", server.ConfigMap)
 	}
 	log.FromContext(ctx).V(1).Info("Sent membership request", "server", server.Name, "action", plan.Action, "error", err)
-	if err != nil {
-		plan.Waiting = "retrying: " + err.Error()
+	if err != nil { // the gate stays the same, so that an intermittent error does not restart its clock
+		plan.Wait.Gate, plan.Wait.Cause = cmp.Or(plan.Wait.Gate, wait.GateProgress), "retrying: "+err.Error()
 	}
 	return nil
 }

@@ -4,15 +4,44 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateSupported waits for a spec with which streams can be moved off a server.
+	gateSupported = wait.Gate{Name: "RemovalSupported"}
+	// gateEnough waits for every stream to have no more replicas than spec.replicas.
+	gateEnough = wait.Gate{Name: "EnoughServers"}
+	// GateConnected waits for the controller to connect as the system user.
+	GateConnected = wait.Gate{Name: "SystemUserConnected", Patience: wait.Startup}
+	// gateQuorum waits for the meta group to have a majority online without the server that leaves.
+	gateQuorum = wait.Gate{Name: "QuorumWithoutServer", Patience: wait.Startup}
+	// gateAccounts waits for the missing accounts of a server that leaves, without which its streams cannot move.
+	gateAccounts = wait.Gate{Name: "AccountsRestored"}
+	// gateRecovered waits for a server that leaves, but cannot start, to be repaired or given up.
+	gateRecovered = wait.Gate{Name: "ServerRecovered"}
+	// GatePlaced waits for NATS to find servers for all replicas. Copying them is a separate wait.
+	GatePlaced = wait.Gate{Name: "ReplicasPlaced", Patience: 30 * time.Minute}
+	// gateCordoned waits for a server that leaves to be excluded from stream placement.
+	gateCordoned = wait.Gate{Name: "ServerCordoned", Patience: wait.Brief}
+	// gateDeleted waits for a removed server to leave its Raft groups, and for its PVC to be deleted.
+	gateDeleted = wait.Gate{Name: "ServerDeleted", Patience: wait.Startup}
+	// GateLeftover waits for the user to delete the PVC of a removed server, because it lacks the labels.
+	GateLeftover = wait.Gate{Name: "LeftoverPVCDeleted", Reason: v1beta1.ReasonReconcileFailed}
+	// GateReadmitted waits for NATS to readmit a replaced server, which takes five minutes.
+	GateReadmitted = wait.Gate{Name: "ServerReadmitted", Patience: wait.Startup}
 )
 
 // Unsupported returns why the cluster's spec does not allow removing the server, or "".
@@ -115,44 +144,47 @@ func (v *view) needsCordon() bool {
 	return answers && !process.Cordoned && v.server.ConfigMap != nil
 }
 
-// Each of the following gates returns why it blocks, or "".
+func unsupported(why string) wait.Wait {
+	return gateSupported.Closed(why).With(wait.EditSpec("Correct or revert the spec"))
+}
 
-func (v *view) tooManyReplicas() string {
+func (v *view) tooManyReplicas() wait.Wait {
 	size := int(v.Cluster.Spec.Replicas)
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Replicas > size })
 	if len(groups) == 0 || v.planned() {
-		return ""
+		return wait.Wait{}
 	}
-	return fmt.Sprintf("%d servers are too few for %s. Lower the replica count, or restore spec.replicas",
-		size, msgfmt.Names(groups))
+	return gateEnough.Closedf("%d servers are too few for %s", size, msgfmt.Names(groups)).With(
+		wait.EditSpec("Lower the replica count, or restore spec.replicas"))
 }
 
-func (v *view) cannotStart() string {
+func (v *view) cannotStart() wait.Wait {
 	switch {
 	case ptr.Deref(v.Cluster.Spec.Rollout.Paused, false):
-		return "set spec.rollout.paused to false to resume"
+		return step.Paused(v.Cluster)
 	case v.isLost(v.server.Name):
 		return v.unsafe()
 	case v.RestartDue && v.planned():
-		return "waiting for the rolling restart"
+		return step.GateQueued.Closed("waiting for the rolling restart")
 	case Find(v.journal, v.server.Name) == nil: // only the user can choose a server that is not ready
-		return cmp.Or(v.unsafe(), v.unavailable(v.server.Name), v.underReplicated())
+		return step.First(v.unsafe(), v.unavailable(v.server.Name), v.underReplicated())
 	}
-	return cmp.Or(v.unsafe(), v.underReplicated())
+	return step.First(v.unsafe(), v.underReplicated())
 }
 
 // unavailable ignores the restart mark of a surplus server, because the rollout never finishes that restart. A late
 // deletion of its Pod is tolerable: a removal stops no server that is still a member of a group.
-func (v *view) unavailable(name string) string {
+func (v *view) unavailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
+	why := server.Unavailable()
 	if server.MarkedForRestart() && slices.Contains(v.Surplus, name) {
-		return server.NotServing()
+		why = server.NotServing()
 	}
-	return server.Unavailable()
+	return observe.GateReady.If(why != "", why).With(v.postponeRestart(server)...)
 }
 
 // unsafe blocks unless the server's groups are known and all other servers are healthy.
-func (v *view) unsafe() string {
+func (v *view) unsafe() wait.Wait {
 	verdict := v.Settled
 	switch {
 	case v.isLost(v.server.Name):
@@ -161,103 +193,94 @@ func (v *view) unsafe() string {
 		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
-	case v.unlisted() != "":
+	case v.unlisted().Blocks():
 		return v.unlisted()
 	case !slices.Contains(v.Placement.Complete, v.server.Name):
 		return v.unreachable()
 	}
 	if !verdict.SettledExcept(v.exempt) {
-		return "waiting for Settled: " + verdict.Message
+		return observe.GateSettled.Closed(verdict.Message)
 	}
 	for _, name := range slices.Concat(render.ServerNames(v.Cluster), v.Surplus) {
-		switch why := v.unavailable(name); {
+		switch w := v.unavailable(name); {
 		case v.exempt(name):
-		case why != "":
-			return "waiting for Ready: " + why + v.postponeRestartHint(name)
+		case w.Blocks():
+			return w
 		case !slices.Contains(v.Placement.Complete, name) || !v.Placement.Meta.Includes(name):
-			return fmt.Sprintf("waiting for %s to join the meta group", name)
+			return observe.GateSettled.Closedf("waiting for %s to join the meta group", name)
 		}
 	}
 	return v.losesQuorum()
 }
 
-// postponeRestartHint names the way out if the server's interrupted restart and the removal of a lost server wait for
+// postponeRestart names the way out if the server's interrupted restart and the removal of a lost server wait for
 // each other. Finishing the restart instead would take a second server down.
-func (v *view) postponeRestartHint(name string) string {
-	if !v.isLost(v.server.Name) || !v.Servers.Get(name).MarkedForRestart() || slices.Contains(v.Surplus, name) {
-		return ""
+func (v *view) postponeRestart(server observe.Server) []wait.Remedy {
+	if !v.isLost(v.server.Name) || !server.MarkedForRestart() || slices.Contains(v.Surplus, server.Name) {
+		return nil
 	}
-	return fmt.Sprintf(", but cannot while %s is down. To postpone that restart until after the removal, run "+
-		"kubectl annotate statefulset %s -n %s %s-", v.server.Name, name, v.Cluster.Namespace, v1beta1.AnnotationRestartPod)
+	return []wait.Remedy{consent.Consent{On: server.StatefulSet, Key: v1beta1.AnnotationRestartPod}.Withdraw(
+		server.Name + " cannot restart while " + v.server.Name + " is down, so postpone that until after the removal")}
 }
 
 // losesQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
-func (v *view) losesQuorum() string {
+func (v *view) losesQuorum() wait.Wait {
 	others, online := v.Settled.MetaPeersExcept(v.server.Name)
 	if others == 0 || 2*online > others {
-		return ""
+		return wait.Wait{}
 	}
-	return fmt.Sprintf("only %d of %d meta group servers would be online, which stops the JetStream API. Restore the "+
-		"offline servers, or remove them from the meta group: %s", online, others, msgfmt.Names(v.Settled.MetaOffline))
+	return gateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
+		online, others).With(
+		wait.Do("Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(v.Settled.MetaOffline)))
 }
 
 // unlisted blocks while a responding server may store streams that it does not report.
-func (v *view) unlisted() string {
-	if why := v.Placement.Unlisted[v.server.Name]; why != "" {
-		return why + `. If this lasts, follow "Replace a server that has not loaded its streams" in the maintenance guide`
+func (v *view) unlisted() wait.Wait {
+	gate, why := observe.GateListed, v.Placement.Unlisted[v.server.Name]
+	if why == "" {
+		return v.server.Downgraded()
 	}
-	return v.server.Downgraded()
-}
-
-// needsUser reports whether waiting is a reason that concerns the server's own data and does not pass by itself.
-func (v *view) needsUser(waiting string) bool {
-	return waiting == v.unreachable() && v.cannotRun(v.server.Name) || waiting != "" && waiting == v.unlisted() &&
-		(v.Settled.Servers[v.server.Name].Health.AccountMissing || waiting == v.server.Downgraded())
+	if v.Settled.Servers[v.server.Name].Health.AccountMissing {
+		gate = gateAccounts
+	}
+	return gate.Closed(why).On(v.server.Name).With(
+		wait.Do(`Follow "Replace a server that has not loaded its streams" in the maintenance guide`))
 }
 
 // unreachable explains how to proceed with a server that cannot be evacuated.
-func (v *view) unreachable() string {
-	name := v.server.Name
+func (v *view) unreachable() wait.Wait {
+	name, gate := v.server.Name, observe.GateListed
+	if v.cannotRun(name) {
+		gate = gateRecovered
+	}
+	w := gate.Closed(msgfmt.Because("waiting for "+name+" to respond with JetStream up, so that its streams can move",
+		v.server.NotServing())).On(name).With(wait.Do("Let its Pod start, for example by uncordoning its Node"))
 	if entry := Find(v.journal, name); entry != nil && ptr.Deref(entry.AcceptDataLoss, false) {
-		return "waiting for it to respond with JetStream up, or for Kubernetes to report that it cannot start. " +
-			"If its Kubernetes node is lost for good, delete the Node"
+		return w.With(wait.Do("If its Kubernetes node is lost for good, delete the Node, so that Kubernetes reports that " +
+			"it cannot start").Discarding(Loss(v.Cluster, name)...))
 	}
-	streams := "every stream that has its only replica there" // a recreated NatsCluster has lost their names
-	if known := observe.LastSeen(v.Cluster, name).UnreplicatedStreams; len(known) > 0 {
-		streams = msgfmt.Within(known, maxStreamListBytes) +
-			", and of any stream that was created there since it last responded"
-	}
-	repair := ""
 	if !v.planned() { // a surplus server keeps its template
-		repair = fmt.Sprintf(". A spec change reaches it only with spec.replicas %d", v.server.Ordinal+1)
+		w = w.With(wait.Do(fmt.Sprintf("A spec change reaches it only with spec.replicas %d", v.server.Ordinal+1)))
 	}
-	return fmt.Sprintf("waiting for it to respond with JetStream up, so that its streams can move. Let its Pod start, "+
-		"for example by uncordoning its Node%s. If its volume is lost for good, run kubectl annotate natscluster %s -n %s "+
-		"%s=%s. That loses the messages of %s", repair, v.Cluster.Name, v.Cluster.Namespace,
-		v1beta1.AnnotationAcceptDataLoss, Acknowledgement(v.Cluster, v.server), streams)
+	return w.With(Acknowledgement(v.Cluster, v.server).Remedy(
+		"If its volume is lost for good, give up every stream that has its only replica there"))
 }
 
-// maxStreamListBytes keeps the message within the limit of a condition.
-const maxStreamListBytes = 350
-
-const placementHint = "If this lasts, check placement tags and free storage on the other servers"
+var checkPlacement = wait.Do("Check placement tags and free storage on the other servers")
 
 // notEvacuated blocks while the server has a group or may be the destination of one, or a group lacks a replica.
-func (v *view) notEvacuated() string {
+func (v *view) notEvacuated() wait.Wait {
 	if v.isLost(v.server.Name) {
-		return ""
+		return wait.Wait{}
 	}
 	moving := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || g.Includes(v.server.Name) })
 	if len(moving) > 0 {
-		return fmt.Sprintf("moving %s. %s", msgfmt.Names(moving), placementHint)
+		return GatePlaced.Closed("moving " + msgfmt.Names(moving)).With(checkPlacement)
 	}
 	return v.underReplicated()
 }
 
-func (v *view) underReplicated() string {
+func (v *view) underReplicated() wait.Wait {
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
-	if len(groups) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("waiting for all replicas of %s. %s", msgfmt.Names(groups), placementHint)
+	return GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)
 }

@@ -27,17 +27,18 @@ package removal
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -84,17 +85,17 @@ type Plan struct {
 	Action Action
 	// Cordon is true if the server must be excluded from stream placement. That is harmless, and can accompany Action.
 	Cordon bool
-	// Waiting explains what the removal waits for. Blocked is true if only the user can resolve that.
-	Waiting string
-	Blocked bool
-	// AwaitsPlacement is true if the removal waits for other servers to take replicas.
-	AwaitsPlacement bool
+	// Wait is what the removal waits for.
+	Wait wait.Wait
 	// NeededForQuorum lists the members of the groups that lack a replica, or will lack one without Server.
 	NeededForQuorum []string
 	// Finished is true if this plan completes the server's removal or replacement.
 	Finished bool
-	// ForeignPVC is true if the removal waits for a PVC that the controller must not delete.
-	ForeignPVC bool
+}
+
+// Blocked reports whether only the user can make the removal possible. A pause does not count.
+func (p Plan) Blocked() bool {
+	return p.Wait.Blocks() && p.Wait.Gate.Patience == 0 && p.Wait.Gate != step.GatePaused
 }
 
 // tombstone is how long nats-server keeps a removed peer from rejoining the meta group.
@@ -134,9 +135,7 @@ func Decide(in Input, now metav1.Time) Plan {
 	if name := v.choose(); name != "" {
 		v.server = in.Servers.Get(name)
 		plan = v.step()
-		plan.Blocked = plan.Blocked || v.needsUser(plan.Waiting)
-		plan.Server, plan.AwaitsPlacement = name, strings.HasSuffix(plan.Waiting, placementHint)
-		plan.NeededForQuorum = v.neededForQuorum()
+		plan.Server, plan.NeededForQuorum = name, v.neededForQuorum()
 	} else {
 		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
 	}
@@ -179,13 +178,14 @@ func (v *view) choose() string {
 
 func (v *view) step() Plan {
 	if why := cmp.Or(Unsupported(v.Cluster, v.server.Name), NeedsSystemUser(v.NoSystemUser)); why != "" {
-		return Plan{Waiting: why, Blocked: true}
+		return Plan{Wait: unsupported(why)}
 	}
 	if v.Placement.MetaLeader == "" {
-		return Plan{Waiting: "waiting for a meta leader: " + v.Settled.Message}
+		return Plan{Wait: observe.GateSettled.Closed("waiting for a meta leader: " + v.Settled.Message)}
 	}
 	if v.NotConnected != "" {
-		return Plan{Waiting: "waiting for the system user: " + v.NotConnected}
+		return Plan{Wait: GateConnected.Closed("waiting for the system user: " + v.NotConnected).With(
+			wait.Do("Let the controller reach the client port"))}
 	}
 	entry := Find(v.journal, v.server.Name)
 	switch {
@@ -225,11 +225,11 @@ func (v *view) finish() Plan {
 }
 
 func (v *view) start() Plan {
-	if why := v.tooManyReplicas(); why != "" {
-		return Plan{Waiting: why, Blocked: true}
+	if w := v.tooManyReplicas(); w.Blocks() {
+		return Plan{Wait: w}
 	}
-	if why := v.cannotStart(); why != "" {
-		return Plan{Waiting: why}
+	if w := v.cannotStart(); w.Blocks() {
+		return Plan{Wait: w}
 	}
 	if v.needsSpare() {
 		return v.addSpare()
@@ -243,17 +243,17 @@ func (v *view) addSpare() Plan {
 }
 
 func (v *view) evacuate() Plan {
-	if why := v.unsafe(); why != "" {
-		return Plan{Waiting: why}
+	if w := v.unsafe(); w.Blocks() {
+		return Plan{Wait: w}
 	}
 	if v.needsSpare() {
 		return v.addSpare()
 	}
-	if why := v.tooManyReplicas(); why != "" {
-		return Plan{Waiting: why, Blocked: true}
+	if w := v.tooManyReplicas(); w.Blocks() {
+		return Plan{Wait: w}
 	}
-	if why := v.notEvacuated(); why != "" {
-		plan := Plan{Waiting: why}
+	if w := v.notEvacuated(); w.Blocks() {
+		plan := Plan{Wait: w}
 		if len(v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) && !g.Moving })) > 0 {
 			plan.Action = Evacuate
 		}
@@ -263,8 +263,9 @@ func (v *view) evacuate() Plan {
 		return Plan{Action: StepDown}
 	}
 	if v.needsCordon() {
-		return Plan{Waiting: "waiting for it to reload the tag that excludes it from stream placement. " +
-			"If this takes more than three minutes, delete its Pod"}
+		return Plan{Wait: gateCordoned.Closed("waiting for it to reload the tag that excludes it from stream placement").With(
+			wait.Do("Delete its Pod, which has no streams left",
+				"kubectl", "delete", "pod", v.server.Name+"-0", "-n", v.Cluster.Namespace))}
 	}
 	return v.enter(v1beta1.RemovalRemoved)
 }
@@ -273,14 +274,14 @@ func (v *view) remove(entry *v1beta1.RemovalStatus) Plan {
 	if !v.Placement.Meta.Includes(v.server.Name) {
 		return v.enter(v1beta1.RemovalDeleting)
 	}
-	if why := v.unsafe(); why != "" {
-		return Plan{Waiting: why}
+	if w := v.unsafe(); w.Blocks() {
+		return Plan{Wait: w}
 	}
-	if v.notEvacuated() != "" || v.Placement.MetaLeader == v.server.Name || v.needsCordon() {
+	if v.notEvacuated().Blocks() || v.Placement.MetaLeader == v.server.Name || v.needsCordon() {
 		return v.enter(v1beta1.RemovalEvacuating)
 	}
 	if v.now.Sub(entry.Since.Time) < cordonDelay {
-		return Plan{Waiting: "waiting for the meta leader to exclude it from stream placement"}
+		return Plan{Wait: wait.GateProgress.Closed("waiting for the meta leader to exclude it from stream placement")}
 	}
 	return Plan{Action: RemovePeer}
 }
@@ -290,19 +291,20 @@ func (v *view) deleteObjects() Plan {
 		return v.enter(v1beta1.RemovalEvacuating)
 	}
 	if groups := v.groupsOnServer(); len(groups) > 0 {
-		return Plan{Waiting: "waiting for it to leave " + msgfmt.Names(groups)}
+		return Plan{Wait: gateDeleted.Closed("waiting for it to leave " + msgfmt.Names(groups)).With(checkPlacement)}
 	}
 	switch server := v.server; {
 	case server.StatefulSet != nil:
 		return Plan{Action: DeleteStatefulSet}
 	case server.Pod != nil:
-		return Plan{Waiting: fmt.Sprintf("waiting for Pod %s to shut down", server.Pod.Name)}
+		return Plan{Wait: observe.GateReady.Closedf("waiting for Pod %s to shut down", server.Pod.Name)}
 	case server.PVCTerminating():
-		return Plan{Waiting: fmt.Sprintf("waiting for PVC %s to be deleted", server.PVC.Name)}
+		return Plan{Wait: gateDeleted.Closedf("waiting for PVC %s to be deleted", server.PVC.Name).With(
+			wait.Do("Find the Pod that still uses it, and stop that Pod", wait.Kubectl("describe", server.PVC)...))}
 	case server.PVCLabelled(v.Cluster.Name):
 		return Plan{Action: DeletePVC}
 	case server.PVC != nil && v.planned(): // the new server would start on it
-		return Plan{ForeignPVC: true, Waiting: LeftoverMessage(v.Cluster.Namespace, []string{server.PVC.Name})}
+		return Plan{Wait: Leftover(v.Cluster.Namespace, server.PVC.Name)}
 	case server.ConfigMap != nil:
 		return Plan{Action: DeleteConfigMap}
 	case v.planned():
@@ -311,14 +313,13 @@ func (v *view) deleteObjects() Plan {
 	return v.finish()
 }
 
-// LeftoverMessage describes the PVCs of removed servers that the controller must not delete, or returns "".
-func LeftoverMessage(namespace string, pvcs []string) string {
-	if len(pvcs) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("The controller does not delete PVCs that lack their server's labels: %s. Their streams were "+
-		"moved or given up when the server was removed. Run: kubectl delete pvc %s -n %s",
-		msgfmt.Names(pvcs), strings.Join(pvcs, " "), namespace)
+// Leftover returns the wait for the PVCs of removed servers that the controller must not delete, if there are any.
+func Leftover(namespace string, pvcs ...string) wait.Wait {
+	return GateLeftover.If(len(pvcs) > 0,
+		"The controller does not delete PVCs that lack their server's labels: "+msgfmt.Names(pvcs)).With(
+		wait.Do("Their streams were moved or given up when the server was removed, so delete them",
+			slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", namespace})...,
+		).Discarding(loss.Whole("PVC", msgfmt.Names(pvcs))))
 }
 
 func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
@@ -326,17 +327,17 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 	case !v.planned():
 		return v.finish()
 	case v.server.Stopped():
-		return Plan{Waiting: "waiting for the new server: " + v.server.NotServing()}
+		return Plan{Wait: observe.GateReady.Closed("waiting for the new server: " + v.server.NotServing())}
 	case !v.Placement.Meta.Includes(entry.Name) && entry.RejoinAfter != nil:
-		return Plan{Waiting: "NATS readmits a removed server after five minutes, at about " +
-			entry.RejoinAfter.UTC().Format(time.RFC3339)}
+		return Plan{Wait: GateReadmitted.Closed("NATS readmits a removed server after five minutes, at about " +
+			entry.RejoinAfter.UTC().Format(time.RFC3339)).With(wait.InspectPod(v.Cluster.Namespace, entry.Name+"-0"))}
 	case slices.ContainsFunc(v.journal, func(other v1beta1.RemovalStatus) bool { return v.isLost(other.Name) }):
 		return v.finish() // the groups cannot recover until that server is replaced too
 	case !v.Settled.Settled:
-		return Plan{Waiting: "waiting for Settled: " + v.Settled.Message}
+		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
 	}
-	if why := v.underReplicated(); why != "" {
-		return Plan{Waiting: why}
+	if w := v.underReplicated(); w.Blocks() {
+		return Plan{Wait: w}
 	}
 	return v.finish()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -83,7 +84,7 @@ func requested(server string) change { return annotated(v1beta1.AnnotationReplac
 func acknowledged(server string) change {
 	return func(in *Input) {
 		requested(server)(in)
-		annotated(v1beta1.AnnotationAcceptDataLoss, Acknowledgement(in.Cluster, in.Servers.Get(server)))(in)
+		annotated(v1beta1.AnnotationAcceptDataLoss, Acknowledgement(in.Cluster, in.Servers.Get(server)).Token)(in)
 	}
 }
 
@@ -198,7 +199,7 @@ func TestDecide(t *testing.T) {
 		"tag lost before removal":       {given(removed, uncordoned), "q-3 Evacuating", ""},
 		"tag may be in transit":         {given(removed, justNow), "q-3 Removed", "meta leader"},
 
-		"dead without a request":     {given(silent("q-3"), stuck(3)), "q-3", "loses the messages of A/ONE"},
+		"dead without a request":     {given(silent("q-3"), stuck(3)), "q-3", "stream A/ONE"},
 		"died after the request":     {given(requested("q-3"), silent("q-3"), stuck(3)), "q-3 Requested", "data-loss"},
 		"silent but running":         {given(silent("q-3"), acknowledged("q-3")), "q-3 Requested", "delete the Node"},
 		"between two Pods":           {given(silent("q-3"), noPod, acknowledged("q-3")), "q-3 Requested", "delete the Node"},
@@ -283,8 +284,9 @@ func testDecide(t *testing.T, cases map[string]decideCase) {
 		if plan.Cordon {
 			got += " Cordon"
 		}
-		if got != tc.want || (plan.Waiting == "") != (tc.waiting == "") || !strings.Contains(plan.Waiting, tc.waiting) {
-			t.Errorf("%s: got %q (%s), want %q (%s)", name, got, plan.Waiting, tc.want, tc.waiting)
+		waiting := plan.Wait.Gate.Name + wait.Describe(plan.Wait)
+		if got != tc.want || (waiting == "") != (tc.waiting == "") || !strings.Contains(waiting, tc.waiting) {
+			t.Errorf("%s: got %q (%s), want %q (%s)", name, got, waiting, tc.want, tc.waiting)
 		}
 	}
 }
@@ -355,7 +357,7 @@ func TestRemovalKeepsSuperclusterQuorum(t *testing.T) {
 	for offline, want := range map[string]Action{"a b": RemovePeer, "a b c": ""} {
 		in := given(phase(v1beta1.RemovalRemoved))
 		in.Settled.MetaPeers, in.Settled.MetaOffline = strings.Fields("a b c q-0 q-1 q-2 q-3"), strings.Fields(offline)
-		if plan := Decide(in, now); plan.Action != want || strings.Contains(plan.Waiting, "3 of 6") != (want == "") {
+		if plan := Decide(in, now); plan.Action != want || strings.Contains(plan.Wait.Cause, "3 of 6") != (want == "") {
 			t.Errorf("with %s offline: %+v", offline, plan)
 		}
 	}
@@ -372,13 +374,14 @@ func TestStoppedServerBlocksWithoutAnAcknowledgement(t *testing.T) {
 		"before the removal":    given(phase(v1beta1.RemovalRemoved), down, requested("q-3")),
 	} {
 		plan := Decide(in, now)
-		if !plan.Blocked || plan.Action != "" || !slices.EqualFunc(plan.Journal, in.Cluster.Status.Removals,
+		if !plan.Blocked() || plan.Action != "" || !slices.EqualFunc(plan.Journal, in.Cluster.Status.Removals,
 			func(a, b v1beta1.RemovalStatus) bool { return a.Phase == b.Phase }) ||
-			!strings.Contains(plan.Waiting, "accept-data-loss=q-3:vol. That loses the messages of A/ONE") {
+			!strings.Contains(wait.Describe(plan.Wait),
+				"stream A/ONE): kubectl annotate natscluster q --overwrite "+v1beta1.AnnotationAcceptDataLoss+"=q-3:vol") {
 			t.Errorf("%s: %+v", name, plan)
 		}
 	}
-	if plan := Decide(given(silent("q-3")), now); plan.Blocked {
+	if plan := Decide(given(silent("q-3")), now); plan.Blocked() {
 		t.Errorf("a server that may be restarting blocks: %+v", plan)
 	}
 }
@@ -387,7 +390,7 @@ func TestPromptWithoutRecordsWarnsOfEveryStream(t *testing.T) {
 	in := given(requested("q-3"), silent("q-3"), stuck(3))
 	in.Cluster.Status.Servers = nil
 	v := view{Input: in, server: in.Servers[3]}
-	if got := v.unreachable(); !strings.HasSuffix(got, "every stream that has its only replica there") {
+	if got := wait.Describe(v.unreachable()); !strings.Contains(got, "every stream that has its only replica there") {
 		t.Error(got)
 	}
 }
@@ -432,7 +435,7 @@ func TestConsentCoversOneOutageOfOneVolume(t *testing.T) {
 	for name, later := range map[string]change{
 		"responds without its account": func(in *Input) { in.Settled.Servers["q-3"] = settled.ServerFacts{} },
 		"PVC is restored":              func(in *Input) { in.Servers[3].PVC.UID = "restored" },
-		"inferred by an older version": func(in *Input) { in.Cluster.Status.Removals[0].VolumeUID = "" },
+		"journal names no volume":      func(in *Input) { in.Cluster.Status.Removals[0].VolumeUID = "" },
 	} {
 		for _, at := range []v1beta1.RemovalPhase{v1beta1.RemovalRequested, v1beta1.RemovalRemoved} {
 			plan := Decide(given(phase(at), lost(3), later), now)
@@ -450,7 +453,7 @@ func TestDowngradedServerIsNotEmpty(t *testing.T) {
 		in.Servers[3].StatefulSet.Spec.Template.Spec.Containers = []corev1.Container{
 			{Name: observe.Container, Image: "nats:" + tag},
 		}
-		if plan := Decide(in, now); plan.Action != want || plan.Blocked != (want == "") {
+		if plan := Decide(in, now); plan.Action != want || plan.Blocked() != (want == "") {
 			t.Errorf("%s: %+v", tag, plan)
 		}
 	}
@@ -459,6 +462,7 @@ func TestDowngradedServerIsNotEmpty(t *testing.T) {
 func marked(i int) change {
 	return func(in *Input) {
 		set := in.Servers[i].StatefulSet
+		set.Name = in.Servers[i].Name
 		in.Servers[i].Pod.UID, set.Spec.UpdateStrategy.Type = "pod", appsv1.OnDeleteStatefulSetStrategyType
 		set.Annotations = map[string]string{v1beta1.AnnotationRestartPod: "pod"}
 	}
@@ -476,13 +480,13 @@ func TestRestartMarkOfASurplusServerDoesNotBlock(t *testing.T) {
 }
 
 func TestLostServerNamesTheWayPastARestartMark(t *testing.T) {
-	const command = "kubectl annotate statefulset q-1 -n  " + v1beta1.AnnotationRestartPod + "-"
+	const command = "kubectl annotate statefulset q-1 " + v1beta1.AnnotationRestartPod + "-"
 	evacuating := phase(v1beta1.RemovalEvacuating)
-	if plan := Decide(given(evacuating, marked(1)), now); strings.Contains(plan.Waiting, "kubectl") {
+	if plan := Decide(given(evacuating, marked(1)), now); strings.Contains(wait.Describe(plan.Wait), "kubectl") {
 		t.Errorf("the rollout can finish this restart: %+v", plan)
 	}
 	in := given(evacuating, lost(3), marked(1))
-	if plan := Decide(in, now); !strings.HasSuffix(plan.Waiting, command) {
+	if plan := Decide(in, now); !strings.HasSuffix(wait.Describe(plan.Wait), command) {
 		t.Errorf("marked: %+v", plan)
 	}
 	delete(in.Servers[1].StatefulSet.Annotations, v1beta1.AnnotationRestartPod)
@@ -519,7 +523,7 @@ func TestPlanReportsAWaitForPlacement(t *testing.T) {
 		"replica missing":     {given(phase(v1beta1.RemovalRejoining), replacing, stream(3, "q-0", "q-1")), true},
 		"other server silent": {given(evacuating, single, silent("q-1")), false},
 	} {
-		if plan := Decide(tc.in, now); plan.AwaitsPlacement != tc.want {
+		if plan := Decide(tc.in, now); (plan.Wait.Gate == GatePlaced) != tc.want {
 			t.Errorf("%s: %+v", name, plan)
 		}
 	}

@@ -8,7 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
@@ -19,8 +21,8 @@ type Requests struct {
 	Consumed []string
 	// Server is the server that a request concerns, or "".
 	Server string
-	// Blocked explains why the spec does not allow the replacement. The annotations then stay.
-	Blocked string
+	// Wait blocks if the spec does not allow the replacement. The annotations then stay.
+	Wait wait.Wait
 	// Ignored maps an event reason to the explanation of an annotation that is removed without effect.
 	Ignored map[string]string
 }
@@ -34,7 +36,8 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 			r.Ignored["ReplaceServerIgnored"] = fmt.Sprintf("Ignored and removed %s: server %q does not exist.",
 				v1beta1.AnnotationReplaceServer, name)
 		case name != "" && why != "":
-			r.Server, r.Blocked = name, why+". To cancel, remove the annotation "+v1beta1.AnnotationReplaceServer
+			cancel := consent.Consent{On: in.Cluster, Key: v1beta1.AnnotationReplaceServer}.Withdraw("Or cancel the request")
+			r.Server, r.Wait = name, unsupported(why).With(cancel)
 			return r
 		default:
 			r.Server, r.Journal = name, request(r.Journal, name, now)
@@ -42,8 +45,8 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 		r.Consumed = append(r.Consumed, v1beta1.AnnotationReplaceServer)
 	}
 	// A failed observation does not show whether the server responds, so the annotation waits for the next one.
-	if value, given := in.Cluster.Annotations[v1beta1.AnnotationAcceptDataLoss]; given && in.Settled.Known {
-		if why := r.acknowledge(in, value, now); why != "" {
+	if _, given := in.Cluster.Annotations[v1beta1.AnnotationAcceptDataLoss]; given && in.Settled.Known {
+		if why := r.acknowledge(in, now); why != "" {
 			r.Ignored["AcceptDataLossIgnored"] = fmt.Sprintf("Ignored and removed %s: %s.",
 				v1beta1.AnnotationAcceptDataLoss, why)
 		}
@@ -66,9 +69,9 @@ func request(journal []v1beta1.RemovalStatus, server string, now metav1.Time) []
 	return journal
 }
 
-// acknowledge records the consent in the journal, or returns why the value gives none.
-func (r *Requests) acknowledge(in Input, value string, now metav1.Time) string {
-	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool { return Acknowledgement(in.Cluster, s) == value })
+// acknowledge records the consent in the journal, or returns why the annotation gives none.
+func (r *Requests) acknowledge(in Input, now metav1.Time) string {
+	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool { return Acknowledgement(in.Cluster, s).Given() })
 	if i < 0 {
 		return "its value does not name the current volume of a server; copy it from the Progressing condition"
 	}
@@ -87,9 +90,12 @@ func (r *Requests) acknowledge(in Input, value string, now metav1.Time) string {
 	return ""
 }
 
-// Acknowledgement returns the value of the accept-data-loss annotation that gives up the server's current volume.
-func Acknowledgement(cluster *v1beta1.NatsCluster, server observe.Server) string {
-	return server.Name + ":" + volumeUID(cluster, server)
+// Acknowledgement returns the consent that gives up the server's current volume.
+func Acknowledgement(cluster *v1beta1.NatsCluster, server observe.Server) consent.Consent {
+	return consent.Consent{
+		On: cluster, Key: v1beta1.AnnotationAcceptDataLoss, Token: server.Name + ":" + volumeUID(cluster, server),
+		Loss: Loss(cluster, server.Name),
+	}
 }
 
 func volumeUID(cluster *v1beta1.NatsCluster, server observe.Server) string {

@@ -68,8 +68,6 @@ type ExporterDefaults struct{ Repository, Tag, Digest string }
 type Certificate struct {
 	// SecretName is the Secret's name, in the NatsCluster's namespace.
 	SecretName string
-	// Source names the Secret that SecretName is a copy of, or is "". Servers of an earlier controller mount it directly.
-	Source string
 	// Digest is a hash of the Secret data that the servers read.
 	Digest string
 	// Authorities is a hash of the CA subjects and keys in ca.crt, so it survives a CA renewal. It is empty for the
@@ -79,11 +77,6 @@ type Certificate struct {
 	NotAfter time.Time
 	// CA is true if the Secret has ca.crt.
 	CA bool
-}
-
-// IsIn reports whether the named Secret provides the certificate.
-func (c *Certificate) IsIn(secret string) bool {
-	return secret == c.SecretName || secret != "" && secret == c.Source
 }
 
 // Output holds the rendered objects. The caller sets their owner references.

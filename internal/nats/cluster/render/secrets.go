@@ -34,8 +34,8 @@ var (
 	previousKeyNames = []string{"prev_key", "prev_ek", "prev_encryption_key"}
 )
 
-// InlineKeyFingerprint returns the fingerprint of the encryption key in a ConfigMap, or "". Only an earlier version of
-// the controller or a manual edit can have put one there. config may be nil.
+// InlineKeyFingerprint returns the fingerprint of the encryption key in a ConfigMap, or "". A manual edit can put one
+// there, and the server may then have encrypted data with it. config may be nil.
 func InlineKeyFingerprint(config *corev1.ConfigMap) string {
 	var parsed struct{ JetStream object }
 	if config == nil || json.Unmarshal([]byte(config.Data[ConfigKey]), &parsed) != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -29,7 +30,7 @@ type Actor struct {
 	Outdated []string
 	Removal  *removal.Plan
 	// Lockout is that of Input.
-	Lockout string
+	Lockout wait.Wait
 	// Reread takes a snapshot from the API server.
 	Reread func(context.Context) observe.Snapshot
 	// Journal writes the result to the cluster's status.

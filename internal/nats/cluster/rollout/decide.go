@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -21,7 +21,7 @@ type Plan struct {
 	// Next is the next step, whether or not it is blocked. It is nil once the last step has begun.
 	Next *Step
 	// Gates lists the closed gates in reporting order.
-	Gates []gates.Gate
+	Gates []wait.Wait
 	// AwaitsRemoval is true if Next is a restart that only the removal in progress blocks, and that keeps the server's
 	// storage.
 	AwaitsRemoval bool
@@ -52,7 +52,7 @@ type view struct {
 func Decide(in Input, now metav1.Time) Plan {
 	servers, known := in.Servers.Get()
 	if !known {
-		return Plan{Gates: []gates.Gate{{Name: string(v1beta1.GateReady), Why: in.Servers.Why()}}, Journal: in.Journal}
+		return Plan{Gates: []wait.Wait{observe.GateReady.Closed(in.Servers.Why())}, Journal: in.Journal}
 	}
 	waiting := pendingSteps(in, servers)
 	if len(waiting) == 0 && in.current() == "" {
@@ -78,7 +78,7 @@ func next(in Input, servers observe.Servers, waiting []Step) Plan {
 		v.inProgress = v.next == in.current()
 	}
 	if plan.Next == nil || plan.Next.Kind == Remove || !v.canSkipGates(v.next) {
-		plan.Gates = gates.Closed(v, checks)
+		plan.Gates = v.closedGates()
 	}
 	if plan.Forced || len(plan.Gates) == 0 && !plan.Paused {
 		plan.Step = plan.Next
@@ -94,7 +94,7 @@ func awaitsRemoval(in Input, servers observe.Servers, step *Step) bool {
 	}
 	in.Removing = ""
 	v := view{Input: in, servers: servers, next: step.Server}
-	return !v.storageIsEphemeral(servers.Get(step.Server)) && !v.leavingServerDown() && len(gates.Closed(v, checks)) == 0
+	return !v.storageIsEphemeral(servers.Get(step.Server)) && !v.leavingServerDown() && len(v.closedGates()) == 0
 }
 
 // removalStarted reports whether the step finishes a partial removal, which continues even while paused.
@@ -257,7 +257,7 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 		}
 	}
 	if len(plan.Gates) > 0 {
-		next.Gate = &v1beta1.GateStatus{WaitingFor: v1beta1.GateName(plan.Gates[0].Name), Since: since(in.Journal, next, now)}
+		next.Gate = &v1beta1.GateStatus{WaitingFor: journalName(plan.Gates[0].Gate), Since: since(in.Journal, next, now)}
 	}
 	return next
 }
@@ -282,12 +282,27 @@ func since(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
 	return now
 }
 
-// checks lists the gates in reporting order.
-var checks = []gates.Check[view]{
-	{Name: string(v1beta1.GateSettled), Blocks: notSettled},
-	{Name: string(v1beta1.GateReady), Blocks: notReadyOrLocksOut},
-	{Name: string(v1beta1.GateTargetRevision), Blocks: notReported},
-	{Name: string(v1beta1.GateEvacuated), Blocks: losesStreams},
+var (
+	// GateTargetRevision waits for every restarted server to report the new configuration.
+	GateTargetRevision = wait.Gate{Name: "TargetRevision", Patience: wait.Startup}
+	// GateEvacuated waits for a decision about the streams that a restart would lose.
+	GateEvacuated = wait.Gate{Name: "Evacuated"}
+)
+
+// closedGates returns the waits in reporting order.
+func (v view) closedGates() []wait.Wait {
+	return wait.Check(v, notSettled, notReadyOrLocksOut, notReported, losesStreams)
+}
+
+// journalName returns status.rollout.gate.waitingFor, which has one name for each check.
+func journalName(gate wait.Gate) v1beta1.GateName {
+	switch gate {
+	case observe.GateLockout:
+		return v1beta1.GateReady
+	case observe.GateListed:
+		return v1beta1.GateEvacuated
+	}
+	return v1beta1.GateName(gate.Name)
 }
 
 // changesSystemUser reports whether the next step restarts a Pod to add or replace a generated system user.
@@ -296,51 +311,36 @@ func (v view) changesSystemUser() bool {
 	return !v.removes && pod != nil && v.SystemUser != "" && v.SystemUser != pod.Annotations[v1beta1.AnnotationSystemUser]
 }
 
-// mountsCopy reports whether the next step restarts a Pod of an earlier controller to mount the copy of a certificate.
-func (v view) mountsCopy() bool {
-	pod := v.servers.Get(v.next).Pod
-	isSource := func(of *render.Certificate, name string) bool { return of != nil && name != "" && name == of.Source }
-	return !v.removes && pod != nil && (isSource(v.RoutesTLS, render.RouteCertificate(pod)) ||
-		isSource(v.GatewayTLS, render.ListenerCertificate(pod, render.Gateway)))
+// losesStreams extends notEvacuated to memory streams if the restart is for the generated system user, because no edit
+// of the spec has asked for that.
+func losesStreams(v view) wait.Wait {
+	w := notEvacuated(v)
+	if !v.changesSystemUser() {
+		return w
+	}
+	if sole := v.Settled.Servers[v.next].InMemory.Names(); len(sole) > 0 && !w.Blocks() {
+		w = GateEvacuated.Closedf("%s needs a restart for spec.systemUser, but has the only replica of %s in memory",
+			v.next, msgfmt.Names(sole)).With(addReplicas)
+	}
+	if render.SystemUserOf(v.servers.Get(v.next).Pod) == "" {
+		w = w.With(wait.EditSpec("To do without the system user and its restart, set spec.systemUser.enabled to false"))
+	}
+	return w
 }
 
-// losesStreams extends notEvacuated to memory streams if the restart is for the generated system user or the copy of a
-// certificate, because no edit of the spec has asked for that.
-func losesStreams(v view) (string, bool) {
-	why, blocks := notEvacuated(v)
-	var purpose, optOut string
-	switch {
-	case v.mountsCopy(): // needed with or without the system user
-		purpose = "to mount the controller's copy of its certificate"
-	case v.changesSystemUser():
-		purpose = "for spec.systemUser"
-		if render.SystemUserOf(v.servers.Get(v.next).Pod) == "" {
-			optOut = "; to do without the system user and its restart, set spec.systemUser.enabled to false"
-		}
-	default:
-		return why, blocks
-	}
-	if blocks {
-		return why + optOut, true
-	}
-	if sole := v.Settled.Servers[v.next].InMemory.Names(); len(sole) > 0 {
-		return fmt.Sprintf("%s needs a restart %s, but has the only replica of %s in memory%s", v.next, purpose,
-			msgfmt.Names(sole), optOut), true
-	}
-	return "", false
-}
+var addReplicas = wait.Do("Add replicas to these streams, or back them up and delete them")
 
 // notReadyOrLocksOut extends notReady to the clients that the restarted server would refuse.
-func notReadyOrLocksOut(v view) (string, bool) {
-	if why, blocks := notReady(v); blocks || !v.changesSystemUser() {
-		return why, blocks
+func notReadyOrLocksOut(v view) wait.Wait {
+	if w := notReady(v); w.Blocks() || !v.changesSystemUser() {
+		return w
 	}
-	return v.Lockout, v.Lockout != ""
+	return v.Lockout
 }
 
 // notEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for
 // an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
-func notEvacuated(v view) (string, bool) {
+func notEvacuated(v view) wait.Wait {
 	process, answers := v.Settled.Servers[v.next]
 	server, sole, on := v.servers.Get(v.next), process.Unreplicated.Names(), "on ephemeral storage"
 	if !v.Ephemeral {
@@ -348,32 +348,29 @@ func notEvacuated(v view) (string, bool) {
 	}
 	switch {
 	case !v.storageIsEphemeral(server) || server.Pod == nil: // no Pod, so no data to lose
-		return "", false
+		return wait.Wait{}
 	case !answers && !v.EverUp[v.next] && !server.HasRun():
-		return "", false // it has never stored data
+		return wait.Wait{} // it has never stored data
 	case !answers || slices.Contains(v.Settled.Down, v.next):
-		return fmt.Sprintf("%s may have the only replica of a stream %s: the server is unresponsive or still recovering",
-			v.next, on), true
+		return observe.GateListed.Closedf(
+			"%s may have the only replica of a stream %s: the server is unresponsive or still recovering", v.next, on)
 	case len(sole) == 0:
 		why := process.Health.DescribeUnlisted(v.next)
-		return why, why != ""
+		return observe.GateListed.If(why != "", why)
 	}
-	return fmt.Sprintf("%s has the only replica of %s %s, so a restart would lose data", v.next,
-		msgfmt.Names(sole), on), true
+	return GateEvacuated.Closedf("%s has the only replica of %s %s, so a restart would lose data", v.next,
+		msgfmt.Names(sole), on).With(addReplicas)
 }
 
 // notSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding
 // server must also be a member of the meta group.
-func notSettled(v view) (string, bool) {
+func notSettled(v view) wait.Wait {
 	verdict := v.Settled
 	if !verdict.SettledExcept(v.exempt) {
-		return verdict.Message, true
+		return observe.GateSettled.Closed(verdict.Message)
 	}
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.exempt)
-	if len(outside) > 0 {
-		return msgfmt.Reasons(outside) + ": not in the meta leader's list of members", true
-	}
-	return "", false
+	return observe.GateSettled.If(len(outside) > 0, msgfmt.Reasons(outside)+": not in the meta leader's list of members")
 }
 
 // exempt reports whether the gates ignore the server's own health. A removal exempts all surplus servers, or two failed
@@ -385,7 +382,7 @@ func (v view) exempt(name string) bool {
 // notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. A
 // pending server's Pod may be outdated. Sidecars are ignored on responding servers that await a restart, because the
 // new template may be what fixes them.
-func notReady(v view) (string, bool) {
+func notReady(v view) wait.Wait {
 	var why []string
 	for _, name := range v.Planned {
 		reason := v.unready(name)
@@ -403,7 +400,7 @@ func notReady(v view) (string, bool) {
 		why = append(why, v.Removing+" is being removed or replaced")
 	}
 	why = append(why, v.Settled.MissingRoutes(v.next)...)
-	return msgfmt.Reasons(why), len(why) > 0
+	return observe.GateReady.If(len(why) > 0, msgfmt.Reasons(why))
 }
 
 // blocksRemoval reports whether a removal waits for the server's Pod to become ready or to finish an interrupted
@@ -449,7 +446,7 @@ func (v view) syncingAccounts(name string) string {
 
 // notReported blocks until every updated server reports the target revision. Only the process can confirm which
 // configuration it loaded.
-func notReported(v view) (string, bool) {
+func notReported(v view) wait.Wait {
 	var why []string
 	for _, name := range v.Planned {
 		server := v.servers.Get(name)
@@ -460,5 +457,5 @@ func notReported(v view) (string, bool) {
 			why = append(why, fmt.Sprintf("%s does not report revision %s", name, v.Target))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return GateTargetRevision.If(len(why) > 0, msgfmt.Reasons(why))
 }

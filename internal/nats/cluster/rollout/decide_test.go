@@ -13,8 +13,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -140,10 +140,20 @@ func unsettled(message string, silent []string, groups ...settled.Unsettled) fun
 	}
 }
 
+type gate struct{ Name, Why string }
+
+// closed returns the plan's gates under their names in the journal.
+func closed(plan Plan) (gates []gate) {
+	for _, w := range plan.Gates {
+		gates = append(gates, gate{string(journalName(w.Gate)), w.Cause})
+	}
+	return gates
+}
+
 func TestDecide(t *testing.T) {
 	type want struct {
 		step, next     *Step
-		gates          []gates.Gate
+		gates          []gate
 		journal        *v1beta1.RolloutStatus
 		paused, forced bool
 		fence          string
@@ -180,7 +190,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("demo-2 does not answer", []string{"demo-2"})),
 			want: want{next: restart("demo-0"),
-				gates: []gates.Gate{
+				gates: []gate{
 					{Name: "Settled", Why: "demo-2 does not answer"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"},
 				},
 				journal: &v1beta1.RolloutStatus{
@@ -195,7 +205,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: earlier},
 				})),
 			want: want{next: restart("demo-0"),
-				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: earlier},
@@ -208,7 +218,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: earlier},
 				})),
 			want: want{next: restart("demo-2"), fence: "demo-2", // a write for the old target may be in flight
-				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				gates: []gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -218,7 +228,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Gate: nil})),
 			want: want{next: restart("demo-0"),
-				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -229,7 +239,7 @@ func TestDecide(t *testing.T) {
 				in.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{next: restart("demo-0"),
-				gates: []gates.Gate{{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
+				gates: []gate{{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateTargetRevision, Since: now},
@@ -238,7 +248,7 @@ func TestDecide(t *testing.T) {
 		"health unknown": {
 			world: newInput(func(in *Input) { in.Settled = settled.Verdict{Message: "no server answers"} }),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "no server answers"}},
+				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "no server answers"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-1", "demo-0"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -249,7 +259,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") },
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"})),
 			want: want{
-				gates:   []gates.Gate{{Name: "Ready", Why: "no list"}},
+				gates:   []gate{{Name: "Ready", Why: "no list"}},
 				journal: &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"},
 			},
 		},
@@ -261,7 +271,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
-			want: want{gates: []gates.Gate{{Name: "Settled", Why: "behind"}}, journal: &v1beta1.RolloutStatus{
+			want: want{gates: []gate{{Name: "Settled", Why: "behind"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
@@ -289,7 +299,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2", "demo-0"}})),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -300,7 +310,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-2"}})),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -311,7 +321,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -321,7 +331,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)),
 				unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
-				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -341,7 +351,7 @@ func TestDecide(t *testing.T) {
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 				})),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				next: restart("demo-0"), gates: []gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -352,7 +362,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld, sidecarDown), server(2, revisionOld)),
 				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				next: restart("demo-2"), gates: []gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -363,7 +373,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)),
 				unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
-				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -393,7 +403,7 @@ func TestDecide(t *testing.T) {
 					Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2", "demo-1"},
 				})),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -404,7 +414,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{
+				next: restart("demo-0"), gates: []gate{
 					{
 						Name: "Settled", Why: "m",
 					}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
@@ -421,7 +431,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{
+				next: restart("demo-0"), gates: []gate{
 					{
 						Name: "Settled", Why: "m",
 					}, {
@@ -442,7 +452,7 @@ func TestDecide(t *testing.T) {
 				unsettled("m", []string{"demo-0", "demo-2"}),
 				func(in *Input) { delete(in.Settled.Servers, "demo-2") }),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{
+				next: restart("demo-0"), gates: []gate{
 					{
 						Name: "Settled", Why: "m",
 					}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready"},
@@ -459,7 +469,7 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{
+				next: restart("demo-0"), gates: []gate{
 					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
 					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
 				},
@@ -514,7 +524,7 @@ func TestDecide(t *testing.T) {
 					in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
 				}, unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless})),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{
+				next: restart("demo-2"), gates: []gate{
 					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff"},
 				}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
@@ -574,7 +584,7 @@ func TestDecide(t *testing.T) {
 				in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld}
 			}),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-0 has routes to 0 of 1 other servers"}},
+				next: restart("demo-2"), gates: []gate{{Name: "Ready", Why: "demo-0 has routes to 0 of 1 other servers"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -593,7 +603,7 @@ func TestDecide(t *testing.T) {
 				})
 			}),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{
+				next: restart("demo-2"), gates: []gate{
 					{Name: "Ready", Why: "demo-1 has run for less than 1m0s and may still be syncing accounts from its peers"},
 					{Name: "TargetRevision", Why: "demo-3 does not report revision " + revisionNew},
 				}, journal: &v1beta1.RolloutStatus{
@@ -623,7 +633,7 @@ func TestDecide(t *testing.T) {
 				})),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-4"})),
 			want: want{
-				next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-4-0 still exists"}},
+				next: &Step{Remove, "demo-3"}, gates: []gate{{Name: "Ready", Why: "Pod demo-4-0 still exists"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-4", Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -668,7 +678,7 @@ func TestDecide(t *testing.T) {
 		"a server outside the meta group": {
 			world: newInput(func(in *Input) { in.Settled.OutsideMeta = []string{"demo-0"} }),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{
+				next: restart("demo-2"), gates: []gate{
 					{Name: "Settled", Why: "demo-0: not in the meta leader's list of members"},
 				},
 				journal: &v1beta1.RolloutStatus{
@@ -688,7 +698,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionNew, down), server(2, revisionNew)),
 				func(in *Input) { in.Settled.MetaLeader = "demo-2" }),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				next: restart("demo-0"), gates: []gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Updated: []string{"demo-1", "demo-2"}, Pending: []string{"demo-0"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -698,7 +708,7 @@ func TestDecide(t *testing.T) {
 		"a server that does not exist yet is not restarted, and blocks": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld))),
 			want: want{
-				next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "demo-2 does not exist yet"}},
+				next: restart("demo-0"), gates: []gate{{Name: "Ready", Why: "demo-2 does not exist yet"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -725,7 +735,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew, down), server(2, revisionNew),
 				server(3, revisionOld))),
 			want: want{
-				next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				next: &Step{Remove, "demo-3"}, gates: []gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Updated: []string{"demo-0", "demo-1", "demo-2"}, Pending: []string{"demo-3"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -749,7 +759,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(paused, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{
-				paused: true, next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				paused: true, next: restart("demo-0"), gates: []gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
@@ -781,7 +791,7 @@ func TestDecide(t *testing.T) {
 				server(2, revisionOld)), unsettled("m", []string{"demo-1"}),
 				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{
+				next: restart("demo-2"), gates: []gate{
 					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"},
 				}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
@@ -793,7 +803,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(force("demo-0"), unsettled("m", []string{"demo-1"})),
 			want: want{
 				forced: true, step: restart("demo-0"), next: restart("demo-0"),
-				gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -803,7 +813,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(force("demo-2"), unsettled("m", []string{"demo-1"})),
 			want: want{
 				forced: true, step: restart("demo-2"), next: restart("demo-2"),
-				gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -840,7 +850,7 @@ func TestDecide(t *testing.T) {
 		},
 		"force-step is ignored while the objects are unknown": {
 			world: newInput(force("demo-0"), func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }),
-			want:  want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}},
+			want:  want{gates: []gate{{Name: "Ready", Why: "no list"}}},
 		},
 		"a PVC alone is not a server": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew),
@@ -850,7 +860,7 @@ func TestDecide(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			plan := Decide(tc.world, now)
-			got := want{plan.Step, plan.Next, plan.Gates, plan.Journal, plan.Paused, plan.Forced, plan.Fence}
+			got := want{plan.Step, plan.Next, closed(plan), plan.Journal, plan.Paused, plan.Forced, plan.Fence}
 			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(want{})); diff != "" {
 				t.Errorf("plan (-want +got):\n%s", diff)
 			}
@@ -866,7 +876,7 @@ func TestLongReasonListIsTruncated(t *testing.T) {
 		in := newInput()
 		in.Planned = strings.Split(planned, "")
 		plan := Decide(in, now)
-		if len(plan.Gates) != 1 || plan.Gates[0].Why != want {
+		if len(plan.Gates) != 1 || plan.Gates[0].Cause != want {
 			t.Errorf("gates %v, want one with message %q", plan.Gates, want)
 		}
 	}
@@ -933,8 +943,8 @@ func TestMissingSecretKeepsEphemeralData(t *testing.T) {
 	plan := Decide(newInput(append(lost, func(in *Input) {
 		in.Ephemeral, in.Served = true, map[string]bool{"demo-1": true}
 	})...), now)
-	if plan.Step != nil || !slices.ContainsFunc(plan.Gates, func(gate gates.Gate) bool {
-		return strings.Contains(gate.Why, "Pod demo-1-0 is not Ready: Secret certificate does not exist")
+	if plan.Step != nil || !slices.ContainsFunc(plan.Gates, func(w wait.Wait) bool {
+		return strings.Contains(w.Cause, "Pod demo-1-0 is not Ready: Secret certificate does not exist")
 	}) {
 		t.Errorf("on ephemeral storage: step %v, gates %v", plan.Step, plan.Gates)
 	}
@@ -959,7 +969,7 @@ func TestEvacuated(t *testing.T) {
 	reads := func(in *Input) { in.Settled.Settled, in.Settled.Down = false, []string{"demo-2"} }
 	crashed := with(server(0, revisionOld), server(1, revisionOld),
 		server(2, revisionOld, crashes, func(s *observe.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
-	unknown := []gates.Gate{
+	unknown := []gate{
 		{
 			Name: "Evacuated", Why: "demo-2 may have the only replica of a stream on ephemeral storage: the server " +
 				"is unresponsive or still recovering",
@@ -967,11 +977,11 @@ func TestEvacuated(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		world Input
-		gates []gates.Gate
+		gates []gate
 		step  bool
 	}{
 		"unreplicated stream on the next server": {newInput(ephemeral, keeps("demo-2")),
-			[]gates.Gate{
+			[]gate{
 				{
 					Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a " +
 						"restart would lose data",
@@ -984,7 +994,7 @@ func TestEvacuated(t *testing.T) {
 		"unreplicated stream on a terminating PVC": {
 			newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
 				s.PVC = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
-			})), keeps("demo-2")), []gates.Gate{
+			})), keeps("demo-2")), []gate{
 				{
 					Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on a PVC that is being " +
 						"deleted, so a restart would lose data",
@@ -994,7 +1004,7 @@ func TestEvacuated(t *testing.T) {
 		"unresponsive with a PVC": {newInput(underWay, silent), nil, true},
 		"crashing with ephemeral data": {
 			newInput(ephemeral, crashed),
-			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
+			append([]gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
 				unknown...), false,
 		},
 		"crashing with ephemeral data after its own step": {
@@ -1005,19 +1015,19 @@ func TestEvacuated(t *testing.T) {
 		"crashing since the template changed": {newInput(unserved, crashed), nil, true},
 		"crashing with unknown history": {
 			newInput(unserved, crashed, func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
-			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
+			append([]gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
 				unknown...), false,
 		},
 		"restarting": {
 			newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
-			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, unknown...), false,
+			append([]gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, unknown...), false,
 		},
 		"it never ran": {
 			newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld),
 				server(2, revisionOld, stopped("ImagePullBackOff")))), nil, true,
 		},
 		"forced": {newInput(ephemeral, keeps("demo-2"), func(in *Input) { in.Force = "demo-2" }),
-			[]gates.Gate{
+			[]gate{
 				{
 					Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a " +
 						"restart would lose data",
@@ -1026,7 +1036,7 @@ func TestEvacuated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := Decide(tc.world, now)
-			if diff := cmp.Diff(tc.gates, plan.Gates); diff != "" || (plan.Step != nil) != tc.step {
+			if diff := cmp.Diff(tc.gates, closed(plan)); diff != "" || (plan.Step != nil) != tc.step {
 				t.Errorf("step %v; gates (-want +got):\n%s", plan.Step, diff)
 			}
 		})

@@ -7,7 +7,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -39,10 +41,8 @@ type Input struct {
 	AccountSyncTime time.Duration
 	// SystemUser is the target's AnnotationSystemUser, or "".
 	SystemUser string
-	// Lockout explains why adding the system user may lock out a client, or is "".
-	Lockout string
-	// RoutesTLS and GatewayTLS are the target's certificates, or nil.
-	RoutesTLS, GatewayTLS *render.Certificate
+	// Lockout blocks if adding the system user may lock out a client.
+	Lockout wait.Wait
 	// Leaving lists the servers that package removal takes out. They get no step here.
 	Leaving []string
 	// Removing names the server whose removal or replacement is in progress, or is "".
@@ -61,10 +61,9 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Settled: snap.Settled,
 		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
 		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
-		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: cluster.Annotations[v1beta1.AnnotationForceStep],
+		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: consent.Value(cluster, v1beta1.AnnotationForceStep),
 		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)), Lockout: a.Lockout,
 	}
-	in.RoutesTLS, in.GatewayTLS = a.Rendered.RoutesTLS, a.Rendered.ListenerTLS[render.Gateway]
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
 		in.Removing = a.Removal.Server
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -36,4 +37,11 @@ func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) (lost loss.
 		}
 	}
 	return lost
+}
+
+// Force returns the consent to restart the server through every gate.
+func Force(snap observe.Snapshot, server string) consent.Consent {
+	return consent.Consent{
+		On: snap.Cluster, Key: v1beta1.AnnotationForceStep, Token: server, Loss: TotalLoss(snap, true, server),
+	}
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -24,9 +25,11 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 		"terminating PVC": {unloaded, terminating, false},
 	} {
 		report, unready := healthy(), server("demo-0", false)
+		running(&unready)
 		report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{Problem: test.problem}}
 		unready.PVC = test.pvc
-		if got := whyUnready(report, unready); strings.Contains(got, "delete the Pod") != test.want {
+		servers(unready)(&report)
+		if got := fmt.Sprint(repairs(report, []string{"demo-0"})); strings.Contains(got, "delete the Pod") != test.want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}

@@ -8,12 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 func TestKstatusWaitsUntilTheSpecIsApplied(t *testing.T) {
-	blockedBy := func(reason string) Report {
-		return healthy(func(r *Report) { r.Blocker = &workload.Blocker{Reason: reason, Message: "blocked"} })
+	blockedBy := func(gate wait.Gate) Report {
+		return healthy(func(r *Report) { r.Blocker = gate.Closed("blocked") })
 	}
 	restarting := func(r *Report) { r.Rollout.Journal = &v1beta1.RolloutStatus{Current: "demo-2"} }
 	for name, tc := range map[string]struct {
@@ -24,8 +25,8 @@ func TestKstatusWaitsUntilTheSpecIsApplied(t *testing.T) {
 		"one server down":   {healthy(pulling("demo-2")), kstatus.CurrentStatus},
 		"no quorum":         {healthy(pulling("demo-1"), pulling("demo-2")), kstatus.InProgressStatus},
 		"rolling restart":   {healthy(restarting), kstatus.InProgressStatus},
-		"missing reference": {blockedBy(v1beta1.ReasonTrustNotFound), kstatus.InProgressStatus},
-		"refused change":    {blockedBy(v1beta1.ReasonScaleDownBlocked), kstatus.FailedStatus},
+		"missing reference": {blockedBy(step.GateGranted), kstatus.InProgressStatus},
+		"refused change":    {blockedBy(step.GateSupported), kstatus.FailedStatus},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := tc.report.Cluster

@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -19,14 +20,15 @@ func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Conditio
 		next.Gateways, connected = r.Links.GatewayStatus(r.Cluster)
 		conditions = append(conditions, connected)
 	}
-	if len(r.Cluster.Spec.LeafRemotes) > 0 || r.Withdrawal.Open != "" {
+	if len(r.Cluster.Spec.LeafRemotes) > 0 || r.Withdrawal.Open.Blocks() {
 		remotes := r.Resolved.Remotes
 		if remotes == nil { // the reconcile stopped before it resolved them
 			remotes = r.Withdrawal.Denied
 		}
 		next.LeafRemotes, connected = r.Links.LeafStatus(remotes, render.Size(r.Cluster))
-		if open := r.Withdrawal.Open; open != "" {
-			connected = condition(connected.Type, metav1.ConditionFalse, v1beta1.ReasonNoGrant, open)
+		if r.Withdrawal.Open.Blocks() {
+			connected = condition(connected.Type, metav1.ConditionFalse, v1beta1.ReasonNoGrant,
+				wait.Message(wait.Of(next.Waits, opWithdrawal)))
 		}
 		conditions = append(conditions, connected)
 	}

@@ -5,20 +5,17 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // notices returns the CARotation and SettingsIgnored conditions that apply.
-func notices(r Report) (conditions []metav1.Condition) {
-	var messages []string
-	for _, rotation := range r.Rotations {
-		messages = append([]string{rotation.Message}, messages...) // the gateway's command comes last
-	}
-	if len(messages) > 0 {
-		conditions = append(conditions,
-			condition(v1beta1.ConditionCARotation, metav1.ConditionTrue, r.Rotations[0].Reason, strings.Join(messages, " ")))
+func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
+	if rotations := wait.Of(waits, opCARotation); len(rotations) > 0 {
+		conditions = append(conditions, fromWaits(v1beta1.ConditionCARotation, metav1.ConditionTrue, rotations))
 	}
 	if ignored := render.Ignored(r.Cluster); len(ignored) > 0 {
 		conditions = append(conditions, condition(v1beta1.ConditionSettingsIgnored, metav1.ConditionTrue,

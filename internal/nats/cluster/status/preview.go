@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -22,11 +23,11 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	snap := r.snapshot()
 	_, known := r.Servers.Get()
 	switch {
-	case r.Blocker != nil:
-		return previewBlocker(r.Blocker.Reason, r.Blocker.Message)
+	case r.Blocker.Blocks():
+		return previewBlocker(r.Blocker)
 	case failed || !known:
 		return preview.Only(preview.Unknown,
-			cmp.Or(r.Failure.Text, r.Servers.Why(), "A request to the API server failed. Try again."))
+			cmp.Or(wait.Describe(r.Failure), r.Servers.Why(), "A request to the API server failed. Try again."))
 	case r.Rendered == nil: // the deletion has released the servers
 		steps.Discard(deletion.CauseForced, r.Deletion.Loss)
 	case len(snap.Known().Existing()) == 0:
@@ -35,23 +36,23 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
 		steps.Discard("the servers may restart", rollout.TotalLoss(snap, false))
 		for _, waiting := range r.Waiting {
-			steps.Note(preview.Wait, waiting.Message)
+			steps.Note(preview.Wait, waiting.Cause)
 		}
 	case len(r.Workload.Discard) > 0:
 		return preview.Only(preview.Replace, "The servers have never been ready and are created again.")
 	default:
 		steps.Add(preview.Create, "", slices.Concat(r.Workload.Create, r.Workload.Terminating)...)
-		steps.Note(preview.Wait, r.Workload.Held)
+		steps.Note(preview.Wait, wait.Describe(r.Workload.Held))
 		return slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r))
 	}
 	return steps
 }
 
-func previewBlocker(reason, message string) preview.Steps {
-	if strings.HasSuffix(reason, "NotFound") || strings.HasSuffix(reason, "NotReady") {
-		return preview.Only(preview.Unknown, message) // the missing object may be applied together with the cluster
+func previewBlocker(w wait.Wait) preview.Steps {
+	if w.Gate.Patience > 0 { // a missing object may be applied together with the cluster
+		return preview.Only(preview.Unknown, wait.Describe(w))
 	}
-	return preview.Only(preview.Blocked, message)
+	return preview.Only(preview.Blocked, wait.Describe(w))
 }
 
 func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
@@ -68,9 +69,7 @@ func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
 func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed", r.Reload.Pending()...)
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
-	if problem := r.Accounts.Problem; problem != nil {
-		steps.Note(preview.Unknown, problem.Message)
-	}
+	steps.Note(preview.Unknown, wait.Describe(r.Accounts.Problem))
 	if len(r.Restarts) == 0 {
 		return steps
 	}
@@ -78,7 +77,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 	for _, name := range planned(r) {
 		if reason, restarts := r.Restarts[name]; restarts {
 			steps.Add(preview.Restart, reason, name)
-			forced := name == r.Cluster.Annotations[v1beta1.AnnotationForceStep]
+			forced := rollout.Force(r.snapshot(), name).Given()
 			lost = append(lost, rollout.TotalLoss(r.snapshot(), forced, name)...)
 		}
 	}
@@ -86,8 +85,8 @@ func previewRollout(r Report) (steps preview.Steps) {
 	if r.Rollout.Paused {
 		steps.Note(preview.Wait, "spec.rollout.paused is true")
 	}
-	for _, gate := range r.Rollout.Gates {
-		steps.Note(preview.Wait, msgfmt.Because(gate.Name, gate.Why))
+	for _, w := range r.Rollout.Gates {
+		steps.Note(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
 	}
 	return steps
 }
@@ -101,10 +100,10 @@ func previewRemoval(r Report) (steps preview.Steps) {
 	}
 	if r.Removal == nil {
 		return steps
-	} else if r.Removal.Blocked {
-		return preview.Only(preview.Blocked, r.Removal.Waiting)
+	} else if r.Removal.Blocked() {
+		return preview.Only(preview.Blocked, wait.Describe(r.Removal.Wait))
 	}
-	if name := r.Cluster.Annotations[v1beta1.AnnotationReplaceServer]; name != "" {
+	if name := consent.Value(r.Cluster, v1beta1.AnnotationReplaceServer); name != "" {
 		steps.Add(preview.Replace, "requested by annotation", name)
 	}
 	for _, entry := range r.Removal.Journal {
@@ -113,6 +112,6 @@ func previewRemoval(r Report) (steps preview.Steps) {
 		}
 	}
 	steps.Add(preview.Drain, "streams move to the other servers, then the PVC is deleted", surplus...)
-	steps.Note(preview.Wait, r.Removal.Waiting)
+	steps.Note(preview.Wait, wait.Describe(r.Removal.Wait))
 	return steps
 }

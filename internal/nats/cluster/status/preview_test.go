@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -26,7 +26,7 @@ func TestPreviewStatesEveryLoss(t *testing.T) {
 	}{
 		"no change":           {func(*Report) {}, ""},
 		"restart":             {restart, memory.String()},
-		"pending certificate": {func(r *Report) { r.Waiting = []certificates.Wait{{}} }, memory.String()},
+		"pending certificate": {func(r *Report) { r.Waiting = []wait.Wait{{}} }, memory.String()},
 		"forced deletion":     {func(r *Report) { r.Rendered, r.Deletion.Loss = nil, file }, file.String()},
 		"forced restart": {func(r *Report) {
 			restart(r)

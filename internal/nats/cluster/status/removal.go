@@ -7,63 +7,91 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // removalLeads reports whether Progressing describes a removal. One that has not begun yields to a restart in progress.
 func removalLeads(r Report) bool {
-	if r.Removal == nil || r.Removal.Server == "" {
+	if r.Removal == nil || r.Removal.Server == "" || r.Removal.Wait.Gate == step.GateQueued {
 		return false
 	}
-	restarting := r.Rollout != nil && r.Rollout.Journal != nil && r.Rollout.Journal.Current != ""
-	return len(r.Removal.Journal) > 0 || r.Removal.Blocked || !restarting
+	if r.Removal.Wait.Gate == removal.GateConnected && removal.Active(r.Removal.Journal) == nil {
+		return !isRolling(r) // the restarts may add the system user
+	}
+	restarting := isRolling(r) && r.Rollout.Journal.Current != ""
+	return len(r.Removal.Journal) > 0 || r.Removal.Blocked() || !restarting
+}
+
+// isReplacement reports whether the server that is being removed will be created again.
+func isReplacement(r Report) bool {
+	return slices.Contains(planned(r), r.Removal.Server) && r.Removal.Server != r.Cluster.Status.SpareServer
+}
+
+// removalWaits returns the wait of a scale-down or replacement. leader is the operation that it yields to, or "".
+func removalWaits(r Report, leader string, now time.Time) []wait.Wait {
+	if r.Removal == nil || r.Removal.Server == "" {
+		return nil
+	}
+	operation := wait.Operation{Name: opScaling, Step: r.Removal.Server}
+	if isReplacement(r) {
+		operation.Name = opReplacement
+	}
+	if entry := removal.Active(r.Removal.Journal); entry != nil {
+		operation.Step += " " + string(entry.Phase)
+	}
+	return operation.Running(queue(diagnose(r, r.Removal.Wait, now).With(deferredRestarts(r)...), leader))
 }
 
 // removing returns the Progressing condition during a scale-down or replacement.
-func removing(r Report, now time.Time) metav1.Condition {
-	plan := r.Removal
+func removing(r Report, waits common.Waits) metav1.Condition {
+	plan, value := r.Removal, metav1.ConditionTrue
 	verb, reason, blocked := "removing", v1beta1.ReasonScalingDown, v1beta1.ReasonScaleDownBlocked
-	if slices.Contains(planned(r), plan.Server) && plan.Server != r.Cluster.Status.SpareServer {
+	if isReplacement(r) {
 		verb, reason, blocked = "replacing", v1beta1.ReasonReplacingServer, v1beta1.ReasonReplacementBlocked
 	}
-	step, lost := fmt.Sprintf("before %s %s", verb, plan.Server), ""
+	message := fmt.Sprintf("before %s %s", verb, plan.Server)
 	if entry := removal.Active(plan.Journal); entry != nil {
-		step = fmt.Sprintf("%s %s (%s)", verb, entry.Name, entry.Phase)
+		message = fmt.Sprintf("%s %s (%s)", verb, entry.Name, entry.Phase)
 		if len(entry.LostStreams) > 0 {
-			lost = ". These streams existed only there and lose their messages: " + msgfmt.Names(entry.LostStreams)
-		}
-		if now.Sub(entry.Since.Time) >= blockedAfter {
-			reason = v1beta1.ReasonGateBlocked
+			message += ", which loses the messages of " + msgfmt.Within(entry.LostStreams, maxStreamBytes)
 		}
 	} else if plan.Finished {
-		step = fmt.Sprintf("finished %s %s", verb, plan.Server)
-	} else if ptr.Deref(r.Cluster.Spec.Rollout.Paused, false) {
+		message = fmt.Sprintf("finished %s %s", verb, plan.Server)
+	}
+	switch {
+	case plan.Blocked():
+		value, reason = metav1.ConditionFalse, blocked
+	case plan.Wait.Gate == step.GatePaused:
 		reason = v1beta1.ReasonRolloutPaused
+	case wait.NeedsUser(waits):
+		reason = v1beta1.ReasonGateBlocked
 	}
-	message := msgfmt.Because(step, plan.Waiting) + lost + deferredRestarts(r)
-	if plan.Blocked {
-		return condition(v1beta1.ConditionProgressing, metav1.ConditionFalse, blocked, message)
+	if plan.Wait.Blocks() {
+		message += ": " + wait.Message(waits)
 	}
-	return condition(v1beta1.ConditionProgressing, metav1.ConditionTrue, reason, message)
+	return condition(v1beta1.ConditionProgressing, value, reason, message)
 }
 
 // deferredRestarts names the restarts that wait for a removal, which may in turn need their tags or limits. It suggests
 // force-step only if the restart endangers no stream, because the annotation overrides every gate.
-func deferredRestarts(r Report) string {
+func deferredRestarts(r Report) []wait.Remedy {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Restarts)), func(s string) bool { return s == r.Removal.Server })
-	if !r.Removal.AwaitsPlacement || removal.Active(r.Removal.Journal) == nil || len(names) == 0 {
-		return ""
+	if r.Removal.Wait.Gate != removal.GatePlaced || removal.Active(r.Removal.Journal) == nil || len(names) == 0 {
+		return nil
 	}
-	message := ". Spec changes reach " + msgfmt.Names(names) + " only with a restart, which waits for this removal"
+	text := "Spec changes reach " + msgfmt.Names(names) + " only with a restart, which waits for this removal. "
 	if r.Rollout == nil || !r.Rollout.AwaitsRemoval || slices.Contains(r.Removal.NeededForQuorum, r.Rollout.Next.Server) {
-		return message + ". Forcing a restart now may interrupt streams or lose data"
+		return []wait.Remedy{wait.Do(text + "Forcing a restart now may interrupt streams or lose data")}
 	}
-	return message + ". If this removal needs those changes, restart one server at a time: " +
-		forceStep(r, r.Rollout.Next.Server)
+	return []wait.Remedy{rollout.Force(r.snapshot(), r.Rollout.Next.Server).Remedy(
+		text + "If this removal needs those changes, restart one server at a time")}
 }
 
 // The limits of status.servers[].unreplicatedStreams.

@@ -2,6 +2,9 @@ package status
 
 import (
 	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -10,29 +13,31 @@ import (
 
 func TestEvacuationNamesTheRestartsThatItDefers(t *testing.T) {
 	const deferred = ". Spec changes reach demo-0, demo-2 only with a restart, which waits for this removal"
-	const unsafe = deferred + ". Forcing a restart now may interrupt streams or lose data"
+	const unsafe = deferred + ". Forcing a restart now may interrupt streams or lose data."
 	for name, test := range map[string]struct {
 		change func(*Report)
 		want   string
 	}{
 		"only the removal blocks": {func(*Report) {}, deferred + ". If this removal needs those changes, " +
-			"restart one server at a time: kubectl annotate natscluster demo -n apps " +
+			"restart one server at a time: kubectl annotate natscluster demo -n apps --overwrite " +
 			v1beta1.AnnotationForceStep + "=demo-2"},
 		"another gate is closed":  {func(r *Report) { r.Rollout.AwaitsRemoval = false }, unsafe},
 		"needed for a quorum":     {func(r *Report) { r.Removal.NeededForQuorum = []string{"demo-2"} }, unsafe},
 		"only the leaving server": {func(r *Report) { r.Restarts = map[string]string{"demo-3": "a reason"} }, ""},
 		"no pending restart":      {func(r *Report) { r.Restarts = nil }, ""},
-		"another wait":            {func(r *Report) { r.Removal.AwaitsPlacement = false }, ""},
+		"another wait":            {func(r *Report) { r.Removal.Wait.Gate = removal.GateReadmitted }, ""},
 	} {
 		report := healthy(func(r *Report) {
 			r.Removal = &removal.Plan{
-				Server: "demo-3", Waiting: "moving", AwaitsPlacement: true,
+				Server: "demo-3", Wait: removal.GatePlaced.Closed("moving"),
 				Journal: []v1beta1.RemovalStatus{{Name: "demo-3", Phase: v1beta1.RemovalEvacuating}},
 			}
 			r.Rollout = &rollout.Plan{Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, AwaitsRemoval: true}
 			r.Restarts = map[string]string{"demo-2": "a reason", "demo-0": "a reason"}
 		}, test.change)
-		if got, want := removing(report, now).Message, "removing demo-3 (Evacuating): moving"+test.want; got != want {
+		report.Cluster.Status = Build(report, now.Add(-time.Hour))
+		got := meta.FindStatusCondition(Build(report, now).Conditions, v1beta1.ConditionProgressing).Message
+		if want := "removing demo-3 (Evacuating): moving" + test.want; got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}

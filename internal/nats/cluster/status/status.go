@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -34,16 +34,18 @@ import (
 type Report struct {
 	// Cluster is the NatsCluster with its previous status.
 	Cluster *v1beta1.NatsCluster
-	// Blocker explains why no objects may be written, or is nil.
-	Blocker *workload.Blocker
+	// Blocker explains why no objects may be written.
+	Blocker wait.Wait
 	// Failure describes a failed write, if any.
-	Failure kitstatus.Failure
+	Failure wait.Wait
+	// Unfinished is true if an action is still to be tried, so that the previous failure still applies.
+	Unfinished bool
 	// Deletion explains why deletion is blocked, if it is.
 	Deletion deletion.Plan
 	// Waiting lists the certificates that are not ready.
-	Waiting []certificates.Wait
+	Waiting []wait.Wait
 	// Rotations lists the CA changes in progress.
-	Rotations []certificates.Wait
+	Rotations []wait.Wait
 	// Rendered holds the desired objects, or nil if they were not rendered.
 	Rendered *render.Output
 	// Servers holds the Kubernetes objects of each server.
@@ -96,26 +98,26 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
 	}
-	if r.Rendered != nil && r.Blocker == nil {
+	if r.Rendered != nil && !r.Blocker.Blocks() {
 		next.Endpoints = r.Rendered.Endpoints
 		if len(r.Waiting) == 0 { // the revision depends on the certificates
 			next.Config = configStatus(r)
 		}
 	}
 	next.JetStream = jetstreamStatus(r)
-	progress := progressing(r, next, now)
+	next.Waits = publish(r, next, now)
+	progress := progressing(r, next.Waits, now)
 	next.NoQuorumSince = noQuorumSince(r, next, now)
 	wanted := append([]metav1.Condition{withQuorum(ready(r, next), r, next, now), settledCondition(r), progress},
-		kstatusConditions(progress)...)
+		kstatusConditions(progress, next.Waits)...)
 	wanted = append(wanted, optionalStatus(r, &next)...)
-	wanted = slices.Concat(wanted, colocation(r, servers), notices(r))
+	wanted = slices.Concat(wanted, colocation(r, servers), notices(r, next.Waits))
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
 	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
 		wanted = append(wanted, *pressure)
 	}
-	if r.Deletion.Reason != "" {
-		wanted = append(wanted, condition(v1beta1.ConditionDeleting, metav1.ConditionTrue, r.Deletion.Reason,
-			r.Deletion.Message))
+	if w := r.Deletion.Wait; w.Blocks() { // with the remedies from the start, since the deletion may be a mistake
+		wanted = append(wanted, condition(v1beta1.ConditionDeleting, metav1.ConditionTrue, w.Gate.Reason, wait.Describe(w)))
 	}
 	next.Conditions = kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, wanted...)
 	return next
@@ -154,10 +156,6 @@ func whyUnready(r Report, server observe.Server) string {
 	switch {
 	case health.WriteFailed:
 		return server.Name + " cannot write: " + health.Problem
-	case why != "" && health.NeedsRestart() && server.PVC != nil && !server.PVCTerminating():
-		return why + "; the server reports: " + health.Problem +
-			". Once the account and its limits are restored, the controller restarts the server once if that is safe. " +
-			"If this persists, delete the Pod and keep its PVC."
 	case why != "" && health.Problem != "":
 		return why + "; the server reports: " + health.Problem
 	}
@@ -215,6 +213,7 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 		}
 		entry.Message = msgfmt.Truncate(whyUnready(r, servers.Get(name)), 1024)
 		entry.Ready = new(entry.Message == "")
+		entry.Joining, entry.Unsettled = trueOrNil(isJoining(r, entry)), trueOrNil(r.Settled.Concerns(name))
 		if reported, ok := r.Settled.Servers[name]; ok {
 			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64),
 				msgfmt.Truncate(reported.ConfigRevision, 63)
@@ -230,6 +229,25 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 		entries = append(entries, entry)
 	}
 	return entries
+}
+
+// isJoining reports whether the server has yet to become ready and current. entry has the previous version.
+func isJoining(r Report, entry v1beta1.ServerStatus) bool {
+	isNew := entry.Version == "" || entry.Joining != nil
+	_, answers := r.Settled.Servers[entry.Name]
+	lags := slices.ContainsFunc(r.Settled.Groups, func(g settled.Unsettled) bool {
+		return slices.Contains(g.Servers, entry.Name)
+	})
+	outside := slices.Contains(slices.Concat(r.Settled.Down, r.Settled.OutsideMeta), entry.Name)
+	joined := *entry.Ready && answers && !lags && !outside
+	return isNew && !joined
+}
+
+func trueOrNil(value bool) *bool {
+	if !value {
+		return nil
+	}
+	return &value
 }
 
 // planned returns the desired server names, even if rendering failed.
@@ -291,7 +309,7 @@ func jetstreamStatus(r Report) *v1beta1.JetStreamStatus {
 		return nil
 	}
 	next := &v1beta1.JetStreamStatus{MetaLeader: r.Settled.MetaLeader}
-	if r.Rendered != nil && r.Blocker == nil {
+	if r.Rendered != nil && !r.Blocker.Blocks() {
 		next.Limits = r.Rendered.Limits
 	} else if old := r.Cluster.Status.JetStream; old != nil {
 		next.Limits = old.Limits
@@ -315,10 +333,8 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 	switch {
 	case r.busy(rolling, now):
 		return step.WhenBusy
-	case r.Removal != nil, rolling, !r.Settled.Settled, len(r.Settled.MissingRoutes("")) > 0, r.Blocker != nil,
-		r.Accounts.Problem != nil,
-		r.Deletion.Reason != "", len(r.Expansion.Refused)+len(r.Cluster.Status.LeftoverPVCs) > 0, linksDown(r.Cluster):
-		return step.WhenUnsettled
+	case r.Removal != nil, len(r.Cluster.Status.Waits) > 0, len(r.Settled.MissingRoutes("")) > 0, linksDown(r.Cluster):
+		return wait.Poll(r.Cluster.Status.Waits, now, step.WhenUnsettled)
 	}
 	return cmp.Or(resync, step.WhenSettled)
 }
@@ -327,11 +343,12 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 func (r Report) busy(rolling bool, now time.Time) bool {
 	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
 	switch {
-	case r.Withdrawal.Open != "", len(r.Accounts.Pending) > 0:
+	case r.Withdrawal.Open.Blocks(), len(r.Accounts.Pending) > 0:
 		return true
 	case r.Removal != nil:
 		active := removal.Active(r.Removal.Journal)
-		return r.Removal.Waiting == "" || active != nil && active.Phase != v1beta1.RemovalRejoining && recent(active.Since)
+		advancing := active != nil && active.Phase != v1beta1.RemovalRejoining && recent(active.Since)
+		return !r.Removal.Wait.Blocks() || advancing
 	}
 	return len(r.Workload.Create)+len(r.Reload.Pending()) > 0 || r.BudgetStale ||
 		rolling && !r.Rollout.Paused && (r.Rollout.Journal.Gate == nil || recent(r.Rollout.Journal.Gate.Since))

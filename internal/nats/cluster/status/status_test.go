@@ -14,16 +14,16 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -109,6 +109,7 @@ func unreplicated(r *Report) {
 	process := r.Settled.Servers["demo-2"]
 	process.Unreplicated = loss.Loss{loss.Exactly("stream", "A/S", 1, "message")}
 	r.Settled.Servers["demo-2"] = process
+	running(&r.snapshot().Known()[2])
 }
 
 // pulling puts a server into ImagePullBackOff.
@@ -141,17 +142,26 @@ func recorded(r *Report) {
 	}
 }
 
-func waitAdvice(server string) string {
-	return "No action is needed: a server moves its clients before it stops (see spec.lameDuck). " +
-		"If this lasts ten minutes, run: kubectl describe pod " + server + "-0 -n apps"
+const (
+	network = ". Check that the controller can reach the servers, and that they can reach each other on port 6222."
+	force   = ": kubectl annotate natscluster demo -n apps --overwrite cluster.nats.mikluko.io/force-step="
+	anyway  = " Or restart demo-2 anyway, which takes it offline"
+	fixPod  = ". Fix the spec, the Secret or the node."
+)
+
+func inspect(server string) string { return ". " + wait.InspectPod("apps", server+"-0").String() }
+
+func running(s *observe.Server) {
+	s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+		{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+	}
 }
 
-const dataLossAdviceDemo2 = "Add replicas to these streams, or back them up and delete them. " +
-	"To restart anyway and lose them, run: " +
-	"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"
+// overdue gives the report the waits that it had an hour ago.
+func overdue(r *Report) { r.Cluster.Status.Waits = Build(*r, now.Add(-time.Hour)).Waits }
 
 // closed returns a plan whose first step has been blocked for the given time.
-func closed(since time.Duration, waiting ...gates.Gate) rollout.Plan {
+func closed(since time.Duration, waiting ...wait.Wait) rollout.Plan {
 	return rollout.Plan{
 		Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: waiting,
 		Journal: &v1beta1.RolloutStatus{
@@ -211,7 +221,15 @@ func TestConditions(t *testing.T) {
 		Status          metav1.ConditionStatus
 		Reason, Message string
 	}
-	plan := func(p rollout.Plan) func(*Report) { return func(r *Report) { r.Rollout = &p } }
+	plan := func(p rollout.Plan) func(*Report) {
+		if len(p.Gates) > 0 {
+			gate := ptr.Deref(p.Journal.Gate, v1beta1.GateStatus{Since: metav1.NewTime(now)})
+			gate.WaitingFor, p.Journal.Gate = v1beta1.GateName(p.Gates[0].Gate.Name), &gate
+		}
+		return func(r *Report) { r.Rollout = &p }
+	}
+	failure, remains := apply.GateRequest.Closed("no"), wait.Gate{Name: "a", Reason: "JetStreamDataRemains"}.Closed("m")
+	certificate := wait.Gate{Name: "ClientCertificateNotReady"}
 	cases := map[string]struct {
 		report Report
 		kind   string
@@ -247,7 +265,7 @@ func TestConditions(t *testing.T) {
 			brief{"Unknown", "ObservationFailed", "no list"},
 		},
 		"a write failed": {
-			healthy(func(r *Report) { r.Failure.Text = "no" }), "Ready", brief{"False", "ReconcileFailed", "no"},
+			healthy(func(r *Report) { r.Failure = failure }), "Ready", brief{"False", "ReconcileFailed", "no"},
 		},
 
 		"unsettled": {
@@ -263,25 +281,25 @@ func TestConditions(t *testing.T) {
 
 		"the spec keeps the servers from starting": {
 			healthy(servers(server("demo-0", true), server("demo-1", false), server("demo-2", false)), func(r *Report) {
-				r.Blocker = &workload.Blocker{Reason: "UnsupportedSpec", Message: "m"}
+				r.Blocker = step.GateSupported.Closed("m")
 			}), "Ready",
 			brief{"False", "QuorumUnavailable", "1 of 3 servers ready. m"},
 		},
 		"a failure comes first": {
-			healthy(func(r *Report) { r.Failure.Text, r.Blocker = "no", &workload.Blocker{Reason: "UnsupportedSpec"} }),
+			healthy(func(r *Report) { r.Failure, r.Blocker = failure, step.GateSupported.Closed("m") }),
 			"Progressing",
 			brief{"False", "ReconcileFailed", "no"},
 		},
 		"blocked": {healthy(func(r *Report) {
-			r.Blocker, r.Waiting = &workload.Blocker{Reason: "UnsupportedSpec", Message: "m"}, []certificates.Wait{{Reason: "x"}}
+			r.Blocker, r.Waiting = step.GateSupported.Closed("m"), []wait.Wait{certificate.Closed("x")}
 		}), "Progressing", brief{"False", "UnsupportedSpec", "m"}},
 		"a certificate is missing": {healthy(func(r *Report) {
-			r.Waiting, r.Workload.Terminating = []certificates.Wait{
-				{Reason: "ClientCertificateNotReady", Message: "m"}, {Reason: "x", Message: "n"},
+			r.Waiting, r.Workload.Terminating = []wait.Wait{
+				certificate.Closed("m"), certificate.Closed("n"),
 			}, []string{"demo-0"}
 		}), "Progressing", brief{"True", "ClientCertificateNotReady", "m; n"}},
 		"the objects are unknown, so nothing was decided": {
-			healthy(func(r *Report) { r.Workload.Unknown, r.Rollout = "no list", nil }), "Progressing",
+			healthy(func(r *Report) { r.Servers, r.Rollout = fact.Unknown[observe.Servers]("no list"), nil }), "Progressing",
 			brief{"Unknown", "ObservationFailed", "no list"},
 		},
 		"an old PVC": {
@@ -289,8 +307,7 @@ func TestConditions(t *testing.T) {
 			"Progressing",
 			brief{
 				"True", "ClaimTerminating",
-				"Waiting for the PVC of demo-0, demo-1 to be deleted. To see what still uses it, run: kubectl " +
-					"describe pvc data-demo-0-0 -n apps",
+				"Waiting for the PVC of demo-0, demo-1 to be deleted",
 			},
 		},
 		"creating": {
@@ -316,103 +333,106 @@ func TestConditions(t *testing.T) {
 
 		"before the first step": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
-			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "b"}},
+			Gates:   []wait.Wait{observe.GateSettled.Closed("a"), observe.GateReady.Closed("b")},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
 		})), "Progressing", brief{
 			"True", "RollingRestart",
-			"before restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: b. " + waitAdvice("demo-2"),
+			"before restarting demo-2 (1 of 3); waiting for Settled: a",
 		}},
 		"the step was chosen, and then the gate closed": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
+			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []wait.Wait{observe.GateSettled.Closed("a")},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{
-			"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+			"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a",
 		}},
 		"the step is being taken": {healthy(plan(rollout.Plan{
 			Step:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3). " + waitAdvice("demo-2")}},
+		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3)"}},
 		"first restart in progress": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
-			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
+			Gates:   []wait.Wait{observe.GateReady.Closed("Pod demo-2-0 is shutting down")},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{
 			"True", "RollingRestart",
-			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2"),
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down",
 		}},
 		"first restart complete": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
+			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []wait.Wait{observe.GateSettled.Closed("a")},
 			Journal: &v1beta1.RolloutStatus{TargetRevision: "rev2", Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{
-			"True", "RollingRestart", "before restarting demo-1 (2 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+			"True", "RollingRestart", "before restarting demo-1 (2 of 3); waiting for Settled: a",
 		}},
 		"last server not yet confirmed": {healthy(plan(rollout.Plan{
-			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}},
+			Gates:   []wait.Wait{observe.GateSettled.Closed("a")},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-1", Updated: []string{"demo-0", "demo-2"}},
 		})), "Progressing", brief{
-			"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a. " + waitAdvice("demo-1"),
+			"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a",
 		}},
 		"a Pod that cannot start is also unresponsive": {healthy(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
-			Gates: []gates.Gate{
-				{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"},
+			Gates: []wait.Wait{
+				observe.GateSettled.Closed("a"),
+				observe.GateReady.Closed("Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"),
 			},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), pulling("demo-2")), "Progressing", brief{
+		}), pulling("demo-2"), overdue), "Progressing", brief{
 			"True", "RollingRestart",
-			"restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: Pod demo-2-0 is not Ready: " +
-				"container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret " +
-				"or the node. The rollout then resumes.",
+			"restarting demo-2 (1 of 3); waiting for Settled: " +
+				"Pod demo-2-0 is not Ready: container nats, ImagePullBackOff" + inspect("demo-2") + fixPod,
 		}},
 		"a new NATS cluster never had all its servers": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Remove, Server: "demo-2"},
-			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
+			Gates:   []wait.Wait{observe.GateReady.Closed("Pod demo-2-0 is not Ready: container nats, ImagePullBackOff")},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2"}},
 		}), pulling("demo-2"), func(r *Report) {
 			r.Cluster.Spec.JetStream, r.Cluster.Status.JetStream, r.Settled.MetaLeader = &v1beta1.JetStream{}, nil, ""
-		}), "Progressing", brief{
-			"True", "ScalingDown", "before removing demo-2; waiting for Ready: Pod demo-2-0 is not Ready: " +
-				"container nats, ImagePullBackOff. " +
-				"A new NATS cluster elects its first leader only after all its original servers have started. " +
-				"Run kubectl describe pod -n apps " +
-				"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it.",
+		}, overdue), "Progressing", brief{
+			"True", "ScalingDown",
+			"before removing demo-2; waiting for Ready: " +
+				"Pod demo-2-0 is not Ready: container nats, ImagePullBackOff" + inspect("demo-2") +
+				". A new NATS cluster elects its first leader only after all its original servers have started. " +
+				"Fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it " +
+				"(can discard the PVCs of NATS cluster demo).",
 		}},
 		"a Pod whose Secret is missing": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
-			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: Secret a does not exist"}},
+			Gates:   []wait.Wait{observe.GateReady.Closed("Pod demo-2-0 is not Ready: Secret a does not exist")},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), with("demo-2", func(s *observe.Server) { s.MissingSecret = "a" })), "Progressing", brief{
+		}), with("demo-2", func(s *observe.Server) { s.MissingSecret = "a" }), overdue), "Progressing", brief{
 			"True", "RollingRestart",
-			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist. " +
-				"Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes.",
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist" +
+				inspect("demo-2") + fixPod,
 		}},
 		"a Pod that cannot start": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
-			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
+			Gates:   []wait.Wait{observe.GateReady.Closed("Pod demo-2-0 is not Ready: container nats, ImagePullBackOff")},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), pulling("demo-2")), "Progressing", brief{
+		}), pulling("demo-2"), overdue), "Progressing", brief{
 			"True", "RollingRestart",
-			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. " +
-				"Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes.",
+			"restarting demo-2 (1 of 3); waiting for Ready: " +
+				"Pod demo-2-0 is not Ready: container nats, ImagePullBackOff" + inspect("demo-2") + fixPod,
 		}},
 		"paused": {healthy(plan(rollout.Plan{
 			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
-			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}},
+			Gates:   []wait.Wait{observe.GateSettled.Closed("a")},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
 		})), "Progressing", brief{
-			"True", "RolloutPaused", "paused before restarting demo-2 (1 of 3). Set spec.rollout.paused to false to resume.",
+			"True", "RolloutPaused",
+			"before restarting demo-2 (1 of 3): the rollout is paused. Set spec.rollout.paused to false to resume: " +
+				`kubectl patch natscluster demo -n apps --type merge -p '{"spec":{"rollout":{"paused":false}}}'`,
 		}},
 		"paused while a server restarts": {healthy(plan(rollout.Plan{
 			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
-			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
+			Gates:   []wait.Wait{observe.GateReady.Closed("Pod demo-2-0 is shutting down")},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{
 			"True", "RollingRestart",
-			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2"),
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down",
 		}},
 		"blocked by groups": {
-			healthy(plan(closed(10*time.Minute, gates.Gate{Name: "Settled", Why: "2 Raft groups have no leader"})),
+			healthy(plan(closed(10*time.Minute, observe.GateSettled.Closed("2 Raft groups have no leader"))),
 				func(r *Report) {
 					r.Settled.Groups = []settled.Unsettled{
 						{Group: "meta", Reason: "GroupsLeaderless"},
@@ -421,87 +441,90 @@ func TestConditions(t *testing.T) {
 						{Group: "stream c/d", Reason: "GroupsCatchingUp", Servers: []string{"demo-2"}}, {Group: "d"},
 						{Group: "e"}, {Group: "f"}, {Group: "g"},
 					}
-				}), "Progressing", brief{
-				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: 2 Raft groups have no leader: " +
-					"meta without a leader; stream a/b, stream c/d on demo-2; consumer a/b/c on demo-0, demo-2; d, e, f, g. " +
-					"The rollout resumes when every group has a leader and every member is current. " +
-					"To restart demo-2 anyway, which takes another server offline, run: kubectl annotate " +
-					"natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2",
+				}, overdue), "Progressing", brief{
+				"True", "GateBlocked",
+				"before restarting demo-2 (1 of 3); waiting for Settled: 2 Raft groups have no leader: " +
+					"meta without a leader; stream a/b, stream c/d on demo-2; consumer a/b/c on demo-0, demo-2; d, e, f, g" +
+					network + anyway + force + "demo-2",
 			},
 		},
 		"blocked by a Pod": {
-			healthy(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready"})), func(r *Report) {
+			healthy(plan(closed(time.Hour, observe.GateReady.Closed("Pod demo-1-0 is not Ready"))), func(r *Report) {
 				r.Settled.Groups = []settled.Unsettled{{Group: "meta"}}
 			}), "Progressing", brief{
-				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-1-0 is not Ready. " +
-					"The rollout resumes when this is resolved. To restart demo-2 anyway, which takes another server " +
-					"offline, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2",
+				"True", "GateBlocked",
+				"before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-1-0 is not Ready",
 			},
 		},
 		"blocked by a Pod that cannot start": {
-			healthy(plan(closed(time.Hour, gates.Gate{Name: "Settled", Why: "demo-1 does not answer"},
-				gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready: container nats, ImagePullBackOff"})),
+			healthy(plan(closed(time.Hour, observe.GateSettled.Closed("demo-1 does not answer"),
+				observe.GateReady.Closed("Pod demo-1-0 is not Ready: container nats, ImagePullBackOff"))),
 				pulling("demo-1"), func(r *Report) {
 					r.Settled.Groups = []settled.Unsettled{{Group: "meta", Servers: []string{"demo-1"}}}
-				}), "Progressing", brief{
+				}, overdue), "Progressing", brief{
 				"True", "GateBlocked",
-				"before restarting demo-2 (1 of 3); waiting for Settled: demo-1 does not answer: meta on demo-1; " +
-					"and for Ready: Pod demo-1-0 is not Ready: container nats, ImagePullBackOff. " +
-					"Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes.",
+				"before restarting demo-2 (1 of 3); waiting for Settled: Pod demo-1-0 is not Ready: " +
+					"container nats, ImagePullBackOff: meta on demo-1" + inspect("demo-1") + fixPod,
 			},
 		},
 		"blocked by a single unhealthy server": {
-			healthy(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-0-0 is not Ready"})),
-				with("demo-0", func(*observe.Server) {})), "Progressing", brief{
-				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not " +
-					"Ready. The rollout resumes when this is resolved. " +
-					"If the pending change fixes demo-0, restart it now without affecting other servers: kubectl annotate " +
-					"natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-0",
+			healthy(plan(closed(time.Hour, observe.GateReady.Closed("Pod demo-0-0 is not Ready"))),
+				with("demo-0", func(*observe.Server) {}), overdue), "Progressing", brief{
+				"True", "GateBlocked",
+				"before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not Ready" + inspect("demo-0") + fixPod +
+					" If the pending change fixes demo-0, restart it now without affecting other servers" + force + "demo-0",
 			},
 		},
 		"not blocked yet": {
-			healthy(plan(closed(10*time.Minute-time.Second, gates.Gate{Name: "Settled", Why: "a"}))), "Progressing",
+			healthy(plan(closed(10*time.Minute-time.Second, observe.GateSettled.Closed("a")))), "Progressing",
 			brief{
-				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a",
 			},
 		},
 		"restart would lose a stream": {
-			healthy(plan(closed(time.Minute, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
+			healthy(plan(closed(time.Minute, rollout.GateEvacuated.Closed("a"))), unreplicated), "Progressing",
 			brief{
-				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2,
+				"True", "RollingRestart",
+				"before restarting demo-2 (1 of 3); waiting for Evacuated: a." + anyway +
+					" (can discard stream A/S)" + force + "demo-2",
 			},
 		},
 		"blocked because a restart would lose a stream": {
-			healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
-			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2},
+			healthy(plan(closed(time.Hour, rollout.GateEvacuated.Closed("a"))), unreplicated), "Progressing",
+			brief{
+				"True", "GateBlocked",
+				"before restarting demo-2 (1 of 3); waiting for Evacuated: a." + anyway +
+					" (can discard stream A/S)" + force + "demo-2",
+			},
 		},
 		"data loss unknown": {
-			healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), func(r *Report) {
+			healthy(plan(closed(time.Hour, rollout.GateEvacuated.Closed("a"))), func(r *Report) {
 				r.Settled.Down = []string{"demo-2"}
-			}), "Progressing",
+				running(&r.snapshot().Known()[2])
+			}, overdue), "Progressing",
 			brief{
-				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " +
-					"The rollout resumes when this is resolved. To restart demo-2 anyway, " +
-					"which loses any data stored only on that server, run: kubectl annotate natscluster demo -n apps " +
-					"cluster.nats.mikluko.io/force-step=demo-2",
+				"True", "GateBlocked",
+				"before restarting demo-2 (1 of 3); waiting for Evacuated: a." + anyway +
+					" (can discard server demo-2)" + force + "demo-2",
 			},
 		},
 		"the last step is blocked": {healthy(plan(rollout.Plan{
-			Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
+			Gates: []wait.Wait{observe.GateSettled.Closed("a")},
 			Journal: &v1beta1.RolloutStatus{
 				Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
 				Gate: &v1beta1.GateStatus{Since: metav1.NewTime(now.Add(-time.Hour))},
 			},
-		})), "Progressing", brief{
+		}), overdue), "Progressing", brief{
 			"True", "GateBlocked",
-			"restarting demo-1 (3 of 3); waiting for Settled: a. The rollout resumes when this is resolved.",
+			"restarting demo-1 (3 of 3); waiting for Settled: a" + network,
 		}},
 		"forced step bypasses a blocked gate": {healthy(plan(func() rollout.Plan {
-			p := closed(time.Hour, gates.Gate{Name: "Settled", Why: "a"})
+			p := closed(time.Hour, observe.GateSettled.Closed("a"))
 			p.Step, p.Journal.Current, p.Journal.Pending = p.Next, "demo-2", []string{"demo-1", "demo-0"}
 			return p
 		}())), "Progressing", brief{
-			"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+			"True", "RollingRestart",
+			"restarting demo-2 (1 of 3)",
 		}},
 		"reloading": {healthy(func(r *Report) {
 			r.Reload = reload.Plan{
@@ -511,15 +534,15 @@ func TestConditions(t *testing.T) {
 				},
 			}
 		}), "Progressing", brief{
-			"True", "ReloadPending", "Waiting for demo-1, demo-2 to reload the configuration. No action is needed. " +
-				"The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
+			"True", "ReloadPending",
+			"Waiting for demo-1, demo-2 to reload the configuration, which the kubelet can take two minutes to update",
 		}},
 		"deletion blocked": {
-			healthy(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Deleting",
+			healthy(func(r *Report) { r.Deletion = deletion.Plan{Wait: remains} }), "Deleting",
 			brief{"True", "JetStreamDataRemains", "m"},
 		},
 		"reconciliation continues while deletion is blocked": {
-			healthy(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Progressing",
+			healthy(func(r *Report) { r.Deletion = deletion.Plan{Wait: remains} }), "Progressing",
 			brief{"False", "UpToDate", "All servers match the spec."},
 		},
 		"servers without routes to each other": {healthy(func(r *Report) {
@@ -533,31 +556,29 @@ func TestConditions(t *testing.T) {
 				"reach clients on the disconnected servers",
 		}},
 		"stuck Pod with ephemeral data": {
-			healthy(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *observe.Server) {
+			healthy(plan(closed(time.Minute, observe.GateSettled.Closed("a"))), with("demo-2", func(s *observe.Server) {
 				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 				s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "nats", RestartCount: 3, State: waiting}}
 			}), recorded, func(r *Report) {
-				r.Cluster.Spec.JetStream = &v1beta1.JetStream{}
+				r.Restarts = map[string]string{"demo-2": ""}
 				delete(r.Settled.Servers, "demo-2")
-			}), "Progressing", brief{
+			}, overdue), "Progressing", brief{
 				"True", "RollingRestart",
-				"before restarting demo-2 (1 of 3); waiting for Settled: a. Pod demo-2-0 is not Ready: container " +
-					"nats, CrashLoopBackOff. " +
-					"Replacing the Pod may lose data stored only there; see kubectl describe pod -n apps. " +
-					"To replace it anyway, run: " +
-					"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2",
+				"before restarting demo-2 (1 of 3); waiting for Settled: Pod demo-2-0 is not Ready: container " +
+					"nats, CrashLoopBackOff" + inspect("demo-2") + fixPod +
+					" Or replace the Pod of demo-2 (can discard server demo-2)" + force + "demo-2",
 			},
 		},
 		"a removal under way": {healthy(plan(rollout.Plan{
 			Step:    &rollout.Step{Kind: rollout.Remove, Server: "demo-3"},
 			Next:    &rollout.Step{Kind: rollout.Remove, Server: "demo-3"},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-3", Pending: []string{"demo-2"}},
-		})), "Progressing", brief{"True", "ScalingDown", "removing demo-3. " + waitAdvice("demo-3")}},
+		})), "Progressing", brief{"True", "ScalingDown", "removing demo-3"}},
 		"a removal": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Remove, Server: "demo-3"}, Gates: []gates.Gate{{Name: "Ready", Why: "b"}},
+			Next: &rollout.Step{Kind: rollout.Remove, Server: "demo-3"}, Gates: []wait.Wait{observe.GateReady.Closed("b")},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-3", "demo-2"}},
 		})), "Progressing", brief{
-			"True", "ScalingDown", "before removing demo-3; waiting for Ready: b. " + waitAdvice("demo-3"),
+			"True", "ScalingDown", "before removing demo-3; waiting for Ready: b",
 		}},
 	}
 	for name, tc := range cases {
@@ -581,7 +602,7 @@ func TestJournalIsPreservedWithoutPlan(t *testing.T) {
 		r.Cluster.Status.JetStream = &v1beta1.JetStreamStatus{
 			Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("1Gi"))},
 		}
-		r.Blocker = &workload.Blocker{Reason: "UnsupportedSpec"}
+		r.Blocker = step.GateSupported.Closed("m")
 	})
 	next := Build(held, now)
 	if diff := cmp.Diff(journal, next.Rollout); diff != "" {

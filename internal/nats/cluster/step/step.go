@@ -40,19 +40,13 @@ type Env struct {
 	DryRun bool
 }
 
-// Block ends the reconcile with a reason for the Progressing condition.
-func Block(reason, message string) outcome.Outcome {
-	return outcome.Retry(WhenUnsettled, reason).Reporting(reason, message)
-}
-
 // Fail ends the reconcile unless err is nil. The status reports the error unless it is transient.
 func Fail(cluster *v1beta1.NatsCluster, err error) outcome.Outcome {
 	if err == nil {
 		return outcome.Continue()
 	}
 	owner := metav1.NewControllerRef(cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster))
-	why, out := apply.ClassifyError(err, *owner, WhenUnsettled)
-	return out.Reporting(v1beta1.ReasonReconcileFailed, why)
+	return apply.Classify(err, *owner, WhenUnsettled)
 }
 
 // Apply creates or updates an object of the cluster, and emits an event if that changed it.

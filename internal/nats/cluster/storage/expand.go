@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -101,4 +104,21 @@ func Run(
 // WillFinish reports whether PVCs are growing and all of them can.
 func (e Expansion) WillFinish() bool {
 	return len(e.InProgress) > 0 && len(e.Refused)+len(e.Outdated) == 0
+}
+
+var (
+	// gateExpandable waits for a volume size that the StorageClass, its driver and the quota allow.
+	gateExpandable = wait.Gate{Name: "ExpansionAccepted", Reason: v1beta1.ReasonExpansionBlocked}
+	// gateExpanded waits for the storage driver and the kubelet to expand the PVCs.
+	gateExpanded = wait.Gate{Name: "VolumesExpanded", Patience: time.Hour, Reason: v1beta1.ReasonExpandingVolumes}
+)
+
+// Wait blocks while a PVC is too small. A refusal does not count while servers are getting new volumes.
+func (e Expansion) Wait(cluster *v1beta1.NatsCluster) wait.Wait {
+	if len(e.Refused) > 0 && len(e.Outdated) == 0 {
+		return gateExpandable.Closed("Cannot expand the volumes: " + e.Refused[0]).With(
+			wait.EditSpec("Fix the cause, or restore the size in spec.jetstream.volumeClaimTemplate"))
+	}
+	return gateExpanded.If(len(e.InProgress) > 0, msgfmt.Reasons(e.InProgress)).With(wait.Do("Check the PVCs' events",
+		"kubectl", "describe", "pvc", "-n", cluster.Namespace, "-l", v1beta1.LabelCluster+"="+cluster.Name))
 }

@@ -12,8 +12,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -87,31 +88,31 @@ func format(bytes int64) string {
 func CheckLimits(
 	spec v1beta1.NatsClusterSpec, wanted v1beta1.JetStreamEffectiveLimits, servers observe.Servers,
 	verdict settled.Verdict,
-) *workload.Blocker {
+) wait.Wait {
 	for _, server := range servers.Existing() {
 		memory, file := storesOf(server, verdict)
-		if blocker := memory.checkUsage(server.Name, wanted.MaxMemoryStore); blocker != nil {
+		if blocker := memory.checkUsage(server.Name, wanted.MaxMemoryStore); blocker.Blocks() {
 			return blocker
 		}
-		if blocker := file.checkUsage(server.Name, wanted.MaxFileStore); blocker != nil {
+		if blocker := file.checkUsage(server.Name, wanted.MaxFileStore); blocker.Blocks() {
 			return blocker
 		}
 		injected := spec.Resources.Limits.Memory().IsZero() && memory.capacity > 0 &&
 			limitsOf(server.StatefulSet.Spec.Template.Spec).Memory().IsZero()
 		if limit := wanted.MaxMemoryStore; injected && limit != nil && memory.Limit > 0 &&
 			limit.Value() > max(memory.capacity, memory.Limit) {
-			return &workload.Blocker{Reason: v1beta1.ReasonUnsupportedSpec, Message: fmt.Sprintf(
-				"maxMemoryStore would be %s, but a LimitRange or admission webhook limits the memory of %s to %s. "+
-					"Lower it, or set spec.resources.limits.memory.", limit, server.Name, format(memory.capacity))}
+			return step.GateSupported.Closedf("maxMemoryStore would be %s, but a LimitRange or admission webhook limits "+
+				"the memory of %s to %s", limit, server.Name, format(memory.capacity)).With(
+				wait.EditSpec("Lower it, or set spec.resources.limits.memory"))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkUsage blocks lowering the limit so far that the server could not recover its streams after a restart.
-func (s store) checkUsage(server string, limit *resource.Quantity) *workload.Blocker {
+func (s store) checkUsage(server string, limit *resource.Quantity) wait.Wait {
 	if limit == nil || limit.Value() >= min(s.Limit, max(s.Used, s.Reserved, s.Accounts)) {
-		return nil
+		return wait.Wait{}
 	}
 	usage, remedy := "stores "+format(s.Used), "delete messages"
 	if s.Reserved > s.Used {
@@ -120,9 +121,8 @@ func (s store) checkUsage(server string, limit *resource.Quantity) *workload.Blo
 	if s.Accounts > max(s.Used, s.Reserved) {
 		usage, remedy = "needs "+format(s.Accounts)+" for the limits of its accounts to start", "lower those limits"
 	}
-	return &workload.Blocker{Reason: v1beta1.ReasonLimitBelowUsage, Message: fmt.Sprintf(
-		"%s would be %s, but %s %s. Raise spec.jetstream.limits.%s or the %s that it defaults from, or %s.",
-		s.field, limit, server, usage, s.field, s.medium, remedy)}
+	return step.GateUsage.Closedf("%s would be %s, but %s %s", s.field, limit, server, usage).With(wait.EditSpec(
+		fmt.Sprintf("Raise spec.jetstream.limits.%s or the %s that it defaults from, or %s", s.field, s.medium, remedy)))
 }
 
 // AlmostFull is raised and cleared at different shares of the available space, so that it does not flap.

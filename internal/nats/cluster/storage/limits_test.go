@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -50,7 +51,7 @@ func TestCheckLimits(t *testing.T) {
 		limit := resource.MustParse(tc.limit)
 		limits := v1beta1.JetStreamEffectiveLimits{MaxMemoryStore: &limit, MaxFileStore: &limit}
 		got := CheckLimits(v1beta1.NatsClusterSpec{}, limits, servers, verdict)
-		if (got == nil) != (tc.want == "") || got != nil && !strings.Contains(got.Message, tc.want) {
+		if got.Blocks() != (tc.want != "") || got.Blocks() && !strings.Contains(wait.Describe(got), tc.want) {
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 )
 
 const (
@@ -24,8 +23,6 @@ const (
 	Command = "check-store"
 	// DefaultAccount is the system account of a server that is configured with none.
 	DefaultAccount = "$SYS"
-
-	standalone = "the volume has the streams of a standalone server"
 )
 
 // A RefusalError describes the server that wrote a volume.
@@ -34,22 +31,22 @@ type RefusalError struct {
 	SystemAccount string
 }
 
-// Error implements error. Parse is its inverse.
+// Error implements error. It ends with the record that Parse reads.
 func (e *RefusalError) Error() string {
+	text := "the volume has another system account; restore it"
 	if e.SystemAccount == "" {
-		return standalone + "; restore spec.replicas or bind another volume"
+		text = "the volume has the streams of a standalone server; restore spec.replicas"
 	}
-	return "the volume has system account " + e.SystemAccount + "; restore it or bind another volume"
+	return text + " or bind another volume [store-account=" + e.SystemAccount + "]"
 }
 
-var account = regexp.MustCompile(`the volume has system account (\S{1,128});`)
+// record is how the init container passes its result to the controller, which can have another version.
+var record = regexp.MustCompile(`\[store-account=(\S{0,128})\]`)
 
 // Parse returns the refusal in the output of the init container, or nil.
 func Parse(output string) *RefusalError {
-	if found := account.FindStringSubmatch(output); found != nil {
+	if found := record.FindStringSubmatch(output); found != nil {
 		return &RefusalError{SystemAccount: found[1]}
-	} else if strings.Contains(output, standalone) {
-		return &RefusalError{}
 	}
 	return nil
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -72,10 +73,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (*render.Trus
 		return neverReady || s.Edited(env.Applier)
 	})
 	plan := Decide(Read(ctx, env.Client, snap.Cluster, fact.Known(servers)), env.Clock.Now())
-	if plan.Trust == nil {
-		return nil, step.Block(plan.Reason, plan.Message)
-	}
-	return plan.Trust, outcome.Continue()
+	return plan.Trust, step.Block(plan.Wait)
 }
 
 // Read builds the Input for a NatsCluster. spec.auth must be set.
@@ -169,49 +167,50 @@ func (in Input) operatorJWT() string {
 
 // Plan is the trust configuration to render, or the reason why reconciliation is blocked.
 type Plan struct {
-	// Trust is nil if Reason is set.
+	// Trust is nil if Wait blocks.
 	Trust *render.Trust
-	// Reason is a reason of the condition Progressing: TrustNotFound, TrustNotReady, TrustInvalid, NoGrant or
-	// UnsupportedSpec.
-	Reason string
-	// Message describes the problem and how to fix it.
-	Message string
+	Wait  wait.Wait
 }
 
-func block(reason, format string, args ...any) Plan {
-	return Plan{Reason: reason, Message: fmt.Sprintf(format, args...)}
-}
+var (
+	// gateFound waits for the NatsOperatorTrust that spec.auth.trustRef names.
+	gateFound = wait.Gate{Name: "OperatorTrustFound", Patience: wait.Brief, Reason: v1beta1.ReasonTrustNotFound}
+	// gateSigned waits for the NatsOperatorTrust to be readable and to have both JWTs.
+	gateSigned = wait.Gate{Name: "OperatorTrustSigned", Patience: wait.Brief, Reason: v1beta1.ReasonTrustNotReady}
+	// gateValid waits for operator and system account JWTs that nats-server accepts.
+	gateValid = wait.Gate{Name: "OperatorTrustValid", Reason: v1beta1.ReasonTrustInvalid}
+)
+
+func block(w wait.Wait, advice string) Plan { return Plan{Wait: w.With(wait.Do(advice))} }
 
 // Decide validates the referenced NatsOperatorTrust and returns the JWTs to render.
 func Decide(in Input, now time.Time) Plan {
 	name := "NatsOperatorTrust " + in.Name
 	refusal, known := in.Refusal.Get()
 	if !known {
-		return block(v1beta1.ReasonTrustNotReady,
-			"Cannot check the reference grants for %s: %s. If the controller watches only some namespaces, add "+
-				"that namespace.", name, in.Refusal.Why())
+		return block(gateSigned.Closedf("Cannot check the reference grants for %s: %s", name, in.Refusal.Why()),
+			"If the controller watches only some namespaces, add that namespace")
 	}
 	if refusal != "" {
-		return Plan{Reason: v1beta1.ReasonNoGrant, Message: refusal}
+		return Plan{Wait: step.Denied(refusal)}
 	}
 	trust, known := in.Trust.Get()
 	switch {
 	case !known:
-		return block(v1beta1.ReasonTrustNotReady, "%s: %s", name, in.Trust.Why())
+		return block(gateSigned.Closedf("%s: %s", name, in.Trust.Why()), "Check the controller's RBAC permissions")
 	case trust == nil:
-		return block(v1beta1.ReasonTrustNotFound, "%s does not exist: create it, or correct spec.auth.trustRef", name)
+		return block(gateFound.Closed(name+" does not exist"), "Create it, or correct spec.auth.trustRef")
 	case in.Operator.Token == "" || in.SystemAccount.Token == "":
-		return block(v1beta1.ReasonTrustNotReady, "%s waits for NatsOperator %s to sign both JWTs into its status",
-			name, trust.Spec.OperatorRef.Name)
+		return block(gateSigned.Closedf("%s waits for NatsOperator %s to sign both JWTs into its status",
+			name, trust.Spec.OperatorRef.Name), "Check the status of both, and that the auth controller runs")
 	}
 	if problem := in.validate(now); problem != "" {
-		return block(v1beta1.ReasonTrustInvalid, "%s: %s", name, problem)
+		return block(gateValid.Closedf("%s: %s", name, problem), "Correct its JWTs, or spec.auth.trustRef")
 	}
 	if others := in.otherSystemAccount(); len(others) > 0 {
-		return block(v1beta1.ReasonUnsupportedSpec,
-			"%s has a different system account than %s, so a rolling restart would partition the cluster. "+
-				"Reference a NatsOperatorTrust with system account %s, or create a second NatsCluster and migrate the clients.",
-			name, msgfmt.Names(others), in.Running[others[0]])
+		return block(step.GateSupported.Closedf("%s has a different system account than %s, so a rolling restart would "+
+			"partition the cluster", name, msgfmt.Names(others)), "Reference a NatsOperatorTrust with system account "+
+			in.Running[others[0]]+", or create a second NatsCluster and migrate the clients")
 	}
 	return Plan{Trust: &render.Trust{
 		OperatorJWT:      in.operatorJWT(),

@@ -157,11 +157,11 @@ func TestDecide(t *testing.T) {
 				tc.change(&in)
 			}
 			plan := Decide(in, now)
-			if plan.Reason != tc.reason || !strings.Contains(plan.Message, tc.wantText) {
-				t.Errorf("%s: %q; want %s: %q", plan.Reason, plan.Message, tc.reason, tc.wantText)
+			if plan.Wait.Gate.Reason != tc.reason || !strings.Contains(plan.Wait.Cause, tc.wantText) {
+				t.Errorf("%s: %q; want %s: %q", plan.Wait.Gate.Reason, plan.Wait.Cause, tc.reason, tc.wantText)
 			}
 			if (plan.Trust == nil) != (tc.reason != "") {
-				t.Errorf("trust %+v with reason %q", plan.Trust, plan.Reason)
+				t.Errorf("trust %+v with reason %q", plan.Trust, plan.Wait.Gate.Reason)
 			}
 			if plan.Trust != nil && (plan.Trust.SystemAccount != operator.System.Key ||
 				plan.Trust.OperatorJWT != operator.JWT || plan.Trust.SystemAccountJWT != operator.System.JWT) {

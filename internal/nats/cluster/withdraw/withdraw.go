@@ -14,7 +14,6 @@
 package withdraw
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,12 +34,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateClosed waits for a server to close a leaf remote that has lost its grant.
+	gateClosed = wait.Gate{Name: "RemoteClosed", Patience: 15 * time.Minute, Reason: v1beta1.ReasonNoGrant}
+	// gateRestart waits for a decision about a restart that closes a withdrawn leaf remote, but loses data.
+	gateRestart = wait.Gate{Name: "RemoteRestartAllowed", Reason: v1beta1.ReasonNoGrant}
 )
 
 // A Step withdraws the leaf remotes of one NatsCluster.
@@ -58,7 +65,8 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) Result
 	result, err := s.Run(ctx, env.Clock.Now())
 	if err != nil {
 		log.FromContext(ctx).Error(err, "Cannot withdraw a leaf remote")
-		result.Open = cmp.Or(result.Open, "A withdrawn remote may still be connected.")
+		result.Open = step.First(result.Open,
+			gateClosed.Closed("A withdrawn remote may still be connected.").With(wait.Do("Check the controller's log")))
 	}
 	return result
 }
@@ -67,8 +75,8 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) Result
 type Result struct {
 	// Denied lists the entries of spec.leafRemotes that no grant admits.
 	Denied []render.LeafRemote
-	// Open explains why a withdrawn connection may still be open, or is "".
-	Open string
+	// Open blocks while a withdrawn connection may still be open.
+	Open wait.Wait
 }
 
 // Run performs every action that is due. It continues after an error, and sends no request to a server unless a
@@ -199,7 +207,7 @@ func hasSystemUser(cluster *v1beta1.NatsCluster, server observe.Server) bool {
 }
 
 // closeConnections reloads or restarts the marked servers, and returns Result.Open.
-func (s Step) closeConnections(ctx context.Context, servers, marked observe.Servers, now time.Time) (string, error) {
+func (s Step) closeConnections(ctx context.Context, servers, marked observe.Servers, now time.Time) (wait.Wait, error) {
 	verdict, reloader := s.Observe(ctx, servers)
 	plan := decide(s.Cluster, servers, marked, verdict, now)
 	var errs []error
@@ -226,13 +234,14 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 	case plan.blocked != nil:
 		_, remotes := parseMark(plan.blocked.ConfigMap)
 		why := fmt.Sprintf("%s cannot be reloaded, and a restart would discard %s", plan.blocked.Name, plan.lost.Objects())
-		return fmt.Sprintf("A withdrawn remote is still connected: %s. To close it anyway, run: kubectl delete pod %s -n %s",
-				why, plan.blocked.Pod.Name, s.Cluster.Namespace),
+		restart := wait.Do("To close it anyway, delete the Pod", wait.Kubectl("delete", plan.blocked.Pod)...)
+		return gateRestart.Closed("A withdrawn remote is still connected: " + why).With(restart.Discarding(plan.lost...)),
 			errors.Join(append(errs, s.report(ctx, msgfmt.Names(remotes), why))...)
 	case len(open) > 0:
-		return "Closing the connections of " + msgfmt.Names(open) + " to a withdrawn remote.", errors.Join(errs...)
+		return gateClosed.Closedf("Closing the connections of %s to a withdrawn remote.", msgfmt.Names(open)).On(open...).
+			With(wait.InspectPod(s.Cluster.Namespace, open[0]+"-0")), errors.Join(errs...)
 	}
-	return "", errors.Join(errs...)
+	return wait.Wait{}, errors.Join(errs...)
 }
 
 func (s Step) restart(ctx context.Context, server observe.Server) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -37,13 +38,13 @@ func Run(
 	result := Result{Certificates: certs}
 	foreign := apply.ForeignErrors("PersistentVolumeClaim", snap.Cluster.Namespace, plan.ForeignPVCs)
 	switch {
-	case plan.Blocker != nil:
-		return result, plan.Blocker.Outcome()
+	case plan.Blocker.Blocks():
+		return result, step.Block(plan.Blocker)
 	case plan.Unknown != "":
 		return result, outcome.Retry(step.WhenBusy, plan.Unknown)
 	case env.DryRun && foreign != nil:
-		_, message := withSystemAccount(step.Fail(snap.Cluster, foreign), rendered, snap.Known()).Problem()
-		return result, step.Block(v1beta1.ReasonUnsupportedSpec, message)
+		return result, step.Block(step.GateSupported.Closed(
+			wait.Describe(withSystemAccount(step.Fail(snap.Cluster, foreign), rendered, snap.Known()).Waits...)))
 	case !env.DryRun:
 		optional := &inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}
 		err := errors.Join(foreign, optional.sync(ctx, rendered, &result))
@@ -54,11 +55,11 @@ func Run(
 			return result, withSystemAccount(step.Fail(snap.Cluster, err), rendered, snap.Known())
 		}
 	}
-	if len(plan.Discard) > 0 || plan.Held != "" {
+	if len(plan.Discard) > 0 || plan.Held.Blocks() {
 		return result, outcome.Retry(step.WhenBusy, "creating servers")
 	}
 	if waiting := result.Certificates.Waiting; len(waiting) > 0 { // do not restart servers while a certificate is missing
-		return result, outcome.Retry(step.WhenUnsettled, waiting[0].Message)
+		return result, outcome.Retry(step.WhenUnsettled, waiting[0].Cause)
 	}
 	return result, outcome.Continue()
 }
@@ -89,7 +90,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 	timeLeft := step.Budget(ctx)
 	for ordinal, server := range out.Servers {
 		if slices.Contains(plan.Create, server.Name) && timeLeft() {
-			if plan.Held != "" {
+			if plan.Held.Blocks() {
 				server.ConfigMap = render.Unelectable(server.ConfigMap, ordinal)
 			}
 			failures = errors.Join(failures, create(ctx, env, cluster, server, snap.Known().Get(server.Name)))

@@ -13,35 +13,29 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// Blocker explains why the controller must not write any of the cluster's objects.
-type Blocker struct {
-	// Reason is the reason for the Progressing condition.
-	Reason string
-	// Message describes the problem and how to fix it.
-	Message string
-}
-
-// Outcome blocks the reconcile unless b is nil.
-func (b *Blocker) Outcome() outcome.Outcome {
-	if b == nil {
-		return outcome.Continue()
-	}
-	return step.Block(b.Reason, b.Message)
-}
+var (
+	// gateRemovable waits for a spec.replicas that leaves out no server whose streams cannot be moved.
+	gateRemovable = wait.Gate{Name: "ScaleDownPossible", Reason: v1beta1.ReasonScaleDownBlocked}
+	// gateReplaceable waits for a volumeClaimTemplate that matches the PVCs that cannot be replaced.
+	gateReplaceable = wait.Gate{Name: "VolumeChangePossible", Reason: v1beta1.ReasonReplacementBlocked}
+	// gateOldPVC waits for Kubernetes to delete a terminating PVC that has the name of a new server's.
+	gateOldPVC = wait.Gate{Name: "OldPVCDeleted", Patience: wait.Startup, Reason: v1beta1.ReasonClaimTerminating}
+)
 
 // Plan lists the servers to create.
 type Plan struct {
 	// Blocker, if set, forbids all writes. The other fields are then empty.
-	Blocker *Blocker
+	Blocker wait.Wait
 	// Unknown explains why the servers could not be read. Nothing is created if it is set.
 	Unknown string
 	// Create lists the missing and partially created servers, sorted by ordinal.
@@ -50,10 +44,23 @@ type Plan struct {
 	Terminating []string
 	// ForeignPVCs lists the PVCs that must be adopted before any server is created.
 	ForeignPVCs []string
-	// Held explains why further servers wait for the other members of the supercluster, or is "".
-	Held string
+	// Held blocks while further servers wait for the other members of the supercluster.
+	Held wait.Wait
 	// Discard lists objects without data that must be deleted before any server is created.
 	Discard []client.Object
+}
+
+// Wait returns what keeps the missing servers from being created.
+func (p Plan) Wait(namespace string) wait.Wait {
+	switch {
+	case len(p.Discard) > 0:
+		return wait.GateProgress.Closed("Recreating servers that have no data with the new spec.")
+	case p.Held.Blocks() || len(p.Terminating) == 0:
+		return p.Held
+	}
+	return gateOldPVC.Closedf("Waiting for the PVC of %s to be deleted", msgfmt.Names(p.Terminating)).
+		On(p.Terminating...).With(wait.Do("Find the Pod that still uses it, and stop that Pod",
+		"kubectl", "describe", "pvc", "data-"+p.Terminating[0]+"-0", "-n", namespace))
 }
 
 // Decide returns the servers to create, or a Blocker if the spec change is unsafe.
@@ -68,10 +75,10 @@ func Decide(in Input) Plan {
 	if foreign := foreignPVCs(in.Rendered, servers); len(foreign) > 0 && len(servers.Existing()) == 0 {
 		return Plan{ForeignPVCs: foreign} // the checks need all of them
 	}
-	if blocker := findBlocker(in, servers); blocker != nil {
-		if in.Inherited && blocker.Reason == v1beta1.ReasonUnsupportedSpec {
-			blocker.Message += " If the edit is rejected, delete the NatsCluster with --cascade=orphan, which keeps " +
-				"the servers running, and apply the corrected manifest."
+	if blocker := findBlocker(in, servers); blocker.Blocks() {
+		if in.Inherited && blocker.Gate == step.GateSupported {
+			blocker = blocker.With(wait.Do("If the edit is rejected, delete the NatsCluster with --cascade=orphan, which " +
+				"keeps the servers running, and apply the corrected manifest"))
 		}
 		return Plan{Blocker: blocker}
 	}
@@ -95,33 +102,23 @@ func (in Input) missing(servers observe.Servers) Plan {
 	return plan
 }
 
-func findBlocker(in Input, servers observe.Servers) *Blocker {
-	if blocker := checkVersionSkew(in, servers); blocker != nil {
-		return blocker
+func findBlocker(in Input, servers observe.Servers) wait.Wait {
+	checks := []func(Input, observe.Servers) wait.Wait{checkVersionSkew, checkJetStreamToggle, checkAuthToggle}
+	if in.JetStream {
+		checks = append(checks, checkClusterMode, checkSystemAccount, checkRefusedStores, checkSurplusPVCs, checkScaleDown,
+			checkPVCTemplate, checkRetainedPVCs, checkDomain)
 	}
-	if blocker := checkJetStreamToggle(in, servers); blocker != nil {
-		return blocker
-	}
-	if blocker := checkAuthToggle(in, servers); blocker != nil {
-		return blocker
-	}
-	if !in.JetStream {
-		return cmp.Or(checkRouteTLS(in, servers), checkMetaGroup(in, servers))
-	}
-	for _, check := range []func(Input, observe.Servers) *Blocker{
-		checkClusterMode, checkSystemAccount, checkRefusedStores, checkSurplusPVCs, checkScaleDown, checkPVCTemplate,
-		checkRetainedPVCs, checkRouteTLS, checkDomain, checkMetaGroup,
-	} {
-		if blocker := check(in, servers); blocker != nil {
+	for _, check := range append(checks, checkRouteTLS, checkMetaGroup) {
+		if blocker := check(in, servers); blocker.Blocks() {
 			return blocker
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkVersionSkew blocks skipping a minor version, since Raft logs may be incompatible across two minors. It also
 // checks reported and journalled versions, because the spec and templates can change before a server has run them.
-func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
+func checkVersionSkew(in Input, servers observe.Servers) wait.Wait {
 	wanted := observe.ImageTag(in.Rendered.Servers[0].StatefulSet)
 	for _, one := range in.Rendered.Servers {
 		server := servers.Get(one.Name)
@@ -140,7 +137,7 @@ func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
 			}
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // unobservedMinors returns the versions of a rollout that the server may have run without reporting them.
@@ -162,12 +159,9 @@ func manualEditHint(ran, wanted string) string {
 	return fmt.Sprintf(" according to its StatefulSet (revert it to %s if it was edited manually)", ran)
 }
 
-func versionSkew(wanted, from string) *Blocker {
-	return &Blocker{
-		v1beta1.ReasonUnsupportedSpec,
-		fmt.Sprintf("spec.version is %s, but %s. Upgrades and downgrades cannot skip a minor version. "+
-			"Set spec.version to an intermediate version and wait until every server runs it.", wanted, from),
-	}
+func versionSkew(wanted, from string) wait.Wait {
+	return step.GateSupported.Closedf("spec.version is %s, but %s. Upgrades and downgrades cannot skip a minor version",
+		wanted, from).With(wait.EditSpec("Set spec.version to an intermediate version and wait until every server runs it"))
 }
 
 // unparsable reports whether the tag is not a version, such as "latest".
@@ -190,24 +184,21 @@ func withinOneMinor(a, b string) bool {
 
 // checkJetStreamToggle blocks enabling or disabling JetStream on existing servers. Disabling it drops the streams.
 // After enabling it, the first restarted server could not elect a meta leader and would block the rollout.
-func checkJetStreamToggle(in Input, servers observe.Servers) *Blocker {
+func checkJetStreamToggle(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
 		config, ok := in.running(server)
 		if on := config.JetStream != nil; ok && on != in.JetStream {
-			return &Blocker{
-				v1beta1.ReasonUnsupportedSpec,
-				fmt.Sprintf("spec.jetstream cannot be turned on or off: %s was created with the opposite setting. "+
-					"Revert the change, "+
-					"or create a second NatsCluster and migrate the clients.", server.Name),
-			}
+			return step.GateSupported.Closedf(
+				"spec.jetstream cannot be turned on or off: %s was created with the opposite setting", server.Name).With(
+				wait.EditSpec("Revert the change, or create a second NatsCluster and migrate the clients"))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkAuthToggle blocks adding or removing spec.auth on existing servers, which would delete their streams. The CRD
 // does not check a recreated NatsCluster, and its status can be out of date. Package trust checks the other changes.
-func checkAuthToggle(in Input, servers observe.Servers) *Blocker {
+func checkAuthToggle(in Input, servers observe.Servers) wait.Wait {
 	wanted := in.wantedMode().SystemAccount != ""
 	for _, server := range servers.Existing() {
 		config, known := in.running(server)
@@ -218,18 +209,19 @@ func checkAuthToggle(in Input, servers observe.Servers) *Blocker {
 		if wanted {
 			change = "added, but " + server.Name + " has already started without it"
 		}
-		advice := "Delete and recreate the NatsCluster, which keeps its PVCs."
+		remedy := wait.Do("Delete and recreate the NatsCluster, which keeps its PVCs").
+			Discarding(loss.Whole("the streams without a PVC of", "every server"))
 		if in.Inherited {
-			advice = "Restore the setting."
+			remedy = wait.EditSpec("Restore the setting")
 		}
-		return &Blocker{v1beta1.ReasonUnsupportedSpec, "spec.auth was " + change + ". " + advice}
+		return step.GateSupported.Closed("spec.auth was " + change).With(remedy)
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkRouteTLS blocks changing the route Secret of clustered servers, which would isolate each restarted one. The CRD
 // allows the change when spec.replicas is 1, but surplus servers may still be running then.
-func checkRouteTLS(in Input, servers observe.Servers) *Blocker {
+func checkRouteTLS(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
 		config, _ := in.running(server)
 		if len(in.Rendered.Servers) == 1 || config.Cluster == nil || in.usesRouteSecret(server) {
@@ -239,27 +231,23 @@ func checkRouteTLS(in Input, servers observe.Servers) *Blocker {
 		if in.JetStream {
 			advice = "Restore the setting."
 		}
-		return &Blocker{
-			v1beta1.ReasonUnsupportedSpec,
-			fmt.Sprintf("spec.routes.tls differs from the setting of %s, so a rolling restart would partition the cluster. %s "+
-				"If the volume routes-tls of that StatefulSet was edited manually, revert that edit instead.",
-				server.Name, advice),
-		}
+		return step.GateSupported.Closedf("spec.routes.tls differs from the setting of %s, so a rolling restart would "+
+			"partition the cluster", server.Name).With(wait.EditSpec(advice),
+			wait.Do("If the volume routes-tls of that StatefulSet was edited manually, revert that edit instead"))
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // usesRouteSecret reports whether the server's template or its Pod mounts the desired route Secret. If only the Pod
 // does, another client edited the template, and the rollout reverts that.
 func (in Input) usesRouteSecret(server observe.Server) bool {
-	desired := []string{in.Routes, in.RoutesSource}
-	return slices.Contains(desired, render.RoutesSecretOf(server.StatefulSet)) ||
-		server.Pod != nil && slices.Contains(desired, render.RouteCertificate(server.Pod))
+	podMounts := server.Pod != nil && render.RouteCertificate(server.Pod) == in.Routes
+	return podMounts || render.RoutesSecretOf(server.StatefulSet) == in.Routes
 }
 
 // checkClusterMode blocks switching between standalone and clustered JetStream. A standalone server silently deletes
 // its streams when it joins a cluster, and a clustered server cannot serve them alone.
-func checkClusterMode(in Input, servers observe.Servers) *Blocker {
+func checkClusterMode(in Input, servers observe.Servers) wait.Wait {
 	alone := len(in.Rendered.Servers) == 1
 	var standalone, clustered []string
 	for _, server := range servers {
@@ -274,39 +262,34 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 		case storeNone:
 		}
 	}
-	if blocker := checkMixedVolumes(in, standalone, clustered); blocker != nil {
+	if blocker := checkMixedVolumes(in, standalone, clustered); blocker.Blocks() {
 		return blocker
 	}
 	// The CRD allows this change only while no server has been ready, so the user can still edit spec.replicas.
 	switch {
 	case !alone && len(standalone) > 0:
-		return &Blocker{
-			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is %d, but %s has data from a standalone server "+
-				"and would delete its streams on joining a cluster. Set spec.replicas to 1. %s",
-				len(in.Rendered.Servers), msgfmt.Names(standalone), startEmpty),
-		}
+		return step.GateSupported.Closedf("spec.replicas is %d, but %s has data from a standalone server and would "+
+			"delete its streams on joining a cluster", len(in.Rendered.Servers), msgfmt.Names(standalone)).With(
+			wait.EditSpec("Set spec.replicas to 1"), StartEmpty)
 	case alone && len(clustered) > 0:
-		return &Blocker{
-			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is 1, but %s has data from a clustered server "+
-				"and cannot serve its streams alone. Restore the previous spec.replicas. %s",
-				msgfmt.Names(clustered), startEmpty),
-		}
+		return step.GateSupported.Closedf("spec.replicas is 1, but %s has data from a clustered server and cannot serve "+
+			"its streams alone", msgfmt.Names(clustered)).With(wait.EditSpec("Restore the previous spec.replicas"), StartEmpty)
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkMixedVolumes is checkClusterMode for a cluster that has been ready, whose spec.replicas cannot be set to 1.
-func checkMixedVolumes(in Input, standalone, clustered []string) *Blocker {
+func checkMixedVolumes(in Input, standalone, clustered []string) wait.Wait {
 	if len(standalone) == 0 || len(clustered) == 0 || in.NeverReady {
-		return nil
+		return wait.Wait{}
 	}
 	advice := "If the server is new, restore the previous spec.replicas."
 	if standalone[0] == in.Rendered.Servers[0].Name {
 		advice = "To serve that data, recreate the NatsCluster with spec.replicas 1; its PVCs are kept."
 	}
-	return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("%s has data from a standalone server and would delete "+
-		"its streams on joining the cluster. %s Otherwise, move the data off the volume and restore the server's own, "+
-		"if any. The server then starts by itself.", msgfmt.Names(standalone), advice)}
+	return step.GateSupported.Closedf("%s has data from a standalone server and would delete its streams on joining "+
+		"the cluster", msgfmt.Names(standalone)).With(wait.Do(advice), wait.Do("Otherwise, move the data off the volume "+
+		"and restore the server's own, if any. The server then starts by itself"))
 }
 
 // PreservePVCTemplates keeps the parts of an existing StatefulSet's immutable PVC template that need no new volume: a
@@ -349,7 +332,7 @@ func withMutableOf(live, wanted map[string]string) map[string]string {
 }
 
 // checkScaleDown blocks removing a JetStream server that may have data, unless it can be evacuated.
-func checkScaleDown(in Input, servers observe.Servers) *Blocker {
+func checkScaleDown(in Input, servers observe.Servers) wait.Wait {
 	var surplus []string
 	most := 0
 	for _, server := range servers.Existing() {
@@ -359,17 +342,14 @@ func checkScaleDown(in Input, servers observe.Servers) *Blocker {
 		}
 	}
 	if len(surplus) == 0 || in.CannotRemove == "" {
-		return nil
+		return wait.Wait{}
 	}
-	return &Blocker{
-		v1beta1.ReasonScaleDownBlocked,
-		fmt.Sprintf("%s cannot be removed: %s. Set spec.replicas to %d to cancel.",
-			msgfmt.Names(surplus), in.CannotRemove, most),
-	}
+	return gateRemovable.Closedf("%s cannot be removed: %s", msgfmt.Names(surplus), in.CannotRemove).With(
+		wait.EditSpec(fmt.Sprintf("Set spec.replicas to %d to cancel", most)))
 }
 
 // checkPVCTemplate blocks changes to the PVC template unless the servers can be replaced.
-func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
+func checkPVCTemplate(in Input, servers observe.Servers) wait.Wait {
 	var differ []string
 	for _, server := range servers {
 		if PVCTemplateChanged(in.Rendered, server) {
@@ -377,13 +357,10 @@ func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 		}
 	}
 	if len(differ) == 0 || in.CannotReplace == "" {
-		return nil
+		return wait.Wait{}
 	}
-	return &Blocker{
-		v1beta1.ReasonReplacementBlocked,
-		fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s, but %s. "+
-			"Revert the template to cancel.", msgfmt.Names(differ), in.CannotReplace),
-	}
+	return gateReplaceable.Closedf("spec.jetstream.volumeClaimTemplate differs from the template of %s, but %s",
+		msgfmt.Names(differ), in.CannotReplace).With(wait.EditSpec("Revert the template to cancel"))
 }
 
 // PVCTemplateChanged reports whether a planned server's StatefulSet has a different PVC template than the rendered one.

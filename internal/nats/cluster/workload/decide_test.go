@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -139,7 +140,10 @@ func TestDecide(t *testing.T) {
 	newInput := func(n int, jetstream bool, servers ...observe.Server) Input {
 		return Input{Rendered: rendered(n), JetStream: jetstream, Servers: fact.Known(observe.Servers(servers))}
 	}
-	blocker := func(reason, message string) Plan { return Plan{Blocker: &Blocker{Reason: reason, Message: message}} }
+	blocker := func(reason, message string) Plan {
+		return Plan{Blocker: wait.Gate{Name: "Any", Reason: reason}.Closed(message)}
+	}
+	asText := cmp.Transformer("text", func(w wait.Wait) string { return w.Gate.Reason + wait.Describe(w) })
 	const (
 		accountKey = "ADYI7QQ7TLKG6QRIEQIMPHMACJETE7NXBYRIXPZCDVHATKJLOT4IZSOV"
 
@@ -246,20 +250,12 @@ func TestDecide(t *testing.T) {
 		},
 		"route Secret changed on a clustered server": {func() Input {
 			in := newInput(3, false, server(0, config(`{"cluster":{}}`)))
-			in.Routes, in.RoutesSource = "other", "source"
+			in.Routes = "other"
 			return in
 		}(), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
 				"First set spec.replicas to 1 and wait until one server is left. "+
 				"If the volume routes-tls of that StatefulSet was edited manually, revert that edit instead.")},
-		"server mounts the source of the route Secret": {func() Input {
-			in := newInput(2, false, server(0, config(`{"cluster":{}}`)))
-			in.Routes, in.RoutesSource = "copy", "source"
-			in.Rendered.Servers[0].StatefulSet.Spec.Template.Spec.Volumes = routesVolume("copy")
-			servers, _ := in.Servers.Get()
-			servers[0].StatefulSet.Spec.Template.Spec.Volumes = routesVolume("source")
-			return in
-		}(), Plan{Create: []string{"demo-1"}}},
 		"route Secret changed on a standalone server": {func() Input {
 			in := newInput(3, false, server(0, config(`{}`)))
 			in.Routes = "other"
@@ -305,7 +301,7 @@ func TestDecide(t *testing.T) {
 			blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 was written under system account "+accountKey+", and a different account would "+
 					"delete every stream. Name that account in spec.staticAuth, or reference a NatsOperatorTrust with it in "+
-					"spec.auth. "+restoreSeeds+" "+wayOut),
+					"spec.auth. "+wayOut+" "+otherWays(accountKey)[1].String()),
 		},
 		"PVC has a system account but the spec has none": {
 			withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),
@@ -319,8 +315,8 @@ func TestDecide(t *testing.T) {
 				"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account "+
 					"would delete every stream. "+
 					"Remove spec.auth or the static systemAccount if the data was written without it. "+
-					"If the account is correct, run: "+
-					"kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A"),
+					"If the account is correct, mark the PVCs (can discard the streams on those PVCs): "+
+					"kubectl annotate -n apps --overwrite pvc/data-demo-0-0 cluster.nats.mikluko.io/system-account=A"),
 		},
 		"terminating PVC of another account": {
 			withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), true)))),
@@ -372,7 +368,7 @@ func TestDecide(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			tc.world.CannotRemove, tc.world.CannotReplace = "no credentials", "no credentials"
-			if diff := cmp.Diff(tc.want, Decide(tc.world)); diff != "" {
+			if diff := cmp.Diff(tc.want, Decide(tc.world), asText); diff != "" {
 				t.Errorf("plan (-want +got):\n%s", diff)
 			}
 		})
@@ -417,10 +413,10 @@ func TestVersions(t *testing.T) {
 			servers[0].ConfigMap, servers[1].ConfigMap, servers[2].ConfigMap = nil, nil, nil
 			blocker := Decide(in).Blocker
 			switch {
-			case tc.blocked == "" && blocker != nil:
+			case tc.blocked == "" && blocker.Blocks():
 				t.Errorf("blocked: %+v", blocker)
-			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec ||
-				!strings.Contains(blocker.Message, tc.blocked)):
+			case tc.blocked != "" && (!blocker.Blocks() || blocker.Gate.Reason != v1beta1.ReasonUnsupportedSpec ||
+				!strings.Contains(wait.Describe(blocker), tc.blocked)):
 				t.Errorf("%+v, want %s: %s", blocker, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
@@ -477,10 +473,10 @@ func TestVersionSkewUsesLastRunVersion(t *testing.T) {
 			setVersion(tc.wanted, in.Rendered.Servers[0].StatefulSet)
 			blocker := Decide(in).Blocker
 			switch {
-			case tc.blocked == "" && blocker != nil:
+			case tc.blocked == "" && blocker.Blocks():
 				t.Errorf("blocked: %+v", blocker)
-			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec ||
-				!strings.Contains(blocker.Message, tc.blocked)):
+			case tc.blocked != "" && (!blocker.Blocks() || blocker.Gate.Reason != v1beta1.ReasonUnsupportedSpec ||
+				!strings.Contains(wait.Describe(blocker), tc.blocked)):
 				t.Errorf("%+v, want %s: %s", blocker, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
@@ -524,7 +520,8 @@ func TestPVCTemplates(t *testing.T) {
 			in.CannotReplace = "no credentials"
 			tc.change(&servers[0].StatefulSet.Spec.VolumeClaimTemplates[0])
 			blocker := Decide(in).Blocker
-			if same := blocker == nil; same != tc.same || blocker != nil && blocker.Reason != v1beta1.ReasonReplacementBlocked {
+			if same := !blocker.Blocks(); same != tc.same ||
+				blocker.Blocks() && blocker.Gate.Reason != v1beta1.ReasonReplacementBlocked {
 				t.Errorf("blocker = %+v, want templates equal = %t", blocker, tc.same)
 			}
 		})
@@ -537,11 +534,11 @@ func TestManualChangesToServers(t *testing.T) {
 		Rendered: rendered(2), JetStream: true,
 		Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))}),
 	}
-	if blocker := Decide(edited).Blocker; blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec {
+	if blocker := Decide(edited).Blocker; !blocker.Blocks() || blocker.Gate.Reason != v1beta1.ReasonUnsupportedSpec {
 		t.Errorf("rendered configuration without JetStream: blocker = %+v", blocker)
 	}
 	edited.Edited = map[string]bool{"demo-1": true}
-	if blocker := Decide(edited).Blocker; blocker != nil {
+	if blocker := Decide(edited).Blocker; blocker.Blocks() {
 		t.Errorf("edited configuration without JetStream: blocker = %+v", blocker)
 	}
 
@@ -571,7 +568,7 @@ func TestManualChangesToServers(t *testing.T) {
 		JetStream: true,
 		Servers:   fact.Known(observe.Servers{server(0), server(1, bare), server(2)}),
 	}
-	if blocker := Decide(shrunk).Blocker; blocker == nil || !strings.Contains(blocker.Message, "Set spec.replicas to 3") {
+	if blocker := Decide(shrunk).Blocker; !strings.Contains(wait.Describe(blocker), "Set spec.replicas to 3") {
 		t.Errorf("two replicas with demo-0 and demo-2: blocker = %+v", blocker)
 	}
 }
@@ -619,9 +616,9 @@ func TestManualEditOfTheRouteVolumeDoesNotBlockItsRevert(t *testing.T) {
 		live.Pod = &corev1.Pod{Spec: corev1.PodSpec{Volumes: tc.pod}}
 		in := Input{
 			Rendered: rendered(3), JetStream: true, Servers: fact.Known(observe.Servers{live}),
-			Routes: "wanted", RoutesSource: "wanted",
+			Routes: "wanted",
 		}
-		if blocker := Decide(in).Blocker; (blocker != nil) != tc.blocked {
+		if blocker := Decide(in).Blocker; blocker.Blocks() != tc.blocked {
 			t.Errorf("%s: %+v", name, blocker)
 		}
 	}

@@ -68,7 +68,7 @@ func TestOnlyObjectsWithoutDataAreDiscarded(t *testing.T) {
 
 func TestAuthCannotBeRemovedFromAServer(t *testing.T) {
 	in := Input{Rendered: rendered(1), Servers: fact.Known(observe.Servers{server(0, config(`{"system_account":"A"}`))})}
-	if Decide(in).Blocker == nil {
+	if !Decide(in).Blocker.Blocks() {
 		t.Error("not blocked")
 	}
 }

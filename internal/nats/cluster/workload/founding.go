@@ -1,13 +1,21 @@
 package workload
 
 import (
-	"cmp"
 	"slices"
+	"time"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
+
+// gateMembers waits for the first server of a new member to find the meta group of its supercluster.
+var gateMembers = wait.Gate{
+	Name: "SuperclusterJoined", Patience: 30 * time.Minute, Reason: v1beta1.ReasonWaitingForMembers,
+}
 
 // holdBack removes from the plan the servers that could help to elect a second meta group (ADR 0035).
 //
@@ -25,15 +33,15 @@ func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 			first = false
 			return false
 		}
-		why := in.startBlocker(server)
-		plan.Held = cmp.Or(plan.Held, why)
-		return why != ""
+		blocker := in.startBlocker(server)
+		plan.Held = step.First(plan.Held, blocker)
+		return blocker.Blocks()
 	})
-	if plan.Held == "" {
+	if !plan.Held.Blocks() {
 		return plan
 	}
-	plan.Held += " If no other member has JetStream data, you can skip this wait with the annotation " +
-		in.Supercluster.missingConsent("start", in.Supercluster.UID)
+	plan.Held = plan.Held.With(in.Supercluster.allow("start", in.Supercluster.UID).
+		Remedy("If no other member has JetStream data, skip this wait"))
 	// The rollout's gates stay closed without a meta leader, so it could not apply a corrected certificate.
 	for _, server := range servers.Existing() {
 		if in.NeverReady && server.TemplateRevision() != in.Rendered.Revision {
@@ -51,12 +59,12 @@ func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
 			(len(in.MetaPeers) > 1 || !render.ReplacesStartupProbe(s.StatefulSet.Spec.Template.Spec))
 	}
 	return in.JetStream && in.wantedMode().Gateway.open() && !slices.ContainsFunc(servers.Existing(), joined) &&
-		in.Supercluster.missingConsent("start", in.Supercluster.UID) != ""
+		!in.Supercluster.allow("start", in.Supercluster.UID).Given()
 }
 
-// startBlocker returns why the server must not start before there is a meta leader, or "".
-func (in Input) startBlocker(server observe.Server) string {
-	const danger = ", because more servers could elect a second JetStream meta group. "
+// startBlocker blocks if the server must not start before there is a meta leader.
+func (in Input) startBlocker(server observe.Server) wait.Wait {
+	const danger = ", because more servers could elect a second JetStream meta group"
 	s, gateway := in.Supercluster, in.wantedMode().Gateway
 	members := s.reachable(slices.Concat(gateway.names(), s.Connected))
 	missing := slices.DeleteFunc(slices.Clone(members), func(name string) bool {
@@ -64,17 +72,17 @@ func (in Input) startBlocker(server observe.Server) string {
 	})
 	switch {
 	case len(missing) > 0:
-		return "Only one server runs until it is connected to " + msgfmt.Names(missing) + danger +
-			"Create those members and check their gateways, or remove them from spec.gateway.remotes."
+		return gateMembers.Closed("Only one server runs until it is connected to " + msgfmt.Names(missing) + danger).With(
+			wait.Do("Create those members and check their gateways, or remove them from spec.gateway.remotes"))
 	case len(members) == 0:
-		return "Only one server runs until another member connects to it" + danger + "Create another member."
+		return gateMembers.Closed("Only one server runs until another member connects to it" + danger).With(
+			wait.Do("Create another member"))
 	case in.retained(server): // its log may be needed for the quorum
-		return ""
+		return wait.Wait{}
 	}
-	if why := s.foundingBlocker(members, !gateway.RejectUnknown); why != "" {
-		return "Only one server runs until it has a meta leader" + danger + why
-	}
-	return ""
+	why := s.foundingBlocker(members, !gateway.RejectUnknown)
+	return gateMembers.If(why != "", "Only one server runs until it has a meta leader"+danger+". "+why).With(
+		wait.Do("Check the status of the other members. If their meta group has no leader, recover its quorum"))
 }
 
 // foundingBlocker returns why this cluster must not found the meta group of the connected members, or "". A server
@@ -86,15 +94,14 @@ func (s Supercluster) foundingBlocker(members []string, gossip bool) string {
 	}
 	switch founder := slices.Min(append(byState[memberNew], s.Name)); {
 	case len(byState[memberEstablished]) > 0:
-		return "There is a meta group on " + msgfmt.Names(byState[memberEstablished]) +
-			". If it has no leader, recover its quorum."
+		return "There is a meta group on " + msgfmt.Names(byState[memberEstablished]) + "."
 	case len(byState[memberUnknown]) > 0:
 		return "The controller cannot tell whether " + msgfmt.Names(byState[memberUnknown]) +
 			" has one, which needs a system user or a NatsCluster in this namespace."
 	case gossip && len(byState[memberCore]) > 0:
 		return msgfmt.Names(byState[memberCore]) + " has no JetStream, and can lead to members that are not connected yet."
 	case founder != s.Name:
-		return "Check the status of " + founder + ", which founds a new meta group."
+		return founder + " founds a new meta group."
 	}
 	return ""
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -45,8 +45,6 @@ type Input struct {
 	VersionConfirmed map[string]bool
 	// Routes is the desired route certificate Secret, or "" if route TLS is disabled.
 	Routes string
-	// RoutesSource is the Secret that Routes is a copy of, which older servers mount, and otherwise equals Routes.
-	RoutesSource string
 	// CannotRemove and CannotReplace explain why the cluster cannot be scaled down or get new volumes, or are "".
 	CannotRemove, CannotReplace string
 	// Deleting names a server that must not be created until its old objects are deleted, or is "".
@@ -73,8 +71,7 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		Deleting:      snap.InPhase(v1beta1.RemovalDeleting),
 		CannotRemove:  cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
 		CannotReplace: removal.CannotReplace(cluster, rendered), Routes: render.MountedRoutesSecret(cluster),
-		RoutesSource: render.RoutesSecret(cluster),
-		Created:      cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
+		Created: cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
 		RolloutMinors: ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
 		Unfinished:    map[string]bool{}, Edited: map[string]bool{},
 		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{},
@@ -94,6 +91,11 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 	return in
 }
 
+// gateExtraConfig waits for the Secret that spec.extraConfig selects.
+var gateExtraConfig = wait.Gate{
+	Name: "ExtraConfigSecret", Patience: wait.Brief, Reason: v1beta1.ReasonExtraConfigNotReady,
+}
+
 // ReadExtraConfig returns the value that spec.extraConfig.secretKeyRef selects, if any.
 func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.NatsCluster) ([]byte, outcome.Outcome) {
 	ref := cluster.Spec.ExtraConfig.SecretKeyRef
@@ -104,8 +106,8 @@ func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.N
 	err := client.IgnoreNotFound(live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, &secret))
 	// An empty value is more likely a failed sync than a request to turn off authentication.
 	if err == nil && len(bytes.TrimSpace(secret.Data[ref.Key])) == 0 {
-		return nil, step.Block(v1beta1.ReasonExtraConfigNotReady, fmt.Sprintf(
-			"Key %s of Secret %s is missing or empty. Create it, or correct spec.extraConfig.", ref.Key, ref.Name))
+		return nil, step.Block(gateExtraConfig.Closedf("Key %s of Secret %s is missing or empty", ref.Key, ref.Name).With(
+			wait.EditSpec("Create it, or correct spec.extraConfig")))
 	}
 	return secret.Data[ref.Key], step.Fail(cluster, err)
 }
@@ -135,7 +137,7 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 	}
 	out, err := render.Render(in)
 	if unsupported, is := errors.AsType[*render.UnsupportedError](err); is {
-		return nil, step.Block(v1beta1.ReasonUnsupportedSpec, unsupported.Error())
+		return nil, step.Block(step.Invalid(unsupported.Error()))
 	} else if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}

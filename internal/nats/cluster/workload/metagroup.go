@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -10,15 +9,19 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
 // Supercluster is what the controller knows about the other members.
 type Supercluster struct {
-	// Name and UID identify this NatsCluster.
-	Name, UID string
+	// Namespace, Name and UID identify this NatsCluster.
+	Namespace, Name, UID string
 	// Consent is the value of the allow-meta-group-change annotation.
 	Consent string
 	// Neighbors holds the other NatsClusters in the namespace that have a gateway, by name. Other namespaces are
@@ -117,25 +120,23 @@ func neighborState(cluster *v1beta1.NatsCluster) memberState {
 	return memberNew
 }
 
-// missingConsent returns "" if the annotation permits the action for every target. Otherwise it returns the annotation
-// that does.
-func (s Supercluster) missingConsent(action string, targets ...string) string {
-	given, missing := strings.Split(s.Consent, ","), false
-	var needed []string
-	for _, target := range targets {
-		needed = append(needed, action+":"+target)
-		missing = missing || !slices.Contains(given, action+":"+target)
+// gateOneMetaGroup waits for confirmation that a gateway change does not connect two JetStream meta groups.
+var gateOneMetaGroup = wait.Gate{Name: "SingleMetaGroup", Reason: v1beta1.ReasonOwnMetaGroup}
+
+// allow returns the consent to the action for every target.
+func (s Supercluster) allow(action string, targets ...string) consent.Consent {
+	const key = v1beta1.AnnotationAllowMetaGroupChange
+	return consent.Consent{
+		On:  consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, map[string]string{key: s.Consent}),
+		Key: key, Token: action + ":" + strings.Join(targets, ","+action+":"), List: true,
+		Loss: loss.Loss{loss.Whole("the streams of", "one side")},
 	}
-	if !missing {
-		return ""
-	}
-	return v1beta1.AnnotationAllowMetaGroupChange + "=" + strings.Join(needed, ",")
 }
 
 // checkMetaGroup blocks a gateway change that could connect two meta groups. They do not merge: the servers of one
 // delete every stream that the other does not list. It also blocks leaving a shared meta group, after which the
 // servers may lack its quorum.
-func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
+func checkMetaGroup(in Input, servers observe.Servers) wait.Wait {
 	var running []*gatewayConfig
 	for _, server := range servers {
 		if config, known := in.running(server); known {
@@ -145,7 +146,7 @@ func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
 	wanted := in.wantedMode().Gateway
 	switch {
 	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }):
-		return nil // unchanged, or the rollout has begun
+		return wait.Wait{} // unchanged, or the rollout has begun
 	case !in.JetStream || !in.mayHaveMetaGroup(servers):
 		return in.Supercluster.checkBridge(wanted.names())
 	case wanted.open():
@@ -153,14 +154,13 @@ func checkMetaGroup(in Input, servers observe.Servers) *Blocker {
 	}
 	i := slices.IndexFunc(running, (*gatewayConfig).open)
 	if i < 0 || len(in.MetaPeers) > 0 && !in.sharesMetaGroup(servers) {
-		return nil
+		return wait.Wait{}
 	}
-	if consent := in.Supercluster.missingConsent("leave", orAny(running[i].names())...); consent != "" {
-		return &Blocker{v1beta1.ReasonUnsupportedSpec, "spec.gateway has no other member left, but JetStream needs a " +
-			"majority of all servers of the supercluster. Revert the change, or remove the other members' servers from " +
-			"the meta group. To skip this check, set the annotation " + consent}
-	}
-	return nil
+	leave := in.Supercluster.allow("leave", orAny(running[i].names())...)
+	return step.GateSupported.If(!leave.Given(), "spec.gateway has no other member left, but JetStream needs a "+
+		"majority of all servers of the supercluster").With(
+		wait.EditSpec("Revert the change, or remove the other members' servers from the meta group"),
+		leave.Remedy("Or skip this check"))
 }
 
 // orAny substitutes the target that stands for members found through gossip if none is listed.
@@ -172,7 +172,7 @@ func orAny(members []string) []string {
 }
 
 // checkJoin blocks connecting servers that have a meta group to members that may have another.
-func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wanted *gatewayConfig) *Blocker {
+func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wanted *gatewayConfig) wait.Wait {
 	if len(running) == 0 && slices.ContainsFunc(servers, in.retained) && !in.sharesMetaGroup(servers) {
 		return in.Supercluster.checkRejoin()
 	}
@@ -180,25 +180,20 @@ func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wan
 	if in.sharesMetaGroup(servers) {
 		strangers = in.strangers(running, wanted)
 	}
-	consent := in.Supercluster.missingConsent("join", strangers...)
-	if consent == "" {
-		return nil
-	}
-	return &Blocker{v1beta1.ReasonOwnMetaGroup, "The servers or their retained PVCs may have their own JetStream " +
-		"meta group, and meeting another one deletes the streams of one side. Revert spec.gateway. If the added " +
-		"members have never run JetStream, or already share this meta group, set the annotation " + consent}
+	join := in.Supercluster.allow("join", strangers...)
+	return gateOneMetaGroup.If(len(strangers) > 0 && !join.Given(), "The servers or their retained PVCs may have their "+
+		"own JetStream meta group, and meeting another one deletes the streams of one side").With(
+		wait.EditSpec("Revert spec.gateway"),
+		join.Remedy("If the added members have never run JetStream, or already share this meta group, allow the change"))
 }
 
 // checkRejoin blocks a member that starts on retained PVCs. The consent names the UID, because one that names the other
 // members may be left over from before they were rebuilt.
-func (s Supercluster) checkRejoin() *Blocker {
-	consent := s.missingConsent("join", s.UID)
-	if consent == "" {
-		return nil
-	}
-	return &Blocker{v1beta1.ReasonOwnMetaGroup, "The retained PVCs may have a JetStream meta group, and meeting " +
-		"another one deletes the streams of one side. If every other member shares this meta group and was not " +
-		"rebuilt without its data, or has never run JetStream, set the annotation " + consent}
+func (s Supercluster) checkRejoin() wait.Wait {
+	join := s.allow("join", s.UID)
+	return gateOneMetaGroup.If(!join.Given(), "The retained PVCs may have a JetStream meta group, and meeting another "+
+		"one deletes the streams of one side").With(join.Remedy("If every other member shares this meta group and was not " +
+		"rebuilt without its data, or has never run JetStream, allow the servers to join"))
 }
 
 // strangers returns the members that the change adds to a supercluster and that may have another meta group.
@@ -224,7 +219,7 @@ func (in Input) isMember(cluster string) bool {
 
 // checkBridge blocks a cluster without a meta group from listing neighbors that may have different ones. Its gossip
 // would introduce them to each other, even if it has no JetStream.
-func (s Supercluster) checkBridge(listed []string) *Blocker {
+func (s Supercluster) checkBridge(listed []string) wait.Wait {
 	var first *v1beta1.NatsCluster
 	for _, name := range s.reachable(listed) {
 		switch next := s.Neighbors[name]; {
@@ -233,15 +228,15 @@ func (s Supercluster) checkBridge(listed []string) *Blocker {
 			first = next
 		case metaLeader(first) != "" && metaLeader(first) == metaLeader(next), connected(first, next), connected(next, first):
 		default:
-			if consent := s.missingConsent("join", first.Name, next.Name); consent != "" {
-				return &Blocker{v1beta1.ReasonOwnMetaGroup, fmt.Sprintf("%s and %s may have different JetStream meta "+
-					"groups, and connecting them deletes the streams of one side. List only the members of one "+
-					"supercluster in spec.gateway.remotes. If they share a meta group, set the annotation %s",
-					first.Name, next.Name, consent)}
+			if join := s.allow("join", first.Name, next.Name); !join.Given() {
+				return gateOneMetaGroup.Closedf("%s and %s may have different JetStream meta groups, and connecting them "+
+					"deletes the streams of one side", first.Name, next.Name).With(
+					wait.EditSpec("List only the members of one supercluster in spec.gateway.remotes"),
+					join.Remedy("If they share a meta group, allow the change"))
 			}
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 func metaLeader(cluster *v1beta1.NatsCluster) string {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
@@ -87,11 +88,8 @@ func TestGatewayChangesCannotJoinTwoMetaGroups(t *testing.T) {
 		in.Rendered, in.JetStream, in.Servers = rendered(2), true, fact.Known(tc.servers)
 		in.Rendered.Servers[0].Config = []byte(text(tc.wanted))
 		in.Supercluster.Name, in.Supercluster.UID = "demo", "uid"
-		var got Blocker
-		if blocker := Decide(in).Blocker; blocker != nil {
-			got = *blocker
-		}
-		if got.Reason != tc.want {
+		got := Decide(in).Blocker
+		if got.Gate.Reason != tc.want {
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 	}
@@ -146,7 +144,8 @@ func TestClusterWithoutJetStreamCannotBridgeMetaGroups(t *testing.T) {
 		in := consenting(beside(Input{}, neighbor("a", "a-1"), tc.other), tc.consent)
 		in.Rendered, in.Servers = rendered(2), fact.Known(observe.Servers{})
 		in.Rendered.Servers[0].Config = []byte(`{"cluster":{},"gateway":{"gateways":[{"name":"a"},{"name":"b"}]}}`)
-		if got := Decide(in).Blocker; (got != nil) != tc.blocked || got != nil && got.Reason != v1beta1.ReasonOwnMetaGroup {
+		if got := Decide(in).Blocker; got.Blocks() != tc.blocked ||
+			got.Blocks() && got.Gate.Reason != v1beta1.ReasonOwnMetaGroup {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}
@@ -196,8 +195,8 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 		"one of two unreachable":    {fresh, first(), "south west", "south", "", "connected to west"},
 		"founder":                   {allNew, first(), "south west", "south west", rest, ""},
 		"founder among neighbors":   {beside(fresh, neighbor("west", "")), first(), "west", "west", rest, ""},
-		"another member founds":     {allNew, first(), "a west", "a west", "", "status of a"},
-		"founder found by gossip":   {allNew, first(), "west", "a west", "", "status of a"},
+		"another member founds":     {allNew, first(), "a west", "a west", "", "a founds"},
+		"founder found by gossip":   {allNew, first(), "west", "a west", "", "a founds"},
 		"member does not reply":     {fresh, first(), "west", "west", "", "cannot tell whether west"},
 		"group without a leader":    {replying(fresh, "west", "west"), first(), "west", "west", "", "group on west"},
 		"neighbor has been ready":   {beside(fresh, neighbor("x", "x-0")), first(), "x", "x", "", "group on x"},
@@ -211,7 +210,7 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 		"custom probe, no leader":   {alone, probed(weak), "west", "", "", "connected to west"},
 		"custom probe, no answer":   {Input{}, probed(weak), "west", "", "", "connected to west"},
 		"custom probe, joined":      {joined, probed(weak), "west", "", rest, ""},
-		"PVCs of a failed attempt":  {allNew, kept(), "a west", "a west", "", "status of a"},
+		"PVCs of a failed attempt":  {allNew, kept(), "a west", "a west", "", "a founds"},
 		"retained PVCs":             {recreated, kept(), "a west", "a west", rest, ""},
 		"retained PVCs, cut off":    {recreated, kept(), "a west", "a", "", "connected to west"},
 		"StatefulSets were deleted": {Input{}, kept(), "west", "", rest, ""},
@@ -234,7 +233,8 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 		in.Supercluster.Name, in.Supercluster.UID, in.Supercluster.Connected = "demo", "uid", strings.Fields(tc.connected)
 		plan := Decide(in)
 		create := strings.Join(plan.Create, " ") + strings.Repeat("again", len(plan.Discard))
-		if create != tc.create || (plan.Held == "") != (tc.held == "") || !strings.Contains(plan.Held, tc.held) {
+		if create != tc.create || plan.Held.Blocks() != (tc.held != "") ||
+			!strings.Contains(wait.Describe(plan.Held), tc.held) {
 			t.Errorf("%s: got %+v, want to create %q and wait for %q", name, plan, tc.create, tc.held)
 		}
 	}

@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -57,19 +57,19 @@ func (i *inventory) requestCertificates(ctx context.Context, certs *certificates
 	var errs []error
 	for _, wanted := range render.ManagedCertificates(i.Cluster) {
 		if wanted.Object == nil {
-			certs.Block(wanted.Listener, "The gateway certificate needs a host name: "+
-				"set gateway.advertise, or add this cluster to gateway.remotes")
+			certs.Block(wanted.Listener, "The gateway certificate needs a host name",
+				"Set gateway.advertise, or add this cluster to gateway.remotes")
 			continue
 		}
 		err := i.add(ctx, wanted.Object)
 		if notInstalled(err) {
-			certs.Block(wanted.Listener, "cert-manager is not installed: install it, or use secretRef for the "+
-				wanted.Listener+" certificate")
+			certs.Block(wanted.Listener, "cert-manager is not installed",
+				"Install it, or use secretRef for the "+wanted.Listener+" certificate")
 			continue
 		}
 		errs = append(errs, err)
-		certs.Explain(wanted.Listener,
-			fmt.Sprintf("see kubectl describe certificate %s -n %s", wanted.Object.GetName(), i.Cluster.Namespace))
+		certs.Advise(wanted.Listener,
+			wait.Do("Find out why cert-manager has not issued it", wait.Kubectl("describe", wanted.Object)...))
 	}
 	return errors.Join(errs...)
 }

@@ -5,24 +5,24 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nats-io/nkeys"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// startEmpty is the way out of a check on retained PVCs that keeps their data.
-const startEmpty = "To start without that data, give the NatsCluster another name."
-
-// restoreSeeds is the way out for volumes of a system account whose seeds were generated again.
-const restoreSeeds = "If the seeds were not restored, first delete the NatsOperator, its accounts and users, and " +
-	"their new seed and records Secrets, because an identity cannot change. Then restore the old Secrets and apply " +
-	"the manifests again."
+// StartEmpty is the way out of a check on retained PVCs that keeps their data.
+var StartEmpty = wait.Do("To start without that data, give the NatsCluster another name")
 
 // foreignPVCs returns the PVCs that a new server would start on but that are not the cluster's. When the whole cluster
 // is created on existing PVCs, those of additional servers count too, because its quorum may depend on them.
@@ -41,7 +41,7 @@ func foreignPVCs(out render.Output, servers observe.Servers) (names []string) {
 	return names
 }
 
-// withSystemAccount extends the adoption command in the message of failed, so that it also records the system account
+// withSystemAccount extends the adoption command in the wait of failed, so that it also records the system account
 // on PVCs that do not show theirs.
 func withSystemAccount(failed outcome.Outcome, out render.Output, servers observe.Servers) outcome.Outcome {
 	const key = v1beta1.AnnotationSystemAccount
@@ -50,63 +50,69 @@ func withSystemAccount(failed outcome.Outcome, out render.Output, servers observ
 		return failed
 	}
 	account := out.Servers[0].StatefulSet.Spec.VolumeClaimTemplates[0].Annotations[key]
-	reason, message := failed.Problem()
-	const otherwise = "or the servers refuse to start (if their store check is off or skipped, they delete every stream)"
-	if account == "" {
-		return failed.Reporting(reason, "Adopt only PVCs that were written without spec.auth, "+otherwise+". "+message)
+	conflict := step.First(failed.Waits...)
+	if conflict.Gate != apply.GateNames {
+		return failed
 	}
-	return failed.Reporting(reason, fmt.Sprintf("Adopt only PVCs that were written under system account %s, %s. %s %s=%s",
-		account, otherwise, message, key, account))
+	adopt, written := &conflict.Remedies[len(conflict.Remedies)-1], "without spec.auth"
+	if account != "" {
+		adopt.Command, written = append(adopt.Command, key+"="+account), "under system account "+account
+	}
+	adopt.Text = "Adopt only PVCs that were written " + written + ", or the servers refuse to start (if their store " +
+		"check is off or skipped, they delete every stream). " + adopt.Text
+	return step.Block(conflict)
 }
 
 // checkSystemAccount blocks reusing PVCs written under another system account. The meta group stores its state under
 // that account and deletes every stream without it. A standalone server has no meta group, and package trust checks
 // existing servers.
-func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
+func checkSystemAccount(in Input, servers observe.Servers) wait.Wait {
 	const key = v1beta1.AnnotationSystemAccount
 	templates := in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates
 	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 || len(templates) == 0 {
-		return nil
+		return wait.Wait{}
 	}
-	wants, namespace := templates[0].Annotations[key], ""
-	var unmarked []string
+	wants := templates[0].Annotations[key]
+	var unmarked []client.Object
 	for _, server := range servers {
 		pvc := server.PVC
 		switch {
 		case pvc == nil || server.PVCTerminating() || !planned(in.Rendered, server.Name) || pvc.Annotations[key] == wants:
 		case pvc.Annotations[key] == "":
-			unmarked, namespace = append(unmarked, pvc.Name), pvc.Namespace
+			unmarked = append(unmarked, pvc)
 		default:
-			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s was written under system "+
-				"account %s, and a different account would delete every stream. Name that account in spec.staticAuth, or "+
-				"reference a NatsOperatorTrust with it in spec.auth. %s", pvc.Name, pvc.Annotations[key],
-				otherWays(pvc.Annotations[key]))}
+			return step.GateSupported.Closedf("Retained PVC %s was written under system account %s, and a different "+
+				"account would delete every stream", pvc.Name, pvc.Annotations[key]).With(
+				wait.EditSpec("Name that account in spec.staticAuth, or reference a NatsOperatorTrust with it in spec.auth"),
+			).With(otherWays(pvc.Annotations[key])...)
 		}
 	}
 	if len(unmarked) == 0 {
-		return nil
+		return wait.Wait{}
 	}
-	return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s is not marked as written under system "+
-		"account %s, and a different account would delete every stream. Remove spec.auth or the static "+
-		"systemAccount if the data was written without it. If the account is correct, run: "+
-		"kubectl annotate pvc %s -n %s %s=%s",
-		unmarked[0], wants, strings.Join(unmarked, " "), namespace, key, wants)}
+	mark := consent.Consent{Key: key, Token: wants, Loss: loss.Loss{loss.Whole("the streams on", "those PVCs")}}
+	return step.GateSupported.Closedf("Retained PVC %s is not marked as written under system account %s, and a "+
+		"different account would delete every stream", unmarked[0].GetName(), wants).With(
+		wait.EditSpec("Remove spec.auth or the static systemAccount if the data was written without it"),
+		mark.RemedyFor("If the account is correct, mark the PVCs", unmarked...))
 }
 
 // otherWays returns what else a user can do about a volume of the given system account.
-func otherWays(account string) string {
-	if nkeys.IsValidPublicAccountKey(account) {
-		return restoreSeeds + " " + startEmpty
+func otherWays(account string) []wait.Remedy {
+	if !nkeys.IsValidPublicAccountKey(account) {
+		return []wait.Remedy{StartEmpty}
 	}
-	return startEmpty
+	return []wait.Remedy{StartEmpty, wait.Do("If the seeds were not restored, first delete the NatsOperator, its " +
+		"accounts and users, and their new seed and records Secrets, because an identity cannot change. Then restore the " +
+		"old Secrets and apply the manifests again").Discarding(loss.Whole("the new seeds of", "the NatsOperator"))}
 }
 
 // checkSurplusPVCs blocks recreating a cluster with fewer servers than retained PVCs. The surplus PVCs may have the
 // only replica of a stream, and the meta group still counts their servers.
-func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
+func checkSurplusPVCs(in Input, servers observe.Servers) wait.Wait {
 	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 ||
 		len(in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
-		return nil
+		return wait.Wait{}
 	}
 	var retained []string
 	most := 0
@@ -117,21 +123,18 @@ func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
 		}
 	}
 	if len(retained) == 0 {
-		return nil
+		return wait.Wait{}
 	}
-	return &Blocker{
-		v1beta1.ReasonScaleDownBlocked,
-		fmt.Sprintf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only "+
-			"replica of a stream. Set spec.replicas to %d, and scale down once the cluster is Settled.",
-			len(in.Rendered.Servers), msgfmt.Names(retained), most),
-	}
+	return gateRemovable.Closedf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only "+
+		"replica of a stream", len(in.Rendered.Servers), msgfmt.Names(retained)).With(
+		wait.EditSpec(fmt.Sprintf("Set spec.replicas to %d, and scale down once the cluster is Settled", most)))
 }
 
 // checkRetainedPVCs blocks creating a cluster on PVCs of another StorageClass, or beside PVCs that it would not use and
 // that a later replacement would delete. PVCs that are too small are expanded.
-func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
+func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 	if len(servers.Existing()) > 0 {
-		return nil
+		return wait.Wait{}
 	}
 	for _, wanted := range in.Rendered.Servers {
 		server, templates := servers.Get(wanted.Name), wanted.StatefulSet.Spec.VolumeClaimTemplates
@@ -139,30 +142,30 @@ func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
 			continue
 		}
 		if len(templates) == 0 {
-			return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("Retained PVC %s may have streams, but the "+
-				"servers would not use it. Set spec.jetstream.volumeClaimTemplate. %s", server.PVC.Name, startEmpty)}
+			return gateReplaceable.Closedf("Retained PVC %s may have streams, but the servers would not use it",
+				server.PVC.Name).With(wait.EditSpec("Set spec.jetstream.volumeClaimTemplate"), StartEmpty)
 		}
 		if is, class := server.PVC.Spec.StorageClassName, templates[0].Spec.StorageClassName; is != nil && class != nil &&
 			*is != *class {
-			return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("Retained PVC %s has StorageClass %q, but "+
-				"spec.jetstream.volumeClaimTemplate requests %q. Set the template to the PVC's StorageClass. %s",
-				server.PVC.Name, *is, *class, startEmpty)}
+			return gateReplaceable.Closedf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate "+
+				"requests %q", server.PVC.Name, *is, *class).With(
+				wait.EditSpec("Set the template to the PVC's StorageClass"), StartEmpty)
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 // checkDomain blocks renaming the JetStream domain of existing servers, which would ignore each other. Only a
 // recreated NatsCluster gets that past the CRD.
-func checkDomain(in Input, servers observe.Servers) *Blocker {
+func checkDomain(in Input, servers observe.Servers) wait.Wait {
 	wants := in.wantedMode().domain()
 	for _, server := range servers.Existing() {
 		if config, _ := in.running(server); wants != "" && cmp.Or(config.domain(), wants) != wants && !in.NeverReady {
-			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.jetstream.domain is %s, but %s has the "+
-				"domain %s and would ignore the restarted servers. Restore the domain.", wants, server.Name, config.domain())}
+			return step.GateSupported.Closedf("spec.jetstream.domain is %s, but %s has the domain %s and would ignore the "+
+				"restarted servers", wants, server.Name, config.domain()).With(wait.EditSpec("Restore the domain"))
 		}
 	}
-	return nil
+	return wait.Wait{}
 }
 
 func (c modeConfig) domain() string {

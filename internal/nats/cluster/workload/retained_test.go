@@ -7,9 +7,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // The CRD cannot compare a recreated NatsCluster with what the earlier one left.
@@ -38,7 +40,7 @@ func TestRecreationWithOtherSettingsIsBlocked(t *testing.T) {
 			func(in *Input) { in.Inherited = true }, "started with it. Restore the setting. If the edit is rejected",
 		},
 		"route TLS": {
-			server(0), func(in *Input) { in.Routes, in.RoutesSource = "other", "other" }, "spec.routes.tls differs",
+			server(0), func(in *Input) { in.Routes = "other" }, "spec.routes.tls differs",
 		},
 		"domain renamed": {
 			server(0, config(`{"cluster":{},"jetstream":{"domain":"a"}}`)),
@@ -54,7 +56,7 @@ func TestRecreationWithOtherSettingsIsBlocked(t *testing.T) {
 			tc.change(&in)
 		}
 		blocker := Decide(in).Blocker
-		if (blocker == nil) != (tc.want == "") || blocker != nil && !strings.Contains(blocker.Message, tc.want) {
+		if blocker.Blocks() != (tc.want != "") || blocker.Blocks() && !strings.Contains(wait.Describe(blocker), tc.want) {
 			t.Errorf("%s: got %+v, want %q", name, blocker, tc.want)
 		}
 	}
@@ -62,10 +64,12 @@ func TestRecreationWithOtherSettingsIsBlocked(t *testing.T) {
 
 func TestAdoptionAdviceNamesTheStoreCheckAndEndsWithItsCommand(t *testing.T) {
 	servers := observe.Servers{server(0, bare, func(s *observe.Server) { s.OtherPVC = &corev1.PersistentVolumeClaim{} })}
-	for name, command := range map[string]string{"": "adopt", "SYS": "adopt " + v1beta1.AnnotationSystemAccount + "=SYS"} {
+	for name, command := range map[string]string{"": "", "SYS": " " + v1beta1.AnnotationSystemAccount + "=SYS"} {
 		out := withAccount(name, Input{Rendered: rendered(3)}).Rendered
-		_, got := withSystemAccount(outcome.Continue().Reporting("Any", "adopt"), out, servers).Problem()
-		if !strings.Contains(got, "refuse to start (if their store check is off") || !strings.HasSuffix(got, "). "+command) {
+		failed := step.Fail(&v1beta1.NatsCluster{}, apply.ForeignErrors("PersistentVolumeClaim", "apps", []string{"data"}))
+		got := wait.Describe(withSystemAccount(failed, out, servers).Waits...)
+		if !strings.Contains(got, "refuse to start (if their store check is off") ||
+			!strings.HasSuffix(got, "=NatsCluster/"+command) {
 			t.Errorf("system account %q: %s", name, got)
 		}
 	}

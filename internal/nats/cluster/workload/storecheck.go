@@ -1,13 +1,12 @@
 package workload
 
 import (
-	"fmt"
-
 	"github.com/nats-io/nkeys"
 
-	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 )
 
@@ -56,21 +55,21 @@ func storeCheckFails(server observe.Server) bool {
 
 // checkRefusedStores explains why the servers of a new cluster do not start on their volumes. They are recreated when
 // the system account changes. checkClusterMode reports the volume of a standalone server.
-func checkRefusedStores(in Input, servers observe.Servers) *Blocker {
+func checkRefusedStores(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
 		found := server.RefusedStore()
 		if !in.NeverReady || found == nil || found.SystemAccount == "" {
 			continue
 		}
-		advice := "Reference a NatsOperatorTrust with that account in spec.auth. " + restoreSeeds
+		advice := "Reference a NatsOperatorTrust with that account in spec.auth."
 		if found.SystemAccount == storecheck.DefaultAccount {
 			advice = "Remove spec.auth. Do not set spec.staticAuth.systemAccount."
 		} else if !nkeys.IsValidPublicAccountKey(found.SystemAccount) {
 			advice = "Set spec.staticAuth.systemAccount to that name."
 		}
-		return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("The volume of %s was written under system account "+
-			"%s, and a different account would delete every stream. %s %s",
-			server.Name, found.SystemAccount, advice, startEmpty)}
+		return step.GateSupported.Closedf("The volume of %s was written under system account %s, and a different "+
+			"account would delete every stream", server.Name, found.SystemAccount).
+			With(wait.EditSpec(advice)).With(otherWays(found.SystemAccount)...)
 	}
-	return nil
+	return wait.Wait{}
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
@@ -90,8 +91,8 @@ func TestAdviceForAStandaloneVolumeInARunningCluster(t *testing.T) {
 		"recreate the NatsCluster with spec.replicas 1": {server(0, standalone), server(1), server(2)},
 	} {
 		blocker := checkClusterMode(Input{Rendered: rendered(3)}, servers)
-		if blocker == nil || !strings.Contains(blocker.Message, want) ||
-			strings.Contains(blocker.Message, "Set spec.replicas to 1") {
+		if !blocker.Blocks() || !strings.Contains(wait.Describe(blocker), want) ||
+			strings.Contains(wait.Describe(blocker), "Set spec.replicas to 1") {
 			t.Errorf("got %+v, want the advice to %s", blocker, want)
 		}
 	}
@@ -107,7 +108,7 @@ func TestAdviceForForgottenSeedsStartsWithTheDeletion(t *testing.T) {
 		}},
 	}}}}
 	blocker := checkRefusedStores(Input{NeverReady: true}, observe.Servers{refusing})
-	if blocker == nil || !strings.Contains(blocker.Message, "first delete the NatsOperator") {
+	if !blocker.Blocks() || !strings.Contains(wait.Describe(blocker), "first delete the NatsOperator") {
 		t.Errorf("got %+v", blocker)
 	}
 }

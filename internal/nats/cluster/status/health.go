@@ -1,0 +1,168 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+)
+
+var (
+	// gateWritable waits for free space and a restart after a server has failed to write.
+	gateWritable = wait.Gate{Name: "StorageWritable", Reason: v1beta1.ReasonWriteFailed}
+	// gateShutdown waits for a server to move its clients and stop. It ends with the Pod's grace period at the latest.
+	gateShutdown = wait.Gate{Name: "LameDuck", Patience: wait.Unlimited}
+	// gateCopied waits for stream replicas to catch up while every server is online.
+	gateCopied = wait.Gate{Name: "StreamsCopied", Patience: 12 * time.Hour}
+)
+
+// isSymptom reports whether the gate is one of those between which a server in a crash loop alternates.
+func isSymptom(gate string) bool {
+	return slices.Contains([]string{
+		observe.GateSettled.Name, observe.GateReady.Name, observe.GateListed.Name, rollout.GateTargetRevision.Name,
+		removal.GateReadmitted.Name,
+	}, gate)
+}
+
+// shareClock returns the previous waits with each symptom renamed to the present one, which thus keeps its start.
+func shareClock(previous common.Waits, waits []wait.Wait) common.Waits {
+	previous = slices.Clone(previous)
+	for i, before := range previous {
+		for _, w := range waits {
+			if w.Operation.Name == before.Operation && isSymptom(before.Gate) && isSymptom(w.Gate.Name) {
+				previous[i].Gate = w.Gate.Name
+			}
+		}
+	}
+	return previous
+}
+
+// coversHealth reports whether the wait of a change accounts for unhealthy servers. A pause or a refusal does not.
+func coversHealth(w wait.Wait) bool { return w.Gate.Patience > 0 || len(w.Members) > 0 }
+
+// unhealthy blocks unless the cluster is Settled and every server is ready.
+func unhealthy(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
+	if state := settledCondition(r); state.Status != metav1.ConditionTrue {
+		return observe.GateSettled.Closed(state.Message)
+	}
+	var causes []string
+	for _, entry := range next.Servers {
+		if entry.Message != "" && entry.Version != "" {
+			causes = append(causes, entry.Message)
+		}
+	}
+	return observe.GateReady.If(len(causes) > 0, msgfmt.Reasons(causes))
+}
+
+// diagnose traces a wait for Settled or Ready to its root cause. It changes only what is reported.
+func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
+	if !slices.Contains([]wait.Gate{observe.GateSettled, observe.GateReady, rollout.GateTargetRevision}, w.Gate) {
+		return w
+	}
+	names, causes := affected(r)
+	all := func(is func(observe.Server) bool) bool {
+		return len(names) > 0 &&
+			!slices.ContainsFunc(names, func(name string) bool { return !is(r.snapshot().Known().Get(name)) })
+	}
+	switch failed := r.Settled.WriteFailed; {
+	case len(failed) > 0:
+		return gateWritable.Closed(r.Settled.Message).On(failed...).With(
+			deletePod(r, failed[0], "Free space or expand the volume, then delete the Pod to clear the error"))
+	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
+		return gateShutdown.Closed(msgfmt.Reasons(causes)).On(names...)
+	case r.Settled.CopiesStreams() && all(func(s observe.Server) bool { return isCatchingUp(r, s) }):
+		w = gateCopied.Closed("stream replicas on " + msgfmt.Names(names) + " are catching up")
+	case w.Gate == observe.GateSettled && len(causes) > 0:
+		w.Cause = msgfmt.Reasons(causes)
+	}
+	return w.On(names...).With(repairs(r, names)...)
+}
+
+// affected returns the servers that are not ready and their causes, followed by the others that Settled concerns.
+func affected(r Report) (names, causes []string) {
+	var others []string
+	for _, server := range r.snapshot().Known().Running() {
+		if server.NotServing() != "" {
+			names, causes = append(names, server.Name), append(causes, whyUnready(r, server))
+		} else if r.Settled.Concerns(server.Name) {
+			others = append(others, server.Name)
+		}
+	}
+	return append(names, others...), causes
+}
+
+func isLameDuck(server observe.Server, now time.Time) bool {
+	return !server.Stopped() && server.Pod.DeletionTimestamp != nil && now.Before(server.Pod.DeletionTimestamp.Time)
+}
+
+// isCatchingUp reports whether the server lags, and shows no sign that copying fails.
+func isCatchingUp(r Report, server observe.Server) bool {
+	process := r.Settled.Servers[server.Name]
+	if server.Stopped() || process.Health.NeedsRestart() || process.Health.AccountMissing {
+		return false
+	}
+	crashed := pods.Container(server.Pod, observe.Container).RestartCount > 0 && process.Uptime < wait.Startup
+	return r.Settled.Concerns(server.Name) && !crashed
+}
+
+// repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
+func repairs(r Report, names []string) []wait.Remedy {
+	network := wait.Do("Check that the controller can reach the servers, and that they can reach each other on port 6222")
+	if len(names) == 0 {
+		return []wait.Remedy{network}
+	}
+	servers, namespace := r.snapshot().Known(), r.Cluster.Namespace
+	stuck := slices.IndexFunc(names, func(name string) bool { return podStuck(servers.Get(name)) })
+	server := servers.Get(names[max(stuck, 0)])
+	inspect := wait.InspectPod(namespace, server.Name+"-0")
+	switch {
+	case server.Pod == nil:
+		return []wait.Remedy{wait.Do("Correct the spec, or the quota or policy that refuses the Pod",
+			"kubectl", "describe", "statefulset", server.Name, "-n", namespace)}
+	case stuck >= 0 && blocksFirstElection(r, server):
+		return []wait.Remedy{inspect, wait.Do("A new NATS cluster elects its first leader only after all its original " +
+			"servers have started. Fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs " +
+			"and recreate it").Discarding(loss.Whole("the PVCs of NATS cluster", r.Cluster.Name))}
+	case server.Stopped():
+		return []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
+	case r.Settled.Servers[server.Name].Health.NeedsRestart() && server.PVC != nil && !server.PVCTerminating():
+		return []wait.Remedy{deletePod(r, server.Name, "Restore the account and its limits. If the controller does not "+
+			"restart the server then, delete the Pod and keep its PVC")}
+	}
+	return []wait.Remedy{inspect, wait.Do("Check its log", "kubectl", "logs", server.Pod.Name, "-n", namespace), network}
+}
+
+func deletePod(r Report, server, text string) wait.Remedy {
+	return wait.Do(text, "kubectl", "delete", "pod", server+"-0", "-n", r.Cluster.Namespace).
+		Discarding(rollout.TotalLoss(r.snapshot(), true, server)...)
+}
+
+func podStuck(server observe.Server) bool {
+	if server.Pod == nil || server.Pod.DeletionTimestamp != nil {
+		return server.PodRefused()
+	}
+	return server.MissingSecret != "" || pods.Stuck(server.Pod)
+}
+
+// blocksFirstElection reports whether the server has never started and the meta group has no known leader so far.
+func blocksFirstElection(r Report, server observe.Server) bool {
+	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
+	servers, _ := r.Servers.Get()
+	retained := slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
+	})
+	return r.Cluster.Spec.JetStream != nil && !known && !retained && r.Settled.MetaLeader == "" && !server.HasRun() &&
+		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool {
+			return s.Name == server.Name && s.Version != ""
+		})
+}

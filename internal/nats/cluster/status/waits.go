@@ -1,0 +1,133 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+)
+
+// The operations in status.waits. A failed write belongs to wait.Reconcile.
+const (
+	opValidation     = "Validation"
+	opCertificates   = "Certificates"
+	opCreation       = "Creation"
+	opScaling        = "Scaling"
+	opReplacement    = "Replacement"
+	opRollingRestart = "RollingRestart"
+	opReload         = "Reload"
+	opExpansion      = "Expansion"
+	opCARotation     = "CARotation"
+	opWithdrawal     = "Withdrawal"
+	opCleanup        = "Cleanup"
+	opDeletion       = "Deletion"
+	opHealth         = "Health"
+)
+
+// publish returns status.waits. next must have its servers.
+func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Waits {
+	of := func(name string, waits ...wait.Wait) []wait.Wait { return wait.Operation{Name: name}.Waits(waits...) }
+	_, known := r.Servers.Get()
+	unknown := observe.GateObserved.If(!known, r.Servers.Why()).With(wait.Do("Check the controller's RBAC permissions"))
+	changes, open := serverChanges(r, next, now), r.Withdrawal.Open
+	waits := slices.Concat(changes,
+		of(wait.Reconcile, r.Failure),
+		of(opValidation, step.First(r.Blocker, unknown)),
+		of(opCertificates, slices.DeleteFunc(slices.Clone(r.Waiting), step.IsFailure)...),
+		of(opReload, append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))...),
+		of(opExpansion, r.Expansion.Wait(r.Cluster)),
+		of(opCARotation, r.Rotations...),
+		of(opDeletion, r.Deletion.Wait),
+		wait.Operation{Name: opWithdrawal, Step: msgfmt.Names(open.Members)}.Waits(open))
+	if !wait.Has(changes, removal.GateLeftover) {
+		waits = append(waits, of(opCleanup, removal.Leftover(r.Cluster.Namespace, next.LeftoverPVCs...))...)
+	}
+	neverCreated := len(r.snapshot().Known().Running()) == 0 && len(waits) > 0
+	if !r.skipped(opHealth) && !neverCreated && !slices.ContainsFunc(changes, coversHealth) {
+		waits = append(waits, of(opHealth, diagnose(r, unhealthy(r, next), now))...)
+	}
+	return wait.Publish(r.Cluster, shareClock(r.Cluster.Status.Waits, waits), now, waits, r.skipped)
+}
+
+// skipped reports whether the operation keeps its previous waits, because the reconcile was interrupted before its
+// step. After a lasting failure, or while the spec is blocked, they would be out of date.
+func (r Report) skipped(operation string) bool {
+	previous := r.Cluster.Status
+	switch operation {
+	case wait.Reconcile:
+		return r.Unfinished && previous.ObservedGeneration == r.Cluster.Generation
+	case opValidation, opWithdrawal, opCleanup, opDeletion:
+		return false
+	}
+	failed := r.Failure.Gate == apply.GateRequest || r.Servers.Why() != ""
+	briefly := failed && !wait.NeedsUser(wait.Of(previous.Waits, wait.Reconcile, opValidation))
+	interrupted := r.Unfinished || briefly
+	return interrupted && r.Rollout == nil
+}
+
+// serverChanges returns the waits of the operations that start and stop servers. The others wait for the leading one.
+func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wait.Wait {
+	var beforeRemoval, beforeRollout string
+	creation := creationWaits(r, next)
+	switch {
+	case len(creation) > 0:
+		beforeRemoval, beforeRollout = "the new servers", "the new servers"
+	case removalLeads(r):
+		beforeRollout = "the removal of " + r.Removal.Server
+	case isRolling(r):
+		beforeRemoval = "the rolling restart"
+	}
+	return slices.Concat(creation, removalWaits(r, beforeRemoval, now), rolloutWaits(r, beforeRollout, now))
+}
+
+// queue replaces a wait that the leading operation, if any, can end.
+func queue(w wait.Wait, leader string) wait.Wait {
+	canEnd := w.Gate.Patience > 0 || w.Gate == rollout.GateEvacuated // a replacement moves the streams
+	if leader == "" || !canEnd {
+		return w
+	}
+	return step.GateQueued.Closed("waiting for " + leader)
+}
+
+// gateStarted waits for each new server to start and to answer the controller.
+var gateStarted = wait.Gate{Name: "ServersStarted", Patience: wait.Startup, Reason: v1beta1.ReasonCreating}
+
+// creationWaits blocks while a planned server has never reported a version, or cannot be created.
+func creationWaits(r Report, next v1beta1.NatsClusterStatus) []wait.Wait {
+	stopped := r.Rendered == nil || r.Blocker.Blocks() || r.Failure.Blocks() || len(r.Waiting) > 0
+	if stopped || r.Servers.Why() != "" {
+		return nil
+	}
+	w, total := notStarted(r, next), len(planned(r))
+	operation := wait.Operation{Name: opCreation, Done: total - len(w.Members), Total: total}
+	if w.Blocks() {
+		operation.Step = w.Members[0]
+	}
+	return operation.Waits(step.First(r.Workload.Wait(r.Cluster.Namespace), w))
+}
+
+func notStarted(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
+	var missing, why []string
+	for _, entry := range next.Servers {
+		if entry.Version == "" && slices.Contains(planned(r), entry.Name) {
+			missing = append(missing, entry.Name)
+			why = append(why, cmp.Or(r.snapshot().Known().Get(entry.Name).NotReady(), entry.Name+" does not answer yet"))
+		}
+	}
+	if !r.Settled.Known && countReady(next.Servers) > 0 {
+		why = []string{"the controller cannot reach the ready servers: " + r.Settled.Message}
+	}
+	if slices.Contains(missing, next.SpareServer) {
+		why = append(why, next.SpareServer+" is a temporary spare for a replacement")
+	}
+	return gateStarted.If(len(missing) > 0, msgfmt.Reasons(why)).On(missing...).With(repairs(r, missing)...)
+}

@@ -1,0 +1,135 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// A poll expects the waits as "operation/gate", followed by "!" for those that need the user.
+type poll struct {
+	minute int
+	report Report
+	want   string
+}
+
+// replay passes each status on to the next poll, and returns the last one.
+func replay(t *testing.T, polls ...poll) (last v1beta1.NatsClusterStatus) {
+	t.Helper()
+	last = Build(healthy(), now)
+	for _, p := range polls {
+		p.report.Cluster.Status = last
+		last = Build(p.report, now.Add(time.Duration(p.minute)*time.Minute))
+		var got []string
+		for _, w := range last.Waits {
+			got = append(got, w.Operation+"/"+w.Gate+map[bool]string{true: "!"}[w.NeedsUser])
+		}
+		stalled := meta.IsStatusConditionTrue(last.Conditions, v1beta1.ConditionStalled)
+		if strings.Join(got, " ") != p.want || stalled != strings.Contains(p.want, "!") {
+			t.Errorf("minute %d: got %v and Stalled %t, want %s", p.minute, got, stalled, p.want)
+		}
+	}
+	return last
+}
+
+// restarting decides a rollout that has restarted demo-2 and has yet to restart demo-0.
+func restarting(r *Report) {
+	r.Rollout = new(rollout.Decide(rollout.Input{
+		Target: "rev2", Planned: planned(*r), Servers: r.Servers, Settled: r.Settled,
+		Restarts: map[string]string{"demo-0": ""}, Journal: &v1beta1.RolloutStatus{Current: "demo-2"},
+	}, metav1.NewTime(now)))
+}
+
+func silent(r *Report) {
+	r.Settled.Settled, r.Settled.Reason, r.Settled.Silent = false, v1beta1.ReasonServersSilent, []string{"demo-2"}
+	delete(r.Settled.Servers, "demo-2")
+}
+
+func lagging(r *Report) {
+	r.Settled.Settled, r.Settled.Reason = false, v1beta1.ReasonGroupsCatchingUp
+	r.Settled.Groups = []settled.Unsettled{{Group: "stream A/S", Reason: r.Settled.Reason, Servers: []string{"demo-2"}}}
+	running(&r.snapshot().Known()[2])
+}
+
+func TestSlowRestartIsNotStalled(t *testing.T) {
+	stopping := with("demo-2", func(s *observe.Server) {
+		running(s)
+		s.Pod.DeletionTimestamp = new(metav1.NewTime(now.Add(time.Hour)))
+	})
+	replay(t,
+		poll{0, healthy(stopping, silent, restarting), "RollingRestart/LameDuck"},
+		poll{59, healthy(stopping, silent, restarting), "RollingRestart/LameDuck"},
+		poll{60, healthy(stopping, silent, restarting), "RollingRestart/Settled"},
+		poll{65, healthy(lagging, restarting), "RollingRestart/StreamsCopied"},
+		poll{300, healthy(lagging, restarting), "RollingRestart/StreamsCopied"},
+		poll{301, healthy(with("demo-2", running), restarting), "RollingRestart/Ready"},
+		poll{302, healthy(), ""})
+}
+
+func TestCrashLoopKeepsOneClock(t *testing.T) {
+	crashed := func(r *Report) { r.snapshot().Known()[2].Pod.Status.ContainerStatuses[0].RestartCount = 1 }
+	failed := func(r *Report) { r.Rollout, r.Failure = nil, apply.GateRequest.Closed("no") }
+	replay(t,
+		poll{0, healthy(silent, restarting), "RollingRestart/Settled"},
+		poll{3, healthy(with("demo-2", running), restarting), "RollingRestart/Ready"},
+		poll{5, healthy(silent, failed), "Reconcile/RequestSucceeds RollingRestart/Ready"},
+		poll{6, healthy(lagging, crashed, restarting), "RollingRestart/Settled"},
+		poll{10, healthy(silent, restarting), "RollingRestart/Settled!"})
+}
+
+func TestServerThatStaysDownNeedsTheUser(t *testing.T) {
+	down := healthy(pulling("demo-2"), silent)
+	got := replay(t, poll{0, down, "Health/Settled"}, poll{10, down, "Health/Settled!"})
+	if got.Waits[0].Cause != got.Servers[2].Message || got.Servers[2].Unsettled == nil || got.Servers[2].Joining != nil {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestTerminatingPVCComesToNeedTheUser(t *testing.T) {
+	grown := healthy(func(r *Report) {
+		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: new(metav1.NewTime(now))}}
+		servers(append(r.snapshot().Known(), observe.Server{Name: "demo-3", Ordinal: 3, PVC: pvc})...)(r)
+		r.Cluster.Spec.Replicas = 4
+		for _, name := range planned(*r) {
+			r.Rendered.Servers = append(r.Rendered.Servers,
+				render.Server{Name: name, StatefulSet: server(name, true).StatefulSet})
+		}
+		r.Workload = workload.Decide(workload.Input{Rendered: *r.Rendered, JetStream: true, Servers: r.Servers})
+	})
+	got := replay(t, poll{0, grown, "Creation/OldPVCDeleted"}, poll{72 * 60, grown, "Creation/OldPVCDeleted!"})
+	if progress := got.Conditions[2]; progress.Reason != v1beta1.ReasonClaimTerminating ||
+		!strings.HasSuffix(progress.Message, "kubectl describe pvc data-demo-3-0 -n apps") {
+		t.Errorf("%+v", progress)
+	}
+}
+
+func TestReplacementResolvesRefusalsWithoutStalling(t *testing.T) {
+	replay(t, poll{0, healthy(func(r *Report) {
+		r.Expansion = storage.Expansion{Refused: []string{"no resize"}, Outdated: []string{"demo-2"}}
+		r.Removal, r.Rollout = &removal.Plan{Server: "demo-2"}, new(closed(0, rollout.GateEvacuated.Closed("a")))
+	}), "Replacement/NextStep RollingRestart/OtherOperation"})
+}
+
+func TestServerJoinsOnce(t *testing.T) {
+	var last v1beta1.NatsClusterStatus
+	for i, report := range []Report{healthy(silent), healthy(lagging), healthy(lagging), healthy(), healthy(lagging)} {
+		report.Cluster.Status = last
+		if last = Build(report, now); (last.Servers[2].Joining != nil) != (i < 3) {
+			t.Errorf("poll %d: %+v", i, last.Servers[2])
+		}
+	}
+}

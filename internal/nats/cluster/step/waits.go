@@ -1,0 +1,51 @@
+package step
+
+import (
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateSupported waits for the correction of a NatsCluster spec that is invalid, or unsafe for the existing
+	// servers.
+	GateSupported = wait.Gate{Name: "SpecSupported", Reason: v1beta1.ReasonUnsupportedSpec}
+	// GateGranted waits for a NatsReferenceGrant that admits a reference of a NatsCluster.
+	GateGranted = wait.Gate{Name: "ClusterReferenceGranted", Patience: wait.Brief, Reason: v1beta1.ReasonNoGrant}
+	// GateUsage waits for a JetStream limit to cover what the streams use or reserve.
+	GateUsage = wait.Gate{Name: "LimitCoversUsage", Reason: v1beta1.ReasonLimitBelowUsage}
+	// GatePaused waits for spec.rollout.paused to be set to false.
+	GatePaused = wait.Gate{Name: "RolloutResumed", Reason: v1beta1.ReasonRolloutPaused}
+	// GateQueued waits for another operation of the NatsCluster, which has its own waits.
+	GateQueued = wait.Gate{Name: "OtherOperation", Patience: wait.Unlimited}
+)
+
+// Block ends the reconcile if the gate is closed.
+func Block(w wait.Wait) outcome.Outcome {
+	if !w.Blocks() {
+		return outcome.Continue()
+	}
+	return outcome.Blocked(WhenUnsettled, w)
+}
+
+// First returns the first wait that blocks, or the zero Wait.
+func First(waits ...wait.Wait) wait.Wait { return append(wait.Closed(waits...), wait.Wait{})[0] }
+
+// IsFailure reports whether the wait is for a failed write, rather than for the spec or one of its references.
+func IsFailure(w wait.Wait) bool { return w.Gate.Reason == v1beta1.ReasonReconcileFailed }
+
+// Invalid returns the wait for a spec that fails validation.
+func Invalid(cause string) wait.Wait {
+	return GateSupported.Closed(cause).With(wait.EditSpec("Correct the spec"))
+}
+
+// Denied returns the wait for a reference that no grant admits.
+func Denied(cause string) wait.Wait {
+	return GateGranted.Closed(cause).With(wait.EditSpec("Create the grant, or correct the reference"))
+}
+
+// Paused returns the wait for spec.rollout.paused.
+func Paused(cluster *v1beta1.NatsCluster) wait.Wait {
+	return GatePaused.Closed("the rollout is paused").With(wait.Do("Set spec.rollout.paused to false to resume",
+		wait.Kubectl("patch", cluster, "--type", "merge", "-p", `{"spec":{"rollout":{"paused":false}}}`)...))
+}
