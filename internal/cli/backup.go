@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
+	utilwait "k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -23,7 +23,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var scheduleNames = namesOf(v1alpha1.GroupVersion.WithKind(v1alpha1.KindSchedule))
@@ -281,7 +283,7 @@ func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *
 	var outage changeFilter
 	var progress backups.ProgressLog
 	start := time.Now()
-	return wait.PollUntilContextCancel(ctx, pollInterval/2, false, func(ctx context.Context) (bool, error) {
+	return utilwait.PollUntilContextCancel(ctx, pollInterval/2, false, func(ctx context.Context) (bool, error) {
 		if err := s.Get(ctx, client.ObjectKeyFromObject(job.object), job.object); err != nil {
 			return false, a.tolerate(err, &outage)
 		}
@@ -290,8 +292,8 @@ func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *
 			return true, nil
 		case job.status.Phase == v1alpha1.PhaseFailed:
 			a.exitCode = ExitNo
-			return false, fmt.Errorf("%s: %s", job.status.Failure.Reason, job.status.Failure.Message)
-		case meta.IsStatusConditionTrue(job.status.Conditions, v1alpha1.ConditionStalled):
+			return false, backups.Failure(job.status)
+		case wait.NeedsUser(job.status.Waits):
 			return false, job.stalled(ctx)
 		case job.timeout > 0 && time.Since(start) > job.timeout:
 			a.exitCode = ExitUnknown
@@ -309,9 +311,8 @@ func (j *backupJob) stalled(ctx context.Context) error {
 			return err
 		}
 	}
-	ready := backups.Ready(j.status)
-	return fmt.Errorf("%w: %s %s is blocked by %s: %s", operate.ErrRefused, j.kind, j.object.GetName(), ready.Reason,
-		ready.Message)
+	return fmt.Errorf("%w: %s %s is blocked by %s: %s", operate.ErrRefused, j.kind, j.object.GetName(),
+		wait.Reason(j.status.Waits), wait.Message(j.status.Waits))
 }
 
 // acknowledge obtains consent to overwrite the restore's conflicts, or deletes the restore. It returns false if the
@@ -323,7 +324,7 @@ func (a *app) acknowledge(
 	if backups.Ready(&restore.Status.OperationStatus).Reason != v1alpha1.ReasonWouldOverwrite || token == "" {
 		return false, nil
 	}
-	if restore.Annotations[v1alpha1.AnnotationOverwrite] == token {
+	if (consent.Consent{On: restore, Key: v1alpha1.AnnotationOverwrite, Token: token}).Given() {
 		return true, nil // the controller has yet to see it
 	}
 	a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // queuePoll is the interval while another backup of the schedule runs.
@@ -36,9 +36,18 @@ func (c *Controller) startBackup(s *resource.Session, object *v1alpha1.HoldfastB
 	b := &backup{
 		operation: c.operation(s, v1alpha1.KindBackup, object, &object.Status.OperationStatus), controller: c, object: object,
 	}
-	return b.handler(b.step, func() string {
-		return fmt.Sprintf("Run %s is complete and verified (%s).", b.Status.Run, describeTotal(b.Status.Total))
-	})
+	return b.handler(task.Backup, b)
+}
+
+func (b *backup) summary() string {
+	return fmt.Sprintf("Run %s is complete and verified (%s).", b.Status.Run, describeTotal(b.Status.Total))
+}
+
+// isSuperseded leaves the failure of a scheduled backup to its schedule.
+func (b *backup) isSuperseded(ctx context.Context) bool {
+	schedule, _ := b.schedule(ctx, b.object.Spec.ScheduleName) // a missing one has verified nothing
+	return b.object.Labels[v1alpha1.LabelSchedule] != "" ||
+		b.Status.StartedAt.Before(schedule.Status.LastVerified.StartedAt)
 }
 
 // folderOf returns a schedule's folder at the destination, which survives a recreation of the schedule.
@@ -105,7 +114,7 @@ func (b *backup) begin(ctx context.Context) error {
 	for _, other := range list.Items {
 		if other.Spec == b.object.Spec && other.UID != b.object.UID && other.DeletionTimestamp == nil &&
 			other.Status.StartedAt != nil && !other.Status.Phase.IsFinal() {
-			return resource.Waiting(v1alpha1.ReasonQueued, "Waiting for HoldfastBackup %s.", other.Name).After(queuePoll)
+			return resource.Blocked(gateQueue.Closed("Waiting for HoldfastBackup " + other.Name)).After(queuePoll)
 		}
 	}
 	b.Status.Phase, b.Status.StartedAt = v1alpha1.PhaseRunning, b.now()
@@ -176,8 +185,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 		}
 	}
 	if len(t.NATS)+len(t.Garage) == 0 {
-		return resource.Waiting(v1alpha1.ReasonNothingSelected,
-			"The schedule selects no NatsConnection and no bucket. Check its spec.sources.")
+		return nothingSelected(b.of)
 	}
 	b.WarnOfSettings(sources.FitSettings(t))
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
@@ -231,36 +239,15 @@ func (b *backup) prune(ctx context.Context) error {
 	if len(result.Removed) > 0 {
 		b.Emit("RunsPruned", "Removed the runs %s", msgfmt.Names(result.Removed))
 	}
-	if b.Status.Runs = convertRuns(result.Runs); result.Failure != nil {
+	if b.Status.Runs = convertRuns(result.Runs, v1alpha1.MaxRuns); result.Failure != nil {
 		failure := describe(result.Failure)
 		b.SetCondition(v1alpha1.ConditionPruned, false, failure.Reason, failure.Message)
-	} else if message := describeOtherRuns(b.of, policy, result.Runs); message != "" {
-		b.SetCondition(v1alpha1.ConditionPruned, false, v1alpha1.ReasonOtherRunsKept, message)
+	} else if kept := checkOtherRuns(b.of, policy, convertRuns(result.Runs, len(result.Runs))); kept.Blocks() {
+		b.SetCondition(v1alpha1.ConditionPruned, false, v1alpha1.ReasonOtherRunsKept, wait.Describe(kept))
 	} else {
 		b.SetCondition(v1alpha1.ConditionPruned, true, v1alpha1.ReasonCompleted,
 			fmt.Sprintf("Runs removed: %d. Runs kept: %d.", len(result.Removed), len(result.Runs)))
 	}
 	b.finish()
 	return nil
-}
-
-// describeOtherRuns explains how to adopt the runs that the policy does not cover, or returns "" if there is no need.
-func describeOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Retention, runs []task.Run) string {
-	others := slices.DeleteFunc(slices.Clone(runs), func(run task.Run) bool { return policy.Covers(run.Name, run.Writer) })
-	if len(others) == 0 || policy.KeepsAll() {
-		return ""
-	}
-	newest, writers, ignored := others[len(others)-1].Name, map[string]bool{}, ""
-	for _, run := range others {
-		writers[run.Writer] = true
-	}
-	if schedule.Annotations[v1alpha1.AnnotationAdoptRuns] != "" && policy.AdoptUntil == "" {
-		ignored = "The present annotation is ignored: it names no run, or is for another object or destination. "
-	}
-	// Flux removes what kubectl's default field manager wrote, and the annotation must stay until the runs expire.
-	return fmt.Sprintf("Runs of an earlier schedule of this name, or of one in another cluster, are kept regardless of "+
-		"spec.retention (runs: %d, newest: %s, schedule objects: %d). %sIf those schedules are all gone, let the next "+
-		"backups prune the runs with: kubectl annotate -n %s holdfastbackupschedule %s "+
-		"--field-manager=flux-client-side-apply --overwrite %s=%s", len(others), newest, len(writers), ignored,
-		schedule.Namespace, schedule.Name, v1alpha1.AnnotationAdoptRuns, jobs.Adoption(schedule, newest))
 }

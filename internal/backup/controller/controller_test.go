@@ -6,6 +6,8 @@ import (
 
 	"github.com/onsi/gomega"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/clock"
@@ -16,9 +18,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestParseSchedule(t *testing.T) {
@@ -66,7 +70,7 @@ func TestPlanRestore(t *testing.T) {
 		routes, _, err := planRestore(spec, "home", items)
 		var got []string
 		if err != nil {
-			got = append(got, resource.ReasonOf(err))
+			got = append(got, string(failure.Reason(err)))
 		}
 		for _, route := range routes {
 			for _, target := range route.targets {
@@ -151,7 +155,7 @@ func TestAdviceOnOtherRuns(t *testing.T) {
 	runs := []task.Run{{Name: "20300101T000000Z-a", Writer: "a"}, {Name: "20300102T000000Z-b", Writer: "b"}}
 	advice := func(annotation string) string {
 		schedule.Annotations = map[string]string{v1alpha1.AnnotationAdoptRuns: annotation}
-		return describeOtherRuns(schedule, jobs.Retention(schedule), runs)
+		return wait.Describe(checkOtherRuns(schedule, jobs.Retention(schedule), convertRuns(runs, len(runs))))
 	}
 	g.Expect(advice("")).To(gomega.And(
 		// Flux removes what kubectl's own field managers wrote.
@@ -234,4 +238,20 @@ func TestADeletedObjectLosesItsCredentials(t *testing.T) {
 		g.Expect(r.Reconcile(ctx, deleted)).To(gomega.BeZero())
 		g.Expect(server.Get(ctx, client.ObjectKeyFromObject(user), user.DeepCopy())).To(gomega.Satisfy(apierrors.IsNotFound))
 	}
+}
+
+func TestAScheduleWaitsOnlyForItsLastBackup(t *testing.T) {
+	g, schedule := gomega.NewWithT(t), &v1alpha1.HoldfastBackupSchedule{}
+	set := func(kind string, status metav1.ConditionStatus) {
+		meta.SetStatusCondition(&schedule.Status.Conditions,
+			metav1.Condition{Type: kind, Status: status, Reason: v1alpha1.ReasonDestinationFailed})
+	}
+	g.Expect(scheduleWaits(schedule, false)).To(gomega.BeEmpty())
+	g.Expect(wait.Names(scheduleWaits(schedule, true))).To(gomega.ConsistOf(gateOverdue.Name))
+	set(v1alpha1.ConditionLastBackupSucceeded, metav1.ConditionFalse)
+	set(v1alpha1.ConditionPruned, metav1.ConditionFalse)
+	g.Expect(wait.Names(scheduleWaits(schedule, true))).To(gomega.ConsistOf(gateLastBackup.Name))
+	set(v1alpha1.ConditionLastBackupSucceeded, metav1.ConditionTrue)
+	schedule.Spec.Suspend = true
+	g.Expect(wait.Names(scheduleWaits(schedule, false))).To(gomega.ConsistOf(gatePrune.Name, gateSuspended.Name))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -36,21 +37,52 @@ func (c *Controller) operation(
 	return operation{jobs.Runner{Access: access, Agent: c.Agent}}
 }
 
-// handler calls step until it returns an error or the phase is final. summary describes a completed operation.
-func (o *operation) handler(step func(context.Context) error, summary func() string) resource.Handler {
+// A procedure is what differs between a backup and a restore.
+type procedure interface {
+	// step is called until it returns an error or the phase is final.
+	step(ctx context.Context) error
+	// summary describes a completed operation.
+	summary() string
+	// isSuperseded reports whether the failure of this object no longer needs the user.
+	isSuperseded(ctx context.Context) bool
+}
+
+func (o *operation) handler(name task.Operation, p procedure) resource.Handler {
 	return resource.Handler{
 		Sync: func(ctx context.Context) error {
-			if err := o.advance(ctx, step); err != nil {
+			if err := o.advance(ctx, p.step); err != nil {
 				return err
 			}
-			if failure := o.Status.Failure; o.Status.Phase == v1alpha1.PhaseFailed {
-				return resource.Stalled(failure.Reason, "%s", failure.Message)
-			}
-			o.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonCompleted, summary())
-			return nil
+			return o.conclude(ctx, p)
 		},
 		Finalize: func(ctx context.Context) error { return o.Cleanup(ctx, true) },
+		Report: func(problem *resource.Problem) {
+			if problem == nil {
+				return
+			}
+			problem.Wait.Operation = wait.Operation{Name: string(name), Step: string(o.Status.Phase)}
+			if progress := o.Status.Progress; o.Status.Job.UID != "" {
+				problem.Wait.Operation.Done, problem.Wait.Operation.Total = int(progress.Done), int(progress.Total)
+			}
+		},
 	}
+}
+
+// conclude reports a final phase.
+func (o *operation) conclude(ctx context.Context, p procedure) error {
+	failure := o.Status.Failure
+	if o.Status.Phase == v1alpha1.PhaseCompleted {
+		o.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonCompleted, p.summary())
+		return nil
+	}
+	failed := gateFailed.Closed(failure.Message).With(wait.Do(advice[failure.Reason]))
+	if failure.Reason == v1alpha1.ReasonSkipped || p.isSuperseded(ctx) {
+		o.SetCondition(v1alpha1.ConditionReady, false, failure.Reason, wait.Describe(failed))
+		return nil
+	}
+	problem := resource.Blocked(failed.With(o.Deletion("Create another " + o.Kind + ", or delete this one")))
+	problem.Reason = failure.Reason
+	return problem.After(o.RetryPeriod)
 }
 
 func (o *operation) advance(ctx context.Context, step func(context.Context) error) error {
@@ -169,32 +201,20 @@ func (o *operation) schedule(ctx context.Context, name string) (*v1alpha1.Holdfa
 	schedule := &v1alpha1.HoldfastBackupSchedule{}
 	err := o.Client.Get(ctx, client.ObjectKey{Namespace: o.Owner.GetNamespace(), Name: name}, schedule)
 	if apierrors.IsNotFound(err) {
-		err = resource.Waiting(v1alpha1.ReasonScheduleNotFound, "HoldfastBackupSchedule %s does not exist.", name)
+		err = resource.Blocked(gateSchedule.Closedf("HoldfastBackupSchedule %s does not exist", name).
+			With(o.Deletion("Create the schedule, or delete this " + o.Kind)))
 	}
 	return schedule, err
-}
-
-// advice has the next action after each kind of failure.
-var advice = map[string]string{
-	v1alpha1.ReasonSourceFailed:      "Check the server, and that the Job's Pod can reach it.",
-	v1alpha1.ReasonDestinationFailed: "Check the destination's address, credentials and free space.",
-	v1alpha1.ReasonWrongKey:          "Use the password of the earlier backups, or another prefix.",
-	v1alpha1.ReasonCorrupt:           "Use another run, and check the destination's storage.",
-	v1alpha1.ReasonRunNotFound:       "List the runs with a HoldfastRestore that has spec.dryRun.",
-	v1alpha1.ReasonInterrupted:       "",
-	v1alpha1.ReasonTimedOut:          "Raise it, or check why the Pod is slow or does not start.",
-	v1alpha1.ReasonNothingSelected:   "Check the schedule's spec.sources.",
 }
 
 // describe converts an agent's failure. Users of the namespace can write a log, so its contents are bounded.
 func describe(failure *task.Failure) v1alpha1.Failure {
 	reason := string(failure.Reason)
-	next, known := advice[reason]
-	if !known {
+	if advice[reason] == "" {
 		reason = v1alpha1.ReasonJobFailed
 	}
 	message := strings.TrimSuffix(msgfmt.Truncate(redact.Text(failure.Message), maxFailureBytes), ".")
-	return v1alpha1.Failure{Reason: reason, Message: strings.TrimSpace(message + ". " + next)}
+	return v1alpha1.Failure{Reason: reason, Message: message + "."}
 }
 
 // recordItems summarizes the items in the status.
@@ -215,8 +235,8 @@ func convertItems(items []task.Item, limit int) (converted []v1alpha1.Item) {
 	return converted
 }
 
-func convertRuns(runs []task.Run) (converted []v1alpha1.Run) {
-	for _, run := range runs[max(len(runs)-v1alpha1.MaxRuns, 0):] {
+func convertRuns(runs []task.Run, limit int) (converted []v1alpha1.Run) {
+	for _, run := range runs[max(len(runs)-limit, 0):] {
 		converted = append(converted, v1alpha1.Run{
 			Name: run.Name, StartedAt: new(metav1.NewTime(run.Started).Rfc3339Copy()), Verified: run.Verified,
 			ScheduleUID: run.Writer,

@@ -12,9 +12,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -29,11 +31,28 @@ type restore struct {
 
 func (c *Controller) startRestore(s *resource.Session, object *v1alpha1.HoldfastRestore) resource.Handler {
 	r := &restore{operation: c.operation(s, v1alpha1.KindRestore, object, &object.Status.OperationStatus), object: object}
-	return r.handler(r.step, func() string {
-		if object.Spec.DryRun {
-			return "Nothing was restored. status.runs lists the runs, and status.items the contents of the selected one."
-		}
-		return fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
+	return r.handler(task.Restore, r)
+}
+
+func (r *restore) summary() string {
+	if r.object.Spec.DryRun {
+		return "Nothing was restored. status.runs lists the runs, and status.items the contents of the selected one."
+	}
+	return fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
+}
+
+// isSuperseded looks for a later restore that has completed. If this one may have written something, that restore must
+// have the same targets.
+func (r *restore) isSuperseded(ctx context.Context) bool {
+	var list v1alpha1.HoldfastRestoreList
+	_ = r.Client.List(ctx, &list, client.InNamespace(r.object.Namespace)) // without it, the failure stays reported
+	targets := func(spec v1alpha1.HoldfastRestoreSpec) string {
+		return digest.Of([]any{spec.ScheduleName, spec.Path, spec.NATS, spec.Garage})
+	}
+	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastRestore) bool {
+		covers := r.Status.Run == "" || targets(other.Spec) == targets(r.object.Spec)
+		return covers && other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun &&
+			!other.Status.StartedAt.Before(r.Status.FinishedAt)
 	})
 }
 
@@ -99,7 +118,7 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
 // choose records the run and what is selected from it. It finishes the restore if it cannot or need not continue.
 func (r *restore) choose(found *task.Result, scheduleUID string) {
 	spec, isPinned := r.object.Spec, r.object.Spec.Run != "" || r.Status.Run != ""
-	r.Status.Runs = convertRuns(found.Runs)
+	r.Status.Runs = convertRuns(found.Runs, v1alpha1.MaxRuns)
 	r.recordItems(found.Items)
 	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
 	switch doubt := doubtAbout(found.Runs, found.Run, scheduleUID); {
@@ -110,12 +129,11 @@ func (r *restore) choose(found *task.Result, scheduleUID string) {
 		r.Status.Run = found.Run
 		r.finish()
 	case found.Run == "":
-		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified run in this folder. Check the prefix and the "+
-			"path, or create a HoldfastRestore whose spec.run is one of status.runs.")
+		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified run in this folder.")
 	case doubt != "" && !isPinned:
 		r.fail(v1alpha1.ReasonRunAmbiguous, "The newest verified run, %s, %s", found.Run, doubt)
 	case invalid != nil:
-		r.fail(resource.ReasonOf(invalid), "%v", invalid)
+		r.fail(string(failure.Reason(invalid)), "%v", invalid)
 	default:
 		r.Status.Run = found.Run
 		r.recordItems(selected)
@@ -172,8 +190,8 @@ func (r *restore) token() string {
 	return digest.Of([]any{r.object.UID, r.object.Status.Conflicts})[:12]
 }
 
-func (r *restore) isAcknowledged() bool {
-	return r.object.Annotations[v1alpha1.AnnotationOverwrite] == r.token()
+func (r *restore) consent() consent.Consent {
+	return consent.Consent{On: r.object, Key: v1alpha1.AnnotationOverwrite, Token: r.token()}
 }
 
 // block adds the conflicts to those that are known, which makes an earlier acknowledgement invalid.
@@ -189,21 +207,21 @@ func (r *restore) block(conflicts []task.Item) {
 
 func (r *restore) awaitConsent() error {
 	var names []string
-	var lost loss.Loss
+	overwrite := r.consent()
 	for _, item := range r.object.Status.Conflicts {
 		names = append(names, strings.ToLower(item.Kind)+" "+item.Name)
 		what := "the contents of stream"
 		if item.Kind == string(task.Bucket) {
 			what = "the objects with restored keys in bucket"
 		}
-		lost = append(lost, loss.Whole(what, item.Name))
+		overwrite.Loss = append(overwrite.Loss, loss.Whole(what, item.Name))
 	}
-	if r.object.Status.OverwriteToken = r.token(); !r.isAcknowledged() {
-		return resource.Stalled(v1alpha1.ReasonWouldOverwrite, "The restore would overwrite data in %s. Delete it and "+
-			"restore under another name, or acknowledge with: kubectl annotate -n %s holdfastrestore %s --overwrite %s=%s",
-			msgfmt.Names(names), r.object.Namespace, r.object.Name, v1alpha1.AnnotationOverwrite, r.token())
+	if r.object.Status.OverwriteToken = overwrite.Token; !overwrite.Given() {
+		return resource.Blocked(gateOverwrite.Closed("The restore would overwrite data in "+msgfmt.Names(names)).With(
+			r.Deletion("To keep the data, delete this restore and restore under another name"),
+			overwrite.Remedy("Otherwise, acknowledge status.conflicts")))
 	}
-	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", lost)
+	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", overwrite.Loss)
 	r.Status.Phase = v1alpha1.PhaseRunning
 	return nil
 }
@@ -212,7 +230,7 @@ func (r *restore) awaitConsent() error {
 func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
 	t.Run, t.RestoreID, t.Resume = r.Status.Run, string(r.object.UID), r.Status.Job.Interruptions > 0
 	var issue []func() error
-	isAcknowledged := r.isAcknowledged()
+	isAcknowledged := r.consent().Given()
 	for _, route := range routes {
 		for i, target := range route.targets {
 			isTarget := func(item v1alpha1.Item) bool {

@@ -64,6 +64,10 @@ func (s *scheduler) sync(ctx context.Context) error {
 		overdue = next(next(cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time))
 		err = s.trigger(ctx, next, backups)
 	}
+	if overdue.After(s.Clock.Now()) {
+		s.RequeueAfter(overdue.Sub(s.Clock.Now()))
+	}
+	s.AddWaits(scheduleWaits(s.object, !overdue.IsZero() && !overdue.After(s.Clock.Now()))...)
 	s.gauges.record(client.ObjectKeyFromObject(s.object), status.LastVerified, overdue)
 	if err := cmp.Or(invalid, err, s.trimHistory(ctx, backups), s.check(ctx)); err != nil {
 		return err
@@ -81,28 +85,25 @@ func (s *scheduler) sync(ctx context.Context) error {
 
 // parseSchedule returns the function that gives the first run after a time, or nil if the spec has no schedule.
 func parseSchedule(spec v1alpha1.HoldfastBackupScheduleSpec, now time.Time) (func(time.Time) time.Time, error) {
-	invalid := func(format string, args ...any) (func(time.Time) time.Time, error) {
-		return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, format, args...)
-	}
-	if at, why := jobs.Validate(spec.Job); why != "" {
-		return invalid("%s is invalid: %s", at, why)
+	if err := jobs.Validate(spec.Job); err != nil {
+		return nil, err
 	}
 	if spec.Schedule == "" {
 		return nil, nil //nolint:nilnil // documented above
 	}
 	zone, err := time.LoadLocation(spec.TimeZone)
 	if err != nil || spec.TimeZone == "Local" {
-		return invalid("spec.timeZone %q is unknown. Use a name such as Europe/Berlin.", spec.TimeZone)
+		return nil, sources.Invalid("Use a name such as Europe/Berlin", "spec.timeZone %q is unknown", spec.TimeZone)
 	}
 	if strings.Contains(spec.Schedule, "TZ=") || strings.Contains(spec.Schedule, "@every") {
-		return invalid("spec.schedule supports neither TZ= nor @every. Use five fields, and spec.timeZone.")
+		return nil, sources.Invalid("Use five fields, and spec.timeZone", "spec.schedule supports neither TZ= nor @every")
 	}
 	parsed, err := cron.ParseStandard(spec.Schedule)
 	if err != nil {
-		return invalid("spec.schedule is invalid: %v.", err)
+		return nil, sources.Invalid("Correct it", "spec.schedule is invalid: %v", err)
 	}
 	if parsed.Next(now).IsZero() {
-		return invalid("spec.schedule names a date that does not occur. Correct it.")
+		return nil, sources.Invalid("Correct it", "spec.schedule names a date that does not occur")
 	}
 	return func(after time.Time) time.Time { return nextRun(parsed, after.In(zone)) }, nil
 }
@@ -247,7 +248,7 @@ func (s *scheduler) check(ctx context.Context) error {
 		add("NatsConnection", account.Name)
 	}
 	if len(status.Sources) == 0 {
-		return resource.Waiting(v1alpha1.ReasonNothingSelected, "No NatsConnection matches spec.sources.")
+		return nothingSelected(s.object)
 	}
 	_, err := s.Destination(ctx, spec.Destination, status.Path)
 	return err

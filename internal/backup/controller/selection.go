@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // A route leads the selected items of one source to a NatsConnection or a GarageCluster.
@@ -85,7 +85,7 @@ func planRestore(
 			// A conflict does not name its server, so one acknowledgement would cover two targets with the same origin.
 			origin := fmt.Sprint(r.kind, "/", r.source, "/", target.As)
 			if taken[place] || taken[origin] {
-				return nil, nil, resource.Stalled(v1alpha1.ReasonInvalidSpec,
+				return nil, nil, failure.New(v1alpha1.ReasonInvalidSpec,
 					"%s collides with another target. Rename it, or use two HoldfastRestores.", place)
 			}
 			taken[place], taken[origin] = true, true
@@ -96,7 +96,7 @@ func planRestore(
 		}
 	}
 	if len(selected) == 0 {
-		return nil, nil, resource.Stalled(v1alpha1.ReasonNothingSelected, "The run has no streams and no buckets.")
+		return nil, nil, failure.New(v1alpha1.ReasonNothingSelected, "The run has no streams and no buckets.")
 	}
 	return routes, selected, nil
 }
@@ -118,7 +118,7 @@ func (r *route) checkUsed() error {
 	for _, pattern := range patterns {
 		selection := task.Selection{Include: []string{pattern}}
 		if !slices.ContainsFunc(r.targets, func(target task.Target) bool { return selection.Matches(target.Name) }) {
-			return resource.Stalled(v1alpha1.ReasonNothingSelected, "No selected %s of source %s matches %s. "+
+			return failure.New(v1alpha1.ReasonNothingSelected, "No selected %s of source %s matches %s. "+
 				"See status.items for the contents of the run.", r.kind, r.source, pattern)
 		}
 	}
@@ -131,7 +131,7 @@ func (r *route) checkPrefixes() error {
 		for _, target := range r.targets {
 			if r.kind == task.Stream && strings.HasPrefix(target.Name, prefix) && !strings.HasPrefix(target.As, prefix) {
 				bucket := strings.TrimPrefix(strings.TrimPrefix(target.As, "KV_"), "OBJ_")
-				return resource.Stalled(v1alpha1.ReasonInvalidSpec, "%s is %s, but %s would not be one. Restore it under "+
+				return failure.New(v1alpha1.ReasonInvalidSpec, "%s is %s, but %s would not be one. Restore it under "+
 					"a name with the same prefix, such as %s.", target.Name, what, target.As, prefix+bucket)
 			}
 		}

@@ -29,8 +29,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -41,6 +43,17 @@ const (
 	maxLogBytes   = 64 << 20
 	// logPatience is how long the log of an ended Pod can be unreadable before its result counts as lost.
 	logPatience = 5 * time.Minute
+)
+
+var (
+	// gateName waits for the user to delete a Job of another object that has the name of the next Job.
+	gateName = wait.Gate{Name: "JobNameTaken", Reason: v1alpha1.ReasonJobPending}
+	// gateStart waits for the Pod of a Job to be scheduled, mount its volumes and start.
+	gateStart = wait.Gate{Name: v1alpha1.ReasonJobPending, Patience: resource.Patience}
+	// gateRunning waits for a Job to transfer the data, which spec.job.timeoutMinutes limits.
+	gateRunning = wait.Gate{Name: v1alpha1.ReasonJobRunning, Patience: wait.Unlimited}
+	// gateResult waits for the log of a Job that has ended. After five minutes the Job counts as interrupted.
+	gateResult = wait.Gate{Name: "JobResult", Patience: wait.Startup, Reason: v1alpha1.ReasonJobRunning}
 )
 
 // An Agent is the program in the Jobs.
@@ -120,14 +133,15 @@ func (r Runner) find(ctx context.Context) (*batchv1.Job, error) {
 		err = r.Live.Get(ctx, name, job)
 	}
 	if err == nil && !metav1.IsControlledBy(job, r.Owner) {
-		return nil, resource.Stalled(v1alpha1.ReasonJobPending, "Job %s belongs to another object. Delete it.", job.Name)
+		return nil, resource.Blocked(gateName.Closedf("Job %s belongs to another object", job.Name).
+			With(wait.Do("Delete it", wait.Kubectl("delete", job)...)))
 	}
 	return job, err
 }
 
 func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
-	if at, why := Validate(spec.Template); why != "" {
-		return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "%s is invalid: %s", at, why)
+	if err := Validate(spec.Template); err != nil {
+		return nil, err
 	}
 	if err := r.CheckCurrent(ctx); err != nil { // an old status would repeat a Job that was already deleted
 		return nil, err
@@ -193,7 +207,7 @@ func (r Runner) observe(ctx context.Context, job *batchv1.Job) (task.Result, err
 	case ended != nil:
 		return failed(task.Interrupted, "The Job's Pod was deleted"), nil
 	}
-	return task.Result{}, r.describe(ctx, job, pod).After(poll)
+	return task.Result{}, resource.Blocked(r.describe(ctx, job, pod)).After(poll)
 }
 
 func endOf(job *batchv1.Job) *batchv1.JobCondition {
@@ -224,7 +238,7 @@ func (r Runner) podOf(ctx context.Context, job *batchv1.Job, hasEnded bool) (*co
 }
 
 // describe explains what a Job is doing, and records its progress.
-func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod) *resource.Problem {
+func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod) wait.Wait {
 	var why string
 	switch agent := pods.Container(pod, Container); {
 	case pod == nil:
@@ -235,12 +249,11 @@ func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod)
 		if report, _ := r.read(ctx, pod, new(int64(progressLines))); report.Progress != nil {
 			r.recordProgress(*report.Progress)
 		}
-		return resource.Waiting(v1alpha1.ReasonJobRunning, "Job %s is running.", job.Name)
+		return gateRunning.Closedf("Job %s is running", job.Name)
 	}
-	if why != "" {
-		return resource.Waiting(v1alpha1.ReasonJobPending, "The Pod of Job %s has not started: %s.", job.Name, why)
-	}
-	return resource.Waiting(v1alpha1.ReasonJobPending, "Waiting for the Pod of Job %s to start.", job.Name)
+	return gateStart.Closed(msgfmt.Because("The Pod of Job "+job.Name+" has not started", why)).
+		With(wait.Do("If that lasts, check the events", "kubectl", "describe", "job,pod", "-n", job.Namespace,
+			"-l", labelOwner+"="+string(r.Owner.GetUID())))
 }
 
 func (r Runner) recordProgress(p task.Progress) {
@@ -271,7 +284,8 @@ func (r Runner) resultOf(ctx context.Context, pod *corev1.Pod) (task.Result, err
 	}
 	switch exit := agent.State.Terminated; {
 	case err != nil && r.Clock.Since(exit.FinishedAt.Time) < logPatience && pod.Status.Reason == "":
-		return task.Result{}, resource.Waiting(v1alpha1.ReasonJobRunning, "Waiting for the result: %v.", err).After(poll)
+		return task.Result{}, resource.Blocked(gateResult.Closedf("Waiting for the result: %v", err).
+			With(wait.InspectPod(pod.Namespace, pod.Name))).After(poll)
 	case report.Result != nil && (report.Result.Failure != nil || exit.ExitCode == 0):
 		return *report.Result, nil
 	}

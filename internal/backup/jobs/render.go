@@ -37,14 +37,17 @@ func Timeout(template v1alpha1.JobTemplate) time.Duration {
 	return time.Duration(cmp.Or(template.TimeoutMinutes, defaultMinutes)) * time.Minute
 }
 
-// Validate returns the path and the description of an error that the API server would find only in a Job, or "".
-func Validate(template v1alpha1.JobTemplate) (at, why string) {
-	at, why = podspec.CheckMetadata(
+// Validate returns a problem that the API server would find only in a Job.
+func Validate(template v1alpha1.JobTemplate) error {
+	at, why := podspec.CheckMetadata(
 		"spec.job.podLabels", "spec.job.podAnnotations", template.PodLabels, template.PodAnnotations)
 	if why == "" && template.Resources != nil {
-		return podspec.CheckResources("spec.job.resources", *template.Resources)
+		at, why = podspec.CheckResources("spec.job.resources", *template.Resources)
 	}
-	return at, why
+	if why == "" {
+		return nil
+	}
+	return sources.Invalid("Correct the schedule, or create another restore", "%s is invalid: %s", at, why)
 }
 
 // Metadata returns the metadata of an object that the owner controls.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 
@@ -15,7 +16,7 @@ func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
 	policy := task.Retention{
 		KeepLast: int(rules.KeepLast), KeepFor: time.Duration(rules.KeepDays) * 24 * time.Hour, Writer: string(schedule.UID),
 	}
-	run, isOwn := strings.CutPrefix(schedule.Annotations[v1alpha1.AnnotationAdoptRuns], Adoption(schedule, ""))
+	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAdoptRuns), Adoption(schedule, ""))
 	if isOwn && task.IsRunName(run) {
 		policy.AdoptUntil = run
 	}

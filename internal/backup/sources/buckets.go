@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Bucket is a bucket that the owner may read or, in a restore, write.
@@ -250,6 +252,9 @@ func (b *Bucket) takeMarkers(listed []adminapi.Bucket) {
 	b.isOwnerUnknown = !found && len(b.observed.Markers) == 0
 }
 
+// gateReceiver waits for the user to replace a restore that would write into another tenant's bucket.
+var gateReceiver = wait.Gate{Name: "BucketOfAnotherTenant", Reason: v1alpha1.ReasonReferenceNotPermitted}
+
 // checkReceiver returns a problem if another tenant could read the restored data. The user can allow this only by
 // renaming the bucket to its own name. A rename to another name is not consent, because it may be a collision.
 func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBucket, renames []v1alpha1.Rename) error {
@@ -258,16 +263,15 @@ func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBuck
 		bucket.As == bucket.Name && slices.Contains(renames, v1alpha1.Rename{From: bucket.Name, To: bucket.Name}):
 		return nil
 	case bucket.isOwnerUnknown:
-		return notReady("The owner of bucket %s is unknown, because Garage's list of buckets lacks it or is too large "+
-			"to read. If that lasts, delete unused buckets or aliases, or restore into a GarageBucket of this namespace.",
-			bucket.As)
-	case bucket.As != bucket.Name:
-		return resource.Stalled(v1alpha1.ReasonReferenceNotPermitted, "Bucket %s belongs to another GarageBucket, whose "+
-			"users could read the data of %s. Delete this restore, and choose another name in the next.", bucket.As, bucket.Name)
+		return notReady(wait.Do("Delete unused buckets or aliases, or restore into a GarageBucket of this namespace"),
+			"The owner of bucket %s is unknown, because Garage's list of buckets lacks it or is too large to read", bucket.As)
 	}
-	return resource.Stalled(v1alpha1.ReasonReferenceNotPermitted, "Bucket %[1]s now belongs to another "+
-		"GarageBucket than in the backup, whose users could read the data. Delete this restore. In the next, "+
-		"exclude or rename the bucket, or confirm with rename: [{from: %[1]s, to: %[1]s}].", bucket.As)
+	next := "choose another name"
+	if bucket.As == bucket.Name {
+		next = fmt.Sprintf("exclude or rename the bucket, or confirm with rename: [{from: %[1]s, to: %[1]s}]", bucket.As)
+	}
+	return resource.Blocked(gateReceiver.Closedf("Bucket %s belongs to another GarageBucket, whose users could read the "+
+		"data of %s", bucket.As, bucket.Name).With(c.access.Deletion("Delete this restore. In the next, " + next)))
 }
 
 // mayReceive reports whether the bucket belongs to no GarageBucket, to the one in the backup, or to one of the owner's
@@ -299,8 +303,8 @@ func (c *Cluster) ensureBucket(
 	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
 ) (adminapi.Bucket, error) {
 	// The answer is the same whether or not another tenant has a bucket of that name.
-	denied := resource.Waiting(v1alpha1.ReasonReferenceNotPermitted, "This namespace can restore only into its own "+
-		"buckets. Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket.", target.As, c.Name)
+	denied := resource.Blocked(gateGrant.Closed("This namespace can restore only into its own buckets").With(wait.Do(
+		fmt.Sprintf("Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket", target.As, c.Name))))
 	if c.isTenant() && (manager == nil || lastID(manager) == "") {
 		return adminapi.Bucket{}, denied
 	}
@@ -368,7 +372,8 @@ func (c *Cluster) checkLost(ctx context.Context, manager *garagev1beta1.GarageBu
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
 		return c.access.authorizeCluster(ctx, garagev1beta1.KindGarageBucket, c.Name)
 	}
-	return cmp.Or(err, notReady("Waiting for GarageBucket %s to create or rename its bucket.", manager.Name))
+	return cmp.Or(err, notReady(inspect(garagev1beta1.KindGarageBucket, client.ObjectKeyFromObject(manager)),
+		"Waiting for GarageBucket %s to create or rename its bucket", manager.Name))
 }
 
 func settingsOf(target task.Target) (saved settings) {

@@ -14,7 +14,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+// gateDestination waits for the Secrets or the PVC of a destination.
+var gateDestination = wait.Gate{Name: v1alpha1.ReasonDestinationNotReady, Patience: resource.Patience}
+
+func missing(format string, args ...any) error {
+	return resource.Blocked(gateDestination.Closedf(format, args...).
+		With(wait.Do("Create it, or correct spec.destination")))
+}
 
 // Destination reads the Secrets of a destination, in which folder is a schedule's. The caller mounts a PVC.
 func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, folder string) (task.Destination, error) {
@@ -32,8 +41,7 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 				return value
 			}
 		}
-		failure = cmp.Or[error](failure, resource.Waiting(v1alpha1.ReasonDestinationNotReady,
-			"Secret %s has no key %s.", name, strings.Join(keys, " or ")))
+		failure = cmp.Or(failure, missing("Secret %s has no key %s", name, strings.Join(keys, " or ")))
 		return ""
 	}
 	if claim := spec.PersistentVolumeClaim.ClaimName; claim != "" {
@@ -53,7 +61,7 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 func (a Access) readLocal(ctx context.Context, kind, name string, into client.Object) error {
 	err := a.Live.Get(ctx, client.ObjectKey{Namespace: a.Owner.GetNamespace(), Name: name}, into)
 	if apierrors.IsNotFound(err) {
-		return resource.Waiting(v1alpha1.ReasonDestinationNotReady, "%s %s does not exist.", kind, name)
+		return missing("%s %s does not exist", kind, name)
 	}
 	return err
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Cluster is a GarageCluster that the owner may use.
@@ -38,8 +39,8 @@ func (a Access) Clusters(ctx context.Context, sources []v1alpha1.GarageSource) (
 	for i, source := range sources {
 		isNamesake := func(other v1alpha1.GarageSource) bool { return other.ClusterRef.Name == source.ClusterRef.Name }
 		if slices.ContainsFunc(sources[:i], isNamesake) {
-			return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "spec.sources.garage has two entries named %s. "+
-				"Remove one, or move it to another schedule.", source.ClusterRef.Name)
+			return nil, Invalid("Remove one, or move it to another schedule",
+				"spec.sources.garage has two entries named %s", source.ClusterRef.Name)
 		}
 		if _, err := parseSelector(source.BucketSelector); err != nil {
 			return nil, err
@@ -74,7 +75,7 @@ func (c *Cluster) explain(err error) error {
 	if err == nil || resource.ReasonOf(err) != "" {
 		return err
 	}
-	return notReady("Waiting for GarageCluster %s: %v.", c.Name, err)
+	return notReady(inspect(v1beta2.KindGarageCluster, c.Name), "Waiting for GarageCluster %s: %v", c.Name, err)
 }
 
 // authorizeKey checks that the owner's namespace may have keys in the cluster, which is all that a Job gets.
@@ -104,9 +105,9 @@ func (a Access) authorizeCluster(ctx context.Context, fromKind string, cluster c
 			return err
 		}
 	}
-	return resource.Waiting(v1alpha1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
-		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.",
-		ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName)
+	return resource.Blocked(gateGrant.Closedf("The reference to GarageCluster %s is not permitted", cluster).With(wait.Do(
+		fmt.Sprintf("In namespace %s, create a GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}",
+			ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName))))
 }
 
 // Key issues the current Job's key. It can read the buckets and, if write is true, change their objects.
@@ -137,6 +138,9 @@ func (a Access) keyName(job string) string {
 	return "Holdfast backup Job " + a.Owner.GetNamespace() + "/" + job
 }
 
+// gateKeyID waits for the user to replace a backup or a restore whose temporary key cannot be created.
+var gateKeyID = wait.Gate{Name: "KeyIDTaken", Reason: v1alpha1.ReasonSourceNotReady}
+
 func (c *Cluster) ensureKey(ctx context.Context, id, name string) (adminapi.Key, error) {
 	key, err := c.garage.GetKey(ctx, id)
 	if errors.Is(err, adminapi.ErrNoSuchKey) {
@@ -146,8 +150,8 @@ func (c *Cluster) ensureKey(ctx context.Context, id, name string) (adminapi.Key,
 		key.Secret = hex.EncodeToString(random)
 	}
 	if errors.Is(err, adminapi.ErrKeyExists) || err == nil && key.Name != name {
-		return key, resource.Stalled(v1alpha1.ReasonSourceNotReady, "The key ID %s is taken or was deleted in "+
-			"GarageCluster %s. Delete this %s, and create it again.", id, c.Name, c.access.Kind)
+		return key, resource.Blocked(gateKeyID.Closedf("The key ID %s is taken or was deleted in GarageCluster %s",
+			id, c.Name).With(c.access.Deletion("Delete this " + c.access.Kind + ", and create another")))
 	}
 	return key, err
 }

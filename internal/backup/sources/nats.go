@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
@@ -30,6 +31,13 @@ import (
 // annotationIssuedFor is KIND/NAMESPACE/NAME/UID on a temporary user. Unlike an owner reference, it crosses namespaces
 // and survives a restore.
 const annotationIssuedFor = "backup.holdfast.dev/issued-for"
+
+var (
+	// gateLogin waits for the user to choose a NatsConnection whose login need not be copied to another namespace.
+	gateLogin = wait.Gate{Name: v1alpha1.ReasonCredentialsNotShareable}
+	// gateUser waits for the auth controller to issue the temporary NatsUser of a Job.
+	gateUser = wait.Gate{Name: "TemporaryUser", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
+)
 
 // An Account is a NatsConnection that the owner may use.
 type Account struct {
@@ -51,8 +59,8 @@ func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (ac
 		}
 		for _, ref := range refs {
 			if slices.ContainsFunc(accounts, func(other Account) bool { return other.Name.Name == ref.Name }) {
-				return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "spec.sources.nats selects two NatsConnections "+
-					"named %s, or one twice. Remove one entry, or move it to another schedule.", ref.Name)
+				return nil, Invalid("Remove one entry, or move it to another schedule",
+					"spec.sources.nats selects two NatsConnections named %s, or one twice", ref.Name)
 			}
 			account, err := a.Account(ctx, ref)
 			if err != nil {
@@ -92,8 +100,8 @@ func (a Access) authorizeConnection(ctx context.Context, name client.ObjectKey) 
 	}
 	admitted, err := grants.Admitted(ctx, a.Live, from, to)
 	if err == nil && !admitted {
-		return resource.Waiting(v1alpha1.ReasonReferenceNotPermitted, "The reference is not permitted: %s.",
-			grants.Refusal(from, to))
+		return resource.Blocked(gateGrant.Closedf("The reference is not permitted: %s", grants.Refusal(from, to)).
+			With(wait.Do("Create that NatsReferenceGrant in namespace " + name.Namespace)))
 	}
 	return explainRead(err, natsv1beta1.KindNatsReferenceGrant, name.Namespace)
 }
@@ -104,14 +112,15 @@ func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Acco
 	if err := a.authorizeConnection(ctx, account.Name); err != nil {
 		return account, err
 	}
+	repair := inspect(natsv1beta1.KindNatsConnection, account.Name)
 	if err := a.Live.Get(ctx, account.Name, connection); apierrors.IsNotFound(err) {
-		return account, notReady("NatsConnection %s does not exist.", account.Name)
+		return account, notReady(repair, "NatsConnection %s does not exist", account.Name)
 	} else if err != nil {
 		return account, explainRead(err, natsv1beta1.KindNatsConnection, account.Name.Namespace)
 	}
 	s, err := connect.Resolve(ctx, a.Live, connection)
 	if resource.ReasonOf(err) != "" {
-		return account, notReady("NatsConnection %s is not usable. %v", account.Name, err)
+		return account, notReady(repair, "NatsConnection %s is not usable. %v", account.Name, err)
 	} else if err != nil {
 		return account, err
 	}
@@ -124,9 +133,9 @@ func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Acco
 		return account, err
 	}
 	if account.Name.Namespace != a.Owner.GetNamespace() && account.copiesLogin() {
-		return account, resource.Stalled(v1alpha1.ReasonCredentialsNotShareable, "A Job would expose the login of "+
-			"NatsConnection %s in this namespace. Use a NatsConnection in this namespace, or one without a client "+
-			"certificate whose NatsUser has no permissions, preset or role.", account.Name)
+		return account, resource.Blocked(gateLogin.Closedf("A Job would expose the login of NatsConnection %s in this "+
+			"namespace", account.Name).With(wait.Do("Use a NatsConnection in this namespace, or one without a client " +
+			"certificate whose NatsUser has no permissions, preset or role")))
 	}
 	return account, nil
 }
@@ -162,8 +171,9 @@ func accountOf(users []authv1beta1.NatsUser, secret string) (none authv1beta1.Ac
 		case isReady(&user):
 			return user.Spec.AccountRef, nil
 		default:
-			err = notReady("Waiting for NatsUser %s to become Ready, so that the Job can get a temporary user in its "+
-				"account. Check its conditions.", client.ObjectKeyFromObject(&user))
+			name := client.ObjectKeyFromObject(&user)
+			err = notReady(inspect("NatsUser", name),
+				"Waiting for NatsUser %s to become Ready, so that the Job can get a temporary user in its account", name)
 		}
 	}
 	return none, err
@@ -224,8 +234,8 @@ func (a Access) ensureUser(ctx context.Context, user *authv1beta1.NatsUser) ([]b
 		return nil, err
 	}
 	if !isReady(user) {
-		return nil, resource.Waiting(v1alpha1.ReasonJobPending,
-			"Waiting for the temporary NatsUser %s to become Ready.", name).After(userPoll)
+		return nil, resource.Blocked(gateUser.Closedf("Waiting for the temporary NatsUser %s to become Ready", name).
+			With(wait.Do("If that lasts, check its conditions", wait.Kubectl("describe", user)...))).After(userPoll)
 	}
 	var secret corev1.Secret
 	err = a.Live.Get(ctx, client.ObjectKey{Namespace: user.Namespace, Name: user.Status.SecretName}, &secret)

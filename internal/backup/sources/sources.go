@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -27,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -56,18 +58,44 @@ func keyOf(ref v1alpha1.ObjectReference) client.ObjectKey {
 	return client.ObjectKey{Namespace: ref.Namespace, Name: ref.Name}
 }
 
-func notReady(format string, args ...any) error {
-	return resource.Waiting(v1alpha1.ReasonSourceNotReady, format, args...)
+var (
+	// gateSpec waits for the user to correct a schedule or a restore.
+	gateSpec = wait.Gate{Name: v1alpha1.ReasonInvalidSpec}
+	// gateSource waits for a NatsConnection or a GarageCluster to exist and to be usable.
+	gateSource = wait.Gate{Name: v1alpha1.ReasonSourceNotReady, Patience: resource.Patience}
+	// gateGrant waits for a reference grant, or for a GarageBucket to restore into.
+	gateGrant = wait.Gate{Name: v1alpha1.ReasonReferenceNotPermitted, Patience: resource.Patience}
+	// gateRevocation waits for a source to delete the temporary credential of a Job.
+	gateRevocation = wait.Gate{Name: v1alpha1.ReasonRevocationPending, Patience: resource.Patience}
+)
+
+// Invalid returns the problem of a spec that cannot work.
+func Invalid(remedy, format string, args ...any) error {
+	return resource.Blocked(gateSpec.Closedf(format, args...).With(wait.Do(remedy)))
+}
+
+func notReady(remedy wait.Remedy, format string, args ...any) error {
+	return resource.Blocked(gateSource.Closedf(format, args...).With(remedy))
+}
+
+func inspect(kind string, name client.ObjectKey) wait.Remedy {
+	return wait.Do("Create or repair "+kind+" "+name.String()+". Check its state",
+		"kubectl", "describe", strings.ToLower(kind), name.Name, "-n", name.Namespace)
+}
+
+// Deletion returns the remedy of deleting the owner, which deletes nothing at the destination.
+func (a Access) Deletion(text string) wait.Remedy {
+	return wait.Do(text, wait.Kubectl("delete", a.Owner)...)
 }
 
 // explainRead converts the error of a read in a source's namespace, unless it is transient.
 func explainRead(err error, kind, namespace string) error {
 	switch {
 	case meta.IsNoMatchError(err):
-		return notReady("The kind %s does not exist. Install its operator.", kind)
+		return notReady(wait.Do("Install its operator"), "The kind %s does not exist", kind)
 	case apierrors.IsForbidden(err):
-		return notReady("The controller cannot read a %s in namespace %s. Add it to the chart's watchNamespaces.",
-			kind, namespace)
+		return notReady(wait.Do("Add the namespace to the chart's watchNamespaces"),
+			"The controller cannot read a %s in namespace %s", kind, namespace)
 	}
 	return err
 }
@@ -75,7 +103,7 @@ func explainRead(err error, kind, namespace string) error {
 func parseSelector(selector *metav1.LabelSelector) (labels.Selector, error) {
 	parsed, err := metav1.LabelSelectorAsSelector(cmp.Or(selector, &metav1.LabelSelector{}))
 	if err != nil {
-		return nil, resource.Stalled(v1alpha1.ReasonInvalidSpec, "A label selector is invalid: %v.", err)
+		return nil, Invalid("Correct the schedule", "A label selector is invalid: %v", err)
 	}
 	return parsed, nil
 }
@@ -131,8 +159,8 @@ func (a Access) journal(
 	})
 	if i < 0 {
 		if i = len(a.Status.Credentials); i == v1alpha1.MaxCredentials {
-			return time.Time{}, resource.Stalled(v1alpha1.ReasonInvalidSpec,
-				"One Job can use at most %d sources. Split them between several schedules.", v1alpha1.MaxCredentials)
+			return time.Time{}, Invalid("Split them between several schedules",
+				"One Job can use at most %d sources", v1alpha1.MaxCredentials)
 		}
 		a.Status.Credentials = append(a.Status.Credentials, entry)
 	}
@@ -188,8 +216,8 @@ func (a Access) Revoke(ctx context.Context, except string) error {
 		return err == nil
 	})
 	if err := errors.Join(failures...); err != nil {
-		return resource.Waiting(v1alpha1.ReasonRevocationPending, "A temporary credential is not revoked yet. "+
-			"The controller retries until it expires; see status.credentials. %v", cmp.Or(failures...))
+		return resource.Blocked(gateRevocation.Closedf("A temporary credential is not revoked yet: %v", cmp.Or(failures...)).
+			With(wait.Do("Make the source reachable, or wait for the expiry in status.credentials")))
 	}
 	return nil
 }

@@ -113,11 +113,13 @@ func TestASecondAliasNeitherHidesNorRenamesABucket(t *testing.T) {
 	}
 }
 
+var restoring = &Cluster{access: Access{Owner: &v1alpha1.HoldfastRestore{}}}
+
 func TestANewNameIsNoConsentToAnotherTenantsBucket(t *testing.T) {
 	g := gomega.NewWithT(t)
 	check := func(as string, markers []adminapi.Alias, renames ...v1alpha1.Rename) error {
 		bucket := Bucket{Target: task.Target{Name: "data", As: as}, observed: adminapi.Bucket{Markers: markers}}
-		return (&Cluster{}).checkReceiver(bucket, nil, renames)
+		return restoring.checkReceiver(bucket, nil, renames)
 	}
 	rename := v1alpha1.Rename{From: "data", To: "copy"}
 	g.Expect(check("copy", nil, rename)).To(gomega.Succeed())
@@ -145,7 +147,7 @@ func TestABucketWhoseMarkersAreHiddenIsNotUnowned(t *testing.T) {
 	} {
 		bucket := Bucket{Target: task.Target{Name: "data", As: "data"}, observed: adminapi.Bucket{ID: "id"}}
 		bucket.takeMarkers(c.listed)
-		err := (&Cluster{}).checkReceiver(bucket, c.manager, c.renames)
+		err := restoring.checkReceiver(bucket, c.manager, c.renames)
 		gomega.NewWithT(t).Expect(resource.ReasonOf(err)).To(gomega.Equal(c.want), name)
 	}
 }

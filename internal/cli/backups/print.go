@@ -105,6 +105,15 @@ func Ready(status *v1alpha1.OperationStatus) metav1.Condition {
 	return ptr.Deref(meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady), metav1.Condition{})
 }
 
+// Failure returns why the operation has failed, and the remedies.
+func Failure(status *v1alpha1.OperationStatus) error {
+	message := status.Failure.Message
+	if ready := Ready(status); ready.Reason == status.Failure.Reason {
+		message = ready.Message
+	}
+	return fmt.Errorf("%s: %s", status.Failure.Reason, message)
+}
+
 // explainAfter is how long a step may take before the log adds what it waits for.
 const explainAfter = 20 * time.Second
 

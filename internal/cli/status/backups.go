@@ -14,12 +14,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/api/common"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Schedule is the summary of a HoldfastBackupSchedule.
@@ -30,13 +31,20 @@ type Schedule struct {
 	// LastVerified is the newest verified run, if there is one.
 	LastVerified v1alpha1.Run `json:"lastVerified,omitzero"`
 	NextRun      *metav1.Time `json:"nextRun,omitempty"`
-	// Problem explains why the schedule cannot run, or why its last backup failed.
-	Problem  string   `json:"problem,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
+	Waits        common.Waits `json:"waits,omitempty"`
+	Warnings     []string     `json:"warnings,omitempty"`
 }
 
-// AddBackups adds the schedules, and the backups and restores that have not ended. If all is false, it adds only the
-// schedules that have a source in one of the report's clusters.
+// A Transfer is a backup or a restore that has not ended, or that still waits for something.
+type Transfer struct {
+	Name  string       `json:"name"`
+	Waits common.Waits `json:"waits,omitempty"`
+}
+
+const noBackupStatus = "The backup controller has not reported a status yet."
+
+// AddBackups adds the schedules, and the transfers. If all is false, it adds only the schedules that
+// have a source in one of the report's clusters.
 func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) error {
 	var schedules v1alpha1.HoldfastBackupScheduleList
 	if err := r.list(ctx, s, v1alpha1.KindSchedule, &schedules); err != nil {
@@ -77,12 +85,9 @@ func (r *Report) list(ctx context.Context, s *kube.Session, kind string, list cl
 }
 
 func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1.OperationStatus) {
-	if !status.Phase.IsFinal() {
-		r.Transfers = append(r.Transfers, Operation{
-			Name: fmt.Sprintf("%s %s", kind, client.ObjectKeyFromObject(object)), Step: backups.Step(status),
-			Message: backups.Ready(status).Message,
-			Blocked: meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionStalled),
-		})
+	if !status.Phase.IsFinal() || len(status.Waits) > 0 {
+		name := fmt.Sprintf("%s %s", kind, client.ObjectKeyFromObject(object))
+		r.Transfers = append(r.Transfers, Transfer{Name: name, Waits: status.Waits})
 	}
 }
 
@@ -105,23 +110,15 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 	status := schedule.Status
 	s := Schedule{
 		Namespace: schedule.Namespace, Name: schedule.Name, LastVerified: status.LastVerified,
-		NextRun: status.NextScheduleTime,
+		NextRun: status.NextScheduleTime, Waits: status.Waits,
 	}
 	for _, source := range status.Sources {
 		s.Sources = append(s.Sources, strings.ToLower(source.Kind)+"/"+source.Name)
 	}
-	ready := condition(status.Conditions, v1alpha1.ConditionReady)
-	switch last := condition(status.Conditions, v1alpha1.ConditionLastBackupSucceeded); {
-	case ready.Reason == v1alpha1.ReasonSuspended:
-		s.Warnings = append(s.Warnings, ready.Message)
-	case ready.Status != metav1.ConditionTrue:
-		s.Problem = cmp.Or(ready.Message, "The backup controller has not reported a status yet.")
-	case last.Status == metav1.ConditionFalse:
-		s.Problem = last.Message
+	if status.ObservedGeneration == 0 {
+		s.Warnings = append(s.Warnings, noBackupStatus)
 	}
-	for _, warning := range []string{
-		v1alpha1.ConditionSourcesMatched, v1alpha1.ConditionPruned, v1alpha1.ConditionDestinationExternal,
-	} {
+	for _, warning := range []string{v1alpha1.ConditionSourcesMatched, v1alpha1.ConditionDestinationExternal} {
 		if c := condition(status.Conditions, warning); c.Status == metav1.ConditionFalse {
 			s.Warnings = append(s.Warnings, c.Message)
 		}
@@ -131,8 +128,8 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 
 // BackupsNeedAction reports whether a schedule, a backup or a restore needs the user.
 func (r *Report) BackupsNeedAction() bool {
-	return slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return s.Problem != "" }) ||
-		slices.ContainsFunc(r.Transfers, func(o Operation) bool { return o.Blocked })
+	return slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return wait.NeedsUser(s.Waits) }) ||
+		slices.ContainsFunc(r.Transfers, func(t Transfer) bool { return wait.NeedsUser(t.Waits) })
 }
 
 func (s *Schedule) print(p *view.Printer) {
@@ -147,8 +144,16 @@ func (s *Schedule) print(p *view.Printer) {
 	if s.NextRun != nil {
 		p.Field(view.Plain, "Next run", s.NextRun.UTC().Format("2006-01-02 15:04 MST"))
 	}
-	p.Field(view.Red, "Action needed", s.Problem)
+	printWaits(p, s.Waits)
 	for _, warning := range s.Warnings {
 		p.Field(view.Yellow, "Warning", warning)
 	}
+}
+
+func (t *Transfer) print(p *view.Printer) {
+	p.Line("  " + t.Name)
+	if len(t.Waits) == 0 {
+		p.Field(view.Yellow, "Warning", noBackupStatus)
+	}
+	printWaits(p, t.Waits)
 }

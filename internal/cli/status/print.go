@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // maxProblems limits the problems that are printed per kind.
@@ -140,4 +142,8 @@ func (o Operation) title() string {
 		return msgfmt.Because(o.Name, o.Step)
 	}
 	return fmt.Sprintf("%s %s %s", o.Name, view.Bar(o.Done, o.Total), o.Step)
+}
+
+func printWaits(p *view.Printer, waits common.Waits) {
+	p.Field(view.Yellow, "Waiting", wait.Message(waits))
 }

@@ -50,7 +50,7 @@ type Report struct {
 	Resources []Resources `json:"resources,omitempty"`
 	Schedules []Schedule  `json:"schedules,omitempty"`
 	// Transfers are the backups and restores that have not ended.
-	Transfers []Operation `json:"transfers,omitempty"`
+	Transfers []Transfer `json:"transfers,omitempty"`
 	// Denied lists the kinds that the user may not read.
 	Denied []string `json:"denied,omitempty"`
 }

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/api/common"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/agent"
@@ -258,6 +259,8 @@ func (f *fixture) checkKilledJob() {
 	f.await(f.home, backup, "killed", v1alpha1.ReasonInterrupted)
 	f.Eventually(func() []metav1.Condition { return f.schedule().Conditions }).Should(gomega.ContainElement(gomega.And(
 		gomega.HaveField("Type", v1alpha1.ConditionLastBackupSucceeded), gomega.HaveField("Status", metav1.ConditionFalse))))
+	f.Expect(f.schedule().Waits).To(gomega.ConsistOf(gomega.HaveField("Gate", "LastBackupFailed")))
+	f.Expect(f.backup(f.home, "killed").Waits).To(gomega.ConsistOf(gomega.HaveField("NeedsUser", true)))
 	verified := f.backup(f.home, "first").Run
 	f.Expect(f.schedule().LastVerified.Name).To(gomega.Equal(verified))
 
@@ -362,6 +365,8 @@ func (f *fixture) checkTakenName() {
 	lost := value(f.admin.CreateBucket(ctx, "contested"))(f)
 	f.create(f.home, backup, "contested", "scheduleName: nightly")
 	f.await(f.home, backup, "contested", v1alpha1.ReasonCompleted)
+	f.Eventually(func() common.Waits { return append(f.schedule().Waits, f.backup(f.home, "killed").Waits...) }).
+		Should(gomega.BeEmpty(), "a later backup supersedes a failed one")
 	f.Must(f.admin.DeleteBucket(ctx, lost.ID))
 	tenant, cluster := f.tenant()
 	f.create(tenant, "GarageBucket", "contested", "%s", cluster)

@@ -112,7 +112,7 @@ func TestPlugin(t *testing.T) {
 	f.Eventually(func() []v1alpha1.Run { return f.schedule().Runs }).Should(gomega.HaveLen(3))
 	kept := meta.FindStatusCondition(f.schedule().Conditions, v1alpha1.ConditionPruned).Message
 	_, adoption, _ := strings.Cut(kept, v1alpha1.AnnotationAdoptRuns+"=")
-	expect("status garagecluster/demo", 0, adoption)
+	expect("status garagecluster/demo", cli.ExitNo, adoption)
 	expect("restore -f -"+alone, cli.ExitNo, "RunAmbiguous", "another schedule object than "+last, "SCHEDULE UID")
 	annotations := fmt.Sprintf(`"annotations": {%q: %q}`, v1alpha1.AnnotationAdoptRuns, adoption)
 	adopting := strings.Replace(manifest(schedule, spec), "name: nightly", "name: nightly, "+annotations, 1)

@@ -1,0 +1,108 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// gateSchedule waits for the HoldfastBackupSchedule that a backup or a restore names.
+	gateSchedule = wait.Gate{Name: v1alpha1.ReasonScheduleNotFound, Patience: resource.Patience}
+	// gateSelection waits for a NatsConnection or a bucket that the schedule selects.
+	gateSelection = wait.Gate{Name: v1alpha1.ReasonNothingSelected, Patience: resource.Patience}
+	// gateQueue waits for another backup of the same schedule to end.
+	gateQueue = wait.Gate{Name: v1alpha1.ReasonQueued, Patience: wait.Unlimited}
+	// gateOverwrite waits for consent to overwrite the streams and buckets in status.conflicts.
+	gateOverwrite = wait.Gate{Name: v1alpha1.ReasonWouldOverwrite}
+	// gateFailed waits for the user to repeat or delete a backup or a restore that they created, and that has failed.
+	gateFailed = wait.Gate{Name: "Failed"}
+	// gateLastBackup waits for a backup to succeed after the schedule's last one has failed.
+	gateLastBackup = wait.Gate{Name: "LastBackupFailed"}
+	// gateOverdue waits for a verified backup after two of the schedule's intervals without one.
+	gateOverdue = wait.Gate{Name: "BackupOverdue", Patience: resource.Patience}
+	// gatePrune waits for a backup to remove the expired runs after the last one could not.
+	gatePrune = wait.Gate{Name: "PruneFailed"}
+	// gateAdoption waits for consent to prune the runs that another schedule object wrote to the same folder.
+	gateAdoption = wait.Gate{Name: v1alpha1.ReasonOtherRunsKept}
+	// gateSuspended waits for the user to unset spec.suspend.
+	gateSuspended = wait.Gate{Name: v1alpha1.ReasonSuspended}
+)
+
+// advice has the next action after each kind of failure that an agent can report.
+var advice = map[string]string{
+	v1alpha1.ReasonSourceFailed:      "Check the server, and that the Job's Pod can reach it",
+	v1alpha1.ReasonDestinationFailed: "Check the destination's address, credentials and free space",
+	v1alpha1.ReasonWrongKey:          "Use the password of the earlier backups, or another prefix",
+	v1alpha1.ReasonCorrupt:           "Use another run, and check the destination's storage",
+	v1alpha1.ReasonRunNotFound:       "Check the prefix and the path, or choose one of status.runs",
+	v1alpha1.ReasonInterrupted:       "Check spec.job.resources, and what else stops the Job's Pods",
+	v1alpha1.ReasonTimedOut:          "Raise spec.job.timeoutMinutes, or check why the Pod is slow or does not start",
+	v1alpha1.ReasonNothingSelected:   "Correct the selectors or names",
+	v1alpha1.ReasonJobFailed:         "Use the same version for the controller and the agent",
+}
+
+func nothingSelected(schedule *v1alpha1.HoldfastBackupSchedule) error {
+	return resource.Blocked(gateSelection.Closed("The schedule selects no NatsConnection and no bucket").
+		With(wait.Do("Create them, or correct spec.sources", wait.Kubectl("edit", schedule)...)))
+}
+
+// scheduleWaits returns what follows from the schedule's earlier backups. None of it keeps the next one from running.
+func scheduleWaits(schedule *v1alpha1.HoldfastBackupSchedule, isOverdue bool) []wait.Wait {
+	failed := func(gate wait.Gate, conditionType string) wait.Wait {
+		c := meta.FindStatusCondition(schedule.Status.Conditions, conditionType)
+		switch {
+		case c == nil || c.Status != metav1.ConditionFalse:
+			return wait.Wait{}
+		case c.Reason == v1alpha1.ReasonOtherRunsKept:
+			return checkOtherRuns(schedule, jobs.Retention(schedule), schedule.Status.Runs)
+		}
+		return gate.Closed(c.Message).With(wait.Do(advice[c.Reason]), wait.Do("When the cause is fixed, back up again",
+			"kubectl", "holdfast", "backup", schedule.Name, "-n", schedule.Namespace))
+	}
+	waits := wait.Closed(failed(gateLastBackup, v1alpha1.ConditionLastBackupSucceeded))
+	if len(waits) == 0 { // otherwise these usually have the same cause
+		waits = wait.Closed(failed(gatePrune, v1alpha1.ConditionPruned),
+			gateOverdue.If(isOverdue, "No backup was verified for two of the schedule's intervals").With(
+				wait.Do("Check what the unfinished backup waits for", "kubectl", "holdfast", "status", "-n", schedule.Namespace),
+				wait.EditSpec("If backups take longer than the interval, change spec.schedule")))
+	}
+	suspended := gateSuspended.If(schedule.Spec.Suspend, "Scheduled backups are suspended").
+		With(wait.EditSpec("Remove spec.suspend. To back up only on demand, also remove spec.schedule"))
+	return wait.Operation{Name: string(task.Backup)}.Waits(append(waits, suspended)...)
+}
+
+// checkOtherRuns asks for consent to prune the runs that the policy does not cover.
+func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Retention, runs []v1alpha1.Run) wait.Wait {
+	adoption, writers, newest := consent.Consent{On: schedule, Key: v1alpha1.AnnotationAdoptRuns}, map[string]bool{}, ""
+	for _, run := range runs {
+		if !policy.Covers(run.Name, run.ScheduleUID) {
+			writers[run.ScheduleUID], newest = true, run.Name
+			adoption.Loss = append(adoption.Loss, loss.Whole("backup", run.Name))
+		}
+	}
+	if newest == "" || policy.KeepsAll() {
+		return wait.Wait{}
+	}
+	cause := fmt.Sprintf("Runs of an earlier schedule of this name, or of one in another cluster, are kept regardless of "+
+		"spec.retention (runs: %d, newest: %s, schedule objects: %d)", len(adoption.Loss), newest, len(writers))
+	if consent.Value(schedule, adoption.Key) != "" && policy.AdoptUntil == "" {
+		cause += ". The present annotation is ignored: it names no run, or is for another object or destination"
+	}
+	adoption.Token = jobs.Adoption(schedule, newest)
+	adopt := adoption.Remedy("If those schedules are all gone, let the next backups prune the runs")
+	// Flux removes what kubectl's default field manager wrote, and the annotation must stay until the runs expire.
+	adopt.Command = slices.Insert(adopt.Command, len(adopt.Command)-1, "--field-manager=flux-client-side-apply")
+	return gateAdoption.Closed(cause).
+		With(wait.EditSpec("To leave them alone, back up to another spec.destination.prefix"), adopt)
+}
