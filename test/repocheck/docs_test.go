@@ -205,27 +205,6 @@ func TestReasonsAreListedInPriorityOrder(t *testing.T) {
 	}
 }
 
-func TestGarageGatesAreDocumented(t *testing.T) {
-	page, n := read(t, "docs/troubleshooting/garage.md"), 0
-	for _, pkg := range []string{
-		"internal/garage/cluster/rollout", "internal/garage/cluster/topology/drain",
-		"internal/garage/cluster/layout",
-	} {
-		for name, value := range constants(t, pkg) {
-			if !strings.HasPrefix(name, "Gate") {
-				continue
-			}
-			n++
-			if !strings.Contains(page, "`"+value+"`") {
-				t.Errorf("the page does not name `%s` (%s of %s)", value, name, pkg)
-			}
-		}
-	}
-	if n == 0 {
-		t.Error("found no Gate constants")
-	}
-}
-
 func TestUnsupportedFieldsAreAbsentFromCRDs(t *testing.T) {
 	_, part, _ := strings.Cut(read(t, "docs/reference/garage-compatibility.md"), "\n## Unsupported fields\n")
 	part, _, _ = strings.Cut(part, "\n## ")

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
 // Drain returns the request that moves all data off a Garage node.
@@ -55,7 +56,7 @@ func drainRequest(
 				err := checkDrained(ctx, reader, node)
 				return err == nil, err
 			}
-			if now.Object.GetAnnotations()[v1beta2.AnnotationDrain] == "" {
+			if consent.Value(now.Object, v1beta2.AnnotationDrain) == "" {
 				return false, fmt.Errorf("the drain of %s was cancelled", node.Name)
 			}
 			return now.Activity == status.Drained, nil
@@ -161,14 +162,14 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 	r.Title, r.Confirmation = "Declare "+node.Name+" lost", node.Name
 	r.Effect = "The operator stops the node, removes its role, and restores its replicas from the other nodes."
 	r.Danger = "This cannot be undone. Data that exists only on this node is lost, and its disks must never rejoin."
-	r.Loss = observe.ReplicasOf(node.Name)
 	r.Outcome = "Delete the GarageNode, then provide empty volumes for its replacement."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		entry, lost := observe.Lost(c.Object.(*v1beta2.GarageCluster), id)
 		return lost && entry.Step.AllowsDeletion(), nil
 	}
-	return r.annotating(node, fields{
-		v1beta2.AnnotationDrain: "true", v1beta2.AnnotationAcknowledgeLostSource: id, v1beta2.AnnotationRemoveLostRole: id,
-		v1beta2.AnnotationLostSourceRefused: nil,
-	}), nil
+	annotations := fields{v1beta2.AnnotationLostSourceRefused: nil}
+	for _, part := range observe.LossOf(node, id) {
+		annotations[part.Key], r.Loss = part.Token, append(r.Loss, part.Loss...)
+	}
+	return r.annotating(node, annotations), nil
 }

@@ -64,7 +64,7 @@ func cancelBlockedDrain(f *garageenv.Test) {
 	f.SetDrain("garage-storage-1", true)
 	f.Until(time.Minute, "blocked by staged changes", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
-		begins := "garage-storage-1 cannot start draining: StagingOwn (garage-storage-0 has staged layout changes " +
+		begins := "garage-storage-1 cannot start draining: garage-storage-0 has staged layout changes " +
 			"that the operator did not make"
 		return c.Reason == v1beta2.ReasonWaitingForClusterHealth && strings.HasPrefix(c.Message, begins),
 			garageenv.Summary(cluster)

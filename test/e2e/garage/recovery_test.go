@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -45,7 +46,7 @@ func TestDeletedPVCsAreReplaced(t *testing.T) {
 	f.ExpectReadThrough(f.VerifyLoad(load), 3)
 }
 
-// followRecovery runs each command that StorageRecoveryReady suggests once, until the cluster is ready again.
+// followRecovery runs each command that the recovery suggests once, until the cluster is ready again.
 func followRecovery(f *garageenv.Test) {
 	f.Helper()
 	ran, last := map[string]bool{}, ""
@@ -59,8 +60,12 @@ func followRecovery(f *garageenv.Test) {
 			last = condition.Message
 			f.Logf("%s %s: %s", time.Now().Format(time.TimeOnly), condition.Reason, last)
 		}
-		if _, command, found := strings.Cut(last, "kubectl "); found && !ran[command] {
-			_, err := f.Kubectl(f.Context(), strings.Fields(command)...)
+		for _, remedy := range wait.Remedies(wait.Of(cluster.Status.Waits, "Recovery")) {
+			command := strings.Join(remedy.Command, " ")
+			if command == "" || ran[command] {
+				continue
+			}
+			_, err := f.Kubectl(f.Context(), remedy.Command[1:]...)
 			if ran[command] = err == nil; err != nil {
 				f.Log(err)
 			}

@@ -13,7 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
@@ -92,6 +94,10 @@ func TestReplicationFactorIsCorrectedBeforeFirstLayout(t *testing.T) {
 	cluster := l.cluster(l.withToken(), func(c *v1beta2.GarageCluster) { c.Spec.Storage.Replicas = new(int32(2)) })
 	l.Eventually(l.identities).Should(gomega.And(gomega.HaveLen(2), gomega.Not(gomega.ContainElement(""))))
 	l.waitForAdvice(cluster, "Add nodes or lower spec.replication.factor")
+	l.Eventually(func() string {
+		l.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		return wait.Reason(wait.ForUser(cluster.Status.Waits))
+	}).Should(gomega.Equal(layout.GateEnoughNodes.Name))
 
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Replication.Factor = 2 })
 	l.waitReady(cluster)

@@ -190,7 +190,7 @@ func TestFactorMigrationIsCancelledAndAbandoned(t *testing.T) {
 	abort("true")
 	l.Eventually(l.inPhase(v1beta2.FactorValidating)).Should(gomega.Succeed())
 	l.Expect(l.mergePatch(pod, "metadata: {finalizers: null}")).To(gomega.Succeed())
-	l.waitForAdvice(l.cluster, "or remove the annotation")
+	l.waitForAdvice(l.cluster, "Or remove the annotation")
 	l.Expect(l.cluster.Status.ReplicationFactor).To(gomega.BeEquivalentTo(1))
 	l.expectReadable(0, 1)
 

@@ -5,6 +5,7 @@ package garagecluster
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -48,17 +51,27 @@ func (l *drainFixture) recoveryCondition(g gomega.Gomega) metav1.Condition {
 	return *found
 }
 
-// followAdvice waits until StorageRecoveryReady has the reason and ends with a kubectl command, and carries that out.
+// advice returns the arguments of the command that changes something for a recovery that needs the user, or nil.
+func advice(cluster *v1beta2.GarageCluster, reason string) []string {
+	for _, w := range wait.ForUser(wait.Of(cluster.Status.Waits, recovery.Operation)) {
+		command := w.Remedies[len(w.Remedies)-1].Command
+		if at := slices.Index(command, "-n"); w.Reason == reason && at > 0 && command[1] != "describe" {
+			return slices.Concat(command[1:at], command[at+2:])
+		}
+	}
+	return nil
+}
+
+// followAdvice waits until StorageRecoveryReady has the reason and its wait has a command, and carries that out.
 func (l *drainFixture) followAdvice(reason string) {
 	l.Helper()
 	var words []string
 	l.Eventually(func(g gomega.Gomega) {
-		condition := l.recoveryCondition(g)
-		_, command, found := strings.Cut(condition.Message, "kubectl -n "+l.Namespace+" ")
-		g.Expect(found && condition.Reason == reason).To(gomega.BeTrue(), "%+v", condition)
-		l.Logf("%s: %s", reason, condition.Message)
-		words = strings.Fields(command)
+		l.reportsLoss(reason)(g)
+		words = advice(l.getCluster(g), reason)
+		g.Expect(words).NotTo(gomega.BeEmpty(), "%+v", l.recoveryCondition(g))
 	}).Should(gomega.Succeed())
+	l.Logf("%s: %s", reason, words)
 	l.kubectl(words)
 }
 

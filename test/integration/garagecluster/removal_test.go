@@ -101,7 +101,7 @@ func TestDeletedMember(t *testing.T) {
 		g.Expect(held).NotTo(gomega.BeNil())
 		g.Expect(held.Reason).To(gomega.Equal(v1beta1.ReasonPreparationBlocked))
 		g.Expect(held.Message).To(gomega.HaveSuffix("kubectl annotate garagenode garage-storage-1 -n " +
-			l.Namespace + " garage.rajsingh.info/drain=true"))
+			l.Namespace + " --overwrite garage.rajsingh.info/drain=true"))
 	}).Should(gomega.Succeed())
 	// Its StatefulSet is recreated if deleted, because a stopped node cannot be drained.
 	before, set := l.pvcs(), &appsv1.StatefulSet{}

@@ -502,9 +502,9 @@ func (l *drainFixture) followStatus() {
 	l.Eventually(func(g gomega.Gomega) {
 		if found := meta.FindStatusCondition(l.getCluster(g).Status.Conditions,
 			v1beta2.ConditionStorageRecoveryReady); found != nil {
-			_, command, offered := strings.Cut(found.Message, "kubectl -n "+l.Namespace+" ")
+			command := strings.Join(advice(l.getCluster(g), found.Reason), " ")
 			// The operator's clock runs ahead of the API server's, so every terminating Pod looks overdue.
-			if offered && !slices.Contains(done, command) && !strings.HasPrefix(command, "delete pod ") {
+			if command != "" && !slices.Contains(done, command) && !strings.HasPrefix(command, "delete pod ") {
 				l.Logf("%s: %s", found.Reason, found.Message)
 				l.kubectl(strings.Fields(command))
 				done = append(done, command)

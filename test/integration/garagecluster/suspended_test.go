@@ -44,9 +44,9 @@ func TestSuspended(t *testing.T) {
 	before := l.uids()
 	l.suspend(one, true)
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
-	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.Equal(
+	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.HavePrefix(
 		"False Waiting: Waiting to replace 1 of 3 nodes, " + one +
-			" first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
+			" first: spec.maintenance.suspended of GarageNode " + one + " is true. Resume GarageNode"))
 	for name, uid := range l.uids() {
 		if (uid == before[name]) != (name == one) {
 			t.Errorf("%s has Pod %s, and had %s", name, uid, before[name])

@@ -164,11 +164,12 @@ func TestRecreatedPoolReplacesAMissingMember(t *testing.T) {
 				f.unschedulable = ""
 				f.until("the GarageNode", func() bool { return len(f.members()) == 3 })
 			}
-			f.untilAdvice("annotate garagecluster garage --overwrite " + v1beta2.AnnotationRemoveLostRole + "=" + id)
+			f.untilAdvice("annotate garagecluster garage -n " + f.Namespace + " --overwrite " +
+				v1beta2.AnnotationRemoveLostRole + "=" + id)
 			declare()
 			f.untilRecovery(v1beta2.RecoveryWaitingForReplacement)
 			if member, exists := f.members()[2]; exists {
-				f.untilAdvice("delete garagenode " + member.Name)
+				f.untilAdvice("delete garagenode " + member.Name + " -n " + f.Namespace)
 				f.Expect(f.members()[2].Annotations).To(gomega.HaveKeyWithValue(v1beta2.AnnotationAcknowledgeLostSource, id))
 				f.Must(f.Client.Delete(t.Context(), &member))
 			}

@@ -13,25 +13,27 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-const skipRoleRemoval = ". To leave the gateway roles in the layout instead, set spec.deletionPolicy to Destroy"
+// gateEdgeRoles waits for the roles of deleted edge gateways to leave the layout of the storage cluster.
+var gateEdgeRoles = wait.Gate{Name: "EdgeRolesRemoved", Patience: wait.Startup, Reason: v1beta2.ReasonDeleting}
 
 // removeEdgeRoles removes the roles of a deleted GarageCluster's edge gateways, which would block every later layout
-// change. It returns what the deletion is waiting for, or "" once the gateways can stop.
-func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.GarageCluster) (string, error) {
+// change. It returns what the deletion is waiting for, or nil once the gateways can stop.
+func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
 	if cluster.Spec.DeletionPolicy == v1beta2.DeletionPolicyDestroy || cluster.Status.LayoutChange.Version == 0 {
-		return "", nil
+		return nil, nil
 	}
 	env := r.env()
 	site, err := sites.Storage(ctx, env, cluster)
 	switch {
 	case errors.Is(err, connect.ErrClusterGone):
-		return "", nil
+		return nil, nil
 	case apierrors.IsNotFound(err): // namespace deletion removes the token first
 		r.Events.Warning(cluster, nil, "GatewayRolesRemain", "Delete", "Cannot remove the gateway roles: "+err.Error())
-		return "", nil
+		return nil, nil
 	}
 	build := func(_ context.Context, snap observe.Snapshot) layout.Input {
 		snap.Nodes = nil
@@ -45,8 +47,13 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 	plan := layout.Decide(build(ctx, snap))
 	plan, result := layout.Run(ctx, env, snap, plan, build, unjournalled)
 	if view, _ := snap.Sites[0].View.Get(); !plan.Wanted && layout.Settled(view.History) {
-		return "", nil
+		return nil, nil
 	}
-	why := cmp.Or(wait.Describe(result.Waits...), plan.Refused, "the layout is syncing")
-	return blockedBy("the removal of the gateway roles", plan.Gates, why).note + skipRoleRemoval, nil
+	var causes []string
+	for _, w := range append(result.Waits, plan.Waits()...) {
+		causes = append(causes, w.Cause)
+	}
+	return wait.Closed(gateEdgeRoles.Closed(
+		"the removal of the gateway roles is waiting: " + cmp.Or(msgfmt.Clauses(causes), "the layout is syncing")).With(
+		wait.EditSpec("To leave the gateway roles in the layout instead, set spec.deletionPolicy to Destroy"))), nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // runHandle reconciles a management handle. It has no workloads, and touches the layout only for its GarageNodes.
@@ -34,11 +35,13 @@ func (r *reconciliation) runHandle(ctx context.Context) {
 	r.out.report.HandleReason = reason
 	switch {
 	case err != nil:
-		r.out.proceed(step.Invalid(err.Error()))
+		r.out.proceed(step.Block(step.GateAdminAPI.Closed(err.Error()).With(
+			wait.EditSpec("Check the Garage cluster, its token, and spec.connectTo"))))
 	case !r.out.proceed(disksettings.SyncHandle(ctx, r.env, r.snap.Cluster)):
 	case hasNodes && !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
 		r.convergeExternalNodes(ctx)
 	default:
+		r.out.report.Idle = true
 		r.out.proceed(step.Requeue(cmp.Or(r.out.resyncPeriod, step.WhenSettled), "resync"))
 	}
 }

@@ -9,11 +9,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-const needsNodeAccess = "node-local pools and zoneFrom need access to Kubernetes Nodes. " +
-	"Install the operator with nodeLocalPools.enabled=true and without watchNamespaces."
+// gateNodeAccess waits for the operator to be installed with access to Kubernetes Nodes.
+var gateNodeAccess = wait.Gate{Name: "NodeAccessGranted", Reason: v1beta2.ReasonReconcileFailed}
+
+var needsNodeAccess = gateNodeAccess.Closed("node-local pools and zoneFrom need access to Kubernetes Nodes").With(
+	wait.Do("Install the operator with nodeLocalPools.enabled=true and without watchNamespaces"))
 
 // readPools adds the pools and the zones to the snapshot, and lets waiting pool Pods start.
 func (r *reconciliation) readPools(ctx context.Context) bool {
@@ -21,7 +26,7 @@ func (r *reconciliation) readPools(ctx context.Context) bool {
 		hasZoneFrom := func(node observe.Node) bool { return node.GarageNode.Spec.ZoneFrom.NodeLabel != "" }
 		if nodepool.Used(r.snap.Cluster, r.snap.Nodes) || r.snap.Cluster.Spec.ZoneFrom.NodeLabel != "" ||
 			slices.ContainsFunc(r.snap.Nodes, hasZoneFrom) {
-			return r.out.proceed(step.Invalid("The spec is not supported: " + needsNodeAccess))
+			return r.out.proceed(step.Block(needsNodeAccess))
 		}
 		return true
 	}
@@ -30,25 +35,28 @@ func (r *reconciliation) readPools(ctx context.Context) bool {
 		return r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}
 	r.snap.Pools, r.snap.Zones = r.pools.Summary(), zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
+	r.out.report.Expected = len(r.snap.Pools.Expected)
 	return r.out.proceed(r.pools.AdmitPods(ctx, r.env))
 }
 
 func (r *reconciliation) syncPools(ctx context.Context, layoutPlan layout.Plan) bool {
 	others := nodepool.Others{Layout: layoutPlan, Conflicts: r.routing.identities.Conflicts}
-	ready, result := nodepool.Run(ctx, r.env, r.snap, r.pools, others, &r.memory.pools)
-	r.out.report.Pools = ready
+	plan, result := nodepool.Run(ctx, r.env, r.snap, r.pools, others, &r.memory.pools)
+	r.out.report.Pools = plan
 	return r.out.proceed(result)
 }
 
-// tearDownPools returns what the pools of a deleted GarageCluster are waiting for, or "" once no Node is marked.
-func (r *Reconciler) tearDownPools(ctx context.Context, cluster *v1beta2.GarageCluster) (string, error) {
+// tearDownPools returns what the pools of a deleted GarageCluster are waiting for, or nil once no Node is marked.
+func (r *Reconciler) tearDownPools(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
 	env := r.env()
 	if r.Pools != nil {
-		return nodepool.TearDown(ctx, env, cluster)
+		cause, err := nodepool.TearDown(ctx, env, cluster)
+		return wait.Closed(removal.GatePods.If(cause != "", cause).With(
+			wait.Do("Force-delete a Pod only if its Kubernetes Node is powered off"))), err
 	}
 	nodes, err := observe.Read(ctx, env.Client, env.Backing, cluster)
 	if err == nil && nodepool.HasMembers(cluster, nodes) {
-		return needsNodeAccess, nil
+		return wait.Closed(needsNodeAccess), nil
 	}
-	return "", err
+	return nil, err
 }

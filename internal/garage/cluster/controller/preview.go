@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
@@ -57,7 +58,7 @@ func (r *Reconciler) Preview(
 		env: r.env(), out: &reporter{}, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
 	}
 	if steps, ok := state.prepareSnapshot(ctx, edited); !ok {
-		if steps.Note(preview.Blocked, state.out.report.Failure.Text); len(steps) == 0 {
+		if steps.Note(preview.Blocked, wait.Describe(state.out.report.Failures...)); len(steps) == 0 {
 			steps.Note(preview.Unknown, "A request to the API server failed. Try again.")
 		}
 		return steps
@@ -110,7 +111,7 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	}
 	var steps preview.Steps
 	secrets := credentials.Preview(ctx, r.env, r.snap.Cluster)
-	steps.Note(preview.Unknown, secrets.Wait)
+	steps.Note(preview.Unknown, wait.Describe(secrets.Wait))
 	steps.Add(preview.Blocked, "the Secret exists and belongs to another owner", secrets.Foreign...)
 	if len(steps) > 0 || !r.readPools(ctx) || !r.checkPodExtras(ctx) {
 		return steps, false
@@ -162,8 +163,8 @@ func previewMembers(steps *preview.Steps, snap observe.Snapshot) {
 		switch state := cycles[node.Name()]; {
 		case node.GarageNode.ResourceVersion == "":
 			steps.Add(preview.Create, "", node.Name())
-		case state.Reason == v1beta1.ReasonCycleBlocked:
-			steps.Add(preview.Blocked, state.Message, node.Name())
+		case state.Wait.Gate.Reason == v1beta1.ReasonCycleBlocked:
+			steps.Add(preview.Blocked, state.Wait.Cause, node.Name())
 		case state.Phase != "":
 			steps.Add(preview.Replace, state.Sibling+" joins first", node.Name())
 		case node.Gateway() && metav1.IsControlledBy(node.GarageNode, cluster) &&
@@ -220,7 +221,7 @@ func previewRollout(
 func previewDrain(
 	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
 ) error {
-	steps.Note(preview.Blocked, drain.ScaleDownBlocker(snap))
+	steps.Note(preview.Blocked, status.ScaleDownMessage(drain.ScaleDownBlocker(snap)))
 	in, err := inputs.Drain(ctx, snap, layoutPlan)
 	if err != nil || in.Request == nil {
 		return err

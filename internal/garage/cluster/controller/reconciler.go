@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Owner is the operator's field manager and user agent.
@@ -83,7 +84,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		return r.tearDown(ctx, cluster)
 	}
 	env, memory := r.env(), r.memories.get(cluster)
-	out := newReporter(env, r.Metrics, cluster, &memory.blockers)
+	out := newReporter(env, r.Metrics, cluster)
 	out.resyncPeriod = r.ResyncPeriod
 	steps := reconciliation{
 		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
@@ -101,7 +102,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		out.timedOut()
 	}
 	done()
-	out.ineffective(workload.IneffectiveSettings(steps.snap))
+	out.ineffective(workload.IneffectiveSettings(steps.snap), &memory.ineffective)
 	return out.finish(ctx)
 }
 
@@ -124,32 +125,34 @@ func (r *Reconciler) env() step.Env {
 // tearDown finalizes a GarageCluster that is being deleted and reports what the deletion is waiting for.
 func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	key := client.ObjectKeyFromObject(cluster)
-	waitingFor, err := r.prepareTearDown(ctx, cluster)
-	if err != nil {
-		return outcome.Result(outcome.Failed(err))
+	var out outcome.Outcome
+	switch waits, err := r.prepareTearDown(ctx, cluster); {
+	case err != nil:
+		out = step.Fail(cluster, err)
+	case len(waits) > 0:
+		out = step.Block(waits...)
+	default:
+		out = removal.TearDown(ctx, r.env(), key)
 	}
-	out := outcome.Retry(step.WhenUnsettled, waitingFor)
-	if waitingFor == "" {
-		waitingFor, out = removal.TearDown(ctx, r.env(), key)
-	}
-	if waitingFor == "" {
+	if len(out.Waits) == 0 {
 		return outcome.Result(out)
 	}
-	next := status.Deleting(cluster, waitingFor, r.Clock.Now())
+	next := status.Deleting(cluster, out.Waits, r.Clock.Now())
 	if err := clusterKind.Write(ctx, r.Client, r.Events, cluster, &cluster.Status, next); err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
-	r.Metrics.Forget(v1beta2.KindGarageCluster, key) // the gate metrics no longer apply
+	r.Metrics.Forget(v1beta2.KindGarageCluster, key) // the rollout metric no longer applies
+	r.Metrics.Waits(v1beta2.KindGarageCluster, key, cluster.Status.Waits)
 	r.Metrics.Conditions(v1beta2.KindGarageCluster, key, cluster.Status.Conditions)
 	return outcome.Result(out)
 }
 
 // prepareTearDown stops the pools or removes the edge gateways' roles, unless the Pods are to be orphaned. It returns
 // what it is waiting for.
-func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (string, error) {
+func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
 	switch orphaning, err := removal.Orphaning(ctx, r.Live, cluster); {
 	case err != nil || orphaning:
-		return "", err
+		return nil, err
 	case cluster.IsEdge():
 		return r.removeEdgeRoles(ctx, cluster)
 	}
@@ -160,19 +163,19 @@ func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.Garag
 func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.memories.forget(request.NamespacedName)
 	r.Metrics.Forget(v1beta2.KindGarageCluster, request.NamespacedName)
-	_, out := removal.TearDown(ctx, r.env(), request.NamespacedName)
-	return outcome.Result(out)
+	return outcome.Result(removal.TearDown(ctx, r.env(), request.NamespacedName))
 }
 
 // clusterMemory is all in-memory state of one GarageCluster. Only that cluster's reconcile accesses it.
 type clusterMemory struct {
 	topology.Memory
 
-	uid      types.UID
-	factor   factor.Memory
-	blockers blockerLog
-	limit    timeLimit
-	pools    nodepool.Memory
+	uid    types.UID
+	factor factor.Memory
+	limit  timeLimit
+	pools  nodepool.Memory
+	// ineffective is the last event about settings without effect.
+	ineffective string
 }
 
 // memories is keyed by name, because the UID of a deleted GarageCluster is no longer available.

@@ -64,6 +64,7 @@ func (r *reconciliation) run(ctx context.Context) {
 	case !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
 		r.converge(ctx, retained)
 	case r.keepServing(ctx):
+		r.out.report.Idle = true
 		r.out.proceed(step.Requeue(step.WhenSettled, "spec.maintenance.suspended is true"))
 	}
 	if r.out.failed() && !r.routing.synced {
@@ -223,7 +224,7 @@ func (r *reconciliation) checkDiskSettings(
 		return nil, false
 	}
 	problem := disksettings.Check(holders)
-	return holders, problem == "" || r.out.proceed(step.Invalid(problem))
+	return holders, !problem.Blocks() || r.out.proceed(step.Block(problem))
 }
 
 // syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.

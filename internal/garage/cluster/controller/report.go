@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -35,6 +36,7 @@ import (
 var (
 	clusterKind = kitstatus.Kind[v1beta2.GarageClusterStatus]{
 		Conditions: func(s v1beta2.GarageClusterStatus) []metav1.Condition { return s.Conditions },
+		Waits:      func(s v1beta2.GarageClusterStatus) common.Waits { return s.Waits },
 		EventRules: events.Rules{
 			Types: []string{
 				v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
@@ -75,7 +77,6 @@ var (
 type reporter struct {
 	env          step.Env
 	recorder     *metrics.Recorder
-	blockers     *blockerLog
 	resyncPeriod time.Duration
 
 	report status.Report
@@ -89,62 +90,53 @@ type reporter struct {
 	queryTime time.Duration
 }
 
-func newReporter(
-	env step.Env, recorder *metrics.Recorder, cluster *v1beta2.GarageCluster, blockers *blockerLog,
-) *reporter {
-	previous := kitstatus.CurrentMessage(
-		cluster.Status.Conditions, cluster.Generation, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed)
-	return &reporter{env: env, recorder: recorder, blockers: blockers, report: status.Report{
-		Cluster: cluster, ScaleSelector: render.ScaleSelector(cluster), Failure: kitstatus.Failure{Before: previous},
-	}}
+func newReporter(env step.Env, recorder *metrics.Recorder, cluster *v1beta2.GarageCluster) *reporter {
+	report := status.Report{Cluster: cluster, ScaleSelector: render.ScaleSelector(cluster)}
+	return &reporter{env: env, recorder: recorder, report: report}
 }
 
 // proceed records a step's result and reports whether the next step may run. The first step that stops the
 // reconcile determines its outcome, unless a later one returns the first error.
 func (r *reporter) proceed(result outcome.Outcome) bool {
-	if !r.end.Stops() || result.Kind() == outcome.KindFailed && r.end.Kind() != outcome.KindFailed {
+	firstError := result.Kind() == outcome.KindFailed && r.end.Kind() != outcome.KindFailed
+	if !r.end.Stops() || firstError {
 		r.end = result
 	}
 	r.total.Acted = r.total.Acted || result.Acted
 	r.total.Incomplete = r.total.Incomplete || result.Incomplete
 	for _, warning := range result.Warnings {
-		if !slices.Contains(r.total.Warnings, warning) {
-			r.total.Warnings = append(r.total.Warnings, warning)
+		if !slices.Contains(r.report.Warnings, warning) {
+			r.report.Warnings = append(r.report.Warnings, warning)
 		}
 	}
-	r.report.Warning = msgfmt.Clauses(r.total.Warnings)
-	if len(result.Waits) > 0 {
-		r.report.Failure.Text, r.report.Retrying = wait.Describe(result.Waits...), wait.Has(result.Waits, step.GateAdminAPI)
-	}
-	if result.Skipped {
-		r.report.Failure.KeepPrevious()
-	}
+	r.report.Failures = append(r.report.Failures, result.Waits...)
+	r.report.Retrying = r.report.Retrying || result.Skipped
 	return !result.Stops()
 }
 
 // failed reports whether a step failed in a way that may need the user's attention.
-func (r *reporter) failed() bool { return r.report.Failure.Text != "" }
+func (r *reporter) failed() bool { return len(r.report.Failures) > 0 }
 
 // timedOut reports that the steps ran out of time. The status would otherwise not be written, or show no cause.
 func (r *reporter) timedOut() {
 	if r.report.Processes != nil && r.end.Stops() && !r.failed() {
-		r.report.Failure.Text = "The reconcile timed out because Garage or the Kubernetes API server responds slowly. " +
-			"Check the load on the Garage Pods."
-		r.report.Retrying = true
+		r.report.Failures = wait.Closed(step.GateAdminAPI.Closed(
+			"The reconcile timed out because Garage or the Kubernetes API server responds slowly").With(
+			wait.Do("Check the load on the Garage Pods")))
 	}
 }
 
 // ineffective reports the settings that have no effect. The event also reaches the user while the cluster is not ready.
-func (r *reporter) ineffective(warnings []string) {
+func (r *reporter) ineffective(warnings []string, emitted *string) {
 	if r.report.Nodes == nil {
 		return
 	}
 	r.proceed(outcome.Outcome{Warnings: warnings})
 	note := msgfmt.Clauses(warnings)
-	if note != "" && note != r.blockers.ineffective {
+	if note != "" && note != *emitted {
 		r.env.Events.Warning(r.report.Cluster, nil, "SettingsWithoutEffect", "Validate", note)
 	}
-	r.blockers.ineffective = note
+	*emitted = note
 }
 
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
@@ -169,7 +161,9 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 	return step.Journal[Plan]{
 		Intend: func(ctx context.Context, plan Plan) error {
 			set(plan)
-			return r.report.Failure.Journal(ctx, r.writeStatus)
+			defer func(was bool) { r.report.Retrying = was }(r.report.Retrying)
+			r.report.Retrying = true
+			return r.writeStatus(ctx)
 		},
 		Record: func(ctx context.Context, plan Plan) error {
 			set(plan)
@@ -180,16 +174,13 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
-	result, err := outcome.Finish(r.end, r.report.Failure.Text, func() error {
-		if err := r.writeStatus(ctx); err != nil {
-			return err
-		}
-		r.blockers.emitChanges(r.env.Events, r.report, !r.end.Stops())
-		return nil
-	}, r.requeueAfter)
+	r.report.Complete = !r.end.Stops() || r.failed() || r.report.Idle
+	r.end.Waits = r.report.Failures
+	result, err := outcome.End(r.end, func() error { return r.writeStatus(ctx) }, r.requeueAfter)
 	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {
 		result.RequeueAfter = step.WhenInvalid
 	}
+	result.RequeueAfter = wait.Poll(r.report.Cluster.Status.Waits, r.env.Clock.Now(), result.RequeueAfter)
 	return result, err
 }
 
@@ -221,20 +212,14 @@ func (r *reporter) writeStatus(ctx context.Context) error {
 	return clusterKind.Write(ctx, r.env.Client, r.env.Events, cluster, &cluster.Status, r.report.Build(nodes, now))
 }
 
-// recordMetrics exports the conditions and blocking gates. The metrics of a step that did not run are unchanged.
+// recordMetrics exports the conditions and waits. The metrics of a step that did not run are unchanged.
 func (r *reporter) recordMetrics() {
 	const kind = v1beta2.KindGarageCluster
 	key := client.ObjectKeyFromObject(r.report.Cluster)
 	r.recorder.Conditions(kind, key, r.report.Cluster.Status.Conditions)
-	if plan := r.report.Layout; plan != nil {
-		closed := slices.Concat(plan.Gates, ptr.Deref(r.report.Factor, factor.Plan{}).Gates)
-		r.recorder.Gates(kind, key, metrics.Layout, wait.Names(closed)...)
-	}
-	if plan := r.report.Drain; plan != nil {
-		r.recorder.Gates(kind, key, metrics.Drain, wait.Names(plan.Gates)...)
-	}
+	r.recorder.Waits(kind, key, r.report.Cluster.Status.Waits)
 	if plan := r.report.Rollout; plan != nil {
-		r.recorder.Rollout(kind, key, len(plan.Behind), wait.Names(plan.Gates)...)
+		r.recorder.Rollout(kind, key, len(plan.Behind))
 	}
 }
 

@@ -9,21 +9,16 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	recorders "k8s.io/client-go/tools/events"
 	clocktesting "k8s.io/utils/clock/testing"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -31,59 +26,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
-
-func TestEveryGateIsAMetric(t *testing.T) {
-	registry := prometheus.NewPedanticRegistry()
-	r := &Reconciler{Metrics: metrics.New(registry, "g")}
-	shows := func(names ...string) {
-		t.Helper()
-		var want strings.Builder
-		for _, op := range []struct{ name, what string }{
-			{"drain", "a drain"}, {"layout", "a layout change"}, {"rollout", "a rollout"},
-		} {
-			head := "# HELP g_" + op.name + "_gate 1 for each gate that blocks " + op.what + ".\n# TYPE g_" +
-				op.name + "_gate gauge\n"
-			for _, name := range names {
-				if of, gate, _ := strings.Cut(name, " "); of == op.name {
-					want.WriteString(head + `g_` + of +
-						`_gate{kind="GarageCluster",name="c",namespace="ns",waiting_for="` + gate + "\"} 1\n")
-					head = ""
-				}
-			}
-		}
-		if err := testutil.GatherAndCompare(registry, strings.NewReader(want.String()), "g_drain_gate",
-			"g_layout_gate", "g_rollout_gate"); err != nil {
-			t.Error(err)
-		}
-	}
-	record := func(change func(*status.Report)) {
-		p := testReporter(r, &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}})
-		change(&p.report)
-		p.recordMetrics()
-	}
-	blocking := func(names ...string) (closed []wait.Wait) {
-		for _, name := range names {
-			closed = append(closed, wait.Wait{Name: name})
-		}
-		return closed
-	}
-	record(func(r *status.Report) {
-		r.Layout = &layout.Plan{Gates: blocking(layout.GateVersions)}
-		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, health.GateHealthy)}}
-		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, health.GateHealthy)}
-	})
-	all := []string{
-		"drain " + drain.GateBusy, "drain " + health.GateHealthy, "layout " + layout.GateVersions,
-		"rollout " + rollout.GatePods, "rollout " + health.GateHealthy,
-	}
-	shows(all...)
-	record(func(*status.Report) {}) // a reconcile that stopped before these steps
-	shows(all...)
-	record(func(r *status.Report) {
-		r.Layout, r.Drain, r.Rollout = &layout.Plan{}, &status.Drain{}, &rollout.Plan{}
-	})
-	shows()
-}
 
 type late struct{}
 
@@ -104,53 +46,70 @@ func TestOnlyGarageTimeoutsAreReported(t *testing.T) {
 		"an API server": {fmt.Errorf("a step: %w", context.DeadlineExceeded), false},
 	} {
 		p := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
-		if out := step.Fail(p.report.Cluster, c.err); p.proceed(out) || (p.report.Failure.Text != "") != c.reported {
-			t.Errorf("%s: %v, reported %q", name, out, p.report.Failure.Text)
+		if out := step.Fail(p.report.Cluster, c.err); p.proceed(out) || p.failed() != c.reported {
+			t.Errorf("%s: %v, reported %v", name, out, p.report.Failures)
 		}
 	}
 }
 
-func TestFailureRemainsDuringRetry(t *testing.T) {
+// A stored is a GarageCluster in a fake API server, with the events and metrics of its reconciler.
+type stored struct {
+	*Reconciler
+	cluster  *v1beta2.GarageCluster
+	sink     *recorders.FakeRecorder
+	registry *prometheus.Registry
+}
+
+func store(t *testing.T) stored {
+	t.Helper()
 	scheme := runtime.NewScheme()
 	if err := v1beta2.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	for name, c := range map[string]struct {
-		reason   string
-		observed int64
-		stands   bool
-	}{
-		"retried":             {v1beta2.ReasonReconcileFailed, 2, true},
-		"spec changed":        {v1beta2.ReasonReconcileFailed, 1, false},
-		"no previous failure": {v1beta2.ReasonLayoutNotReady, 2, false},
-	} {
-		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "g", Generation: 2}}
-		cluster.Status.Conditions = []metav1.Condition{
-			{
-				Type: v1beta2.ConditionReady, Status: metav1.ConditionFalse, Reason: c.reason, Message: "broken",
-				ObservedGeneration: c.observed,
-			},
-		}
-		api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(cluster).WithStatusSubresource(cluster).Build()
-		if err := api.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster); err != nil {
-			t.Fatal(err)
-		}
-		p := testReporter(&Reconciler{
-			Client: api, Clock: clocktesting.NewFakePassiveClock(time.Unix(1, 0)),
-			Events:  events.Recorder{Events: &recorders.FakeRecorder{}},
-			Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"),
-		}, cluster)
-		if err := journal(p, p.setOperation).Intend(t.Context(), nil); err != nil {
-			t.Fatal(err)
-		}
-		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
-		if (ready.Message == "broken") != c.stands || p.report.Failure.Text != "" {
-			t.Errorf("%s: Ready message %q, pending failure %q", name, ready.Message, p.report.Failure.Text)
-		}
-		if p.proceed(step.Skip(outcome.Stale("changed"))); (p.report.Failure.Text == "broken") != c.stands {
-			t.Errorf("%s: failure after a skipped action is %q", name, p.report.Failure.Text)
+	s := stored{sink: recorders.NewFakeRecorder(99), registry: prometheus.NewPedanticRegistry()}
+	s.cluster = &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "g", Generation: 2}}
+	s.Reconciler = &Reconciler{
+		Client: fake.NewClientBuilder().WithScheme(scheme).WithObjects(s.cluster).WithStatusSubresource(s.cluster).Build(),
+		Clock:  clocktesting.NewFakePassiveClock(time.Unix(1, 0)),
+		Events: events.Recorder{Events: s.sink}, Metrics: metrics.New(s.registry, "g"),
+	}
+	return s
+}
+
+func (s stored) reconcile(t *testing.T, steps func(*reporter)) {
+	t.Helper()
+	r := testReporter(s.Reconciler, s.cluster)
+	steps(r)
+	if _, err := r.finish(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFailureRemainsDuringRetry(t *testing.T) {
+	s := store(t)
+	expect := func(when string, want bool) {
+		t.Helper()
+		ready := meta.FindStatusCondition(s.cluster.Status.Conditions, v1beta2.ConditionReady)
+		if strings.HasPrefix(ready.Message, "broken") != want || wait.NeedsUser(s.cluster.Status.Waits) != want {
+			t.Errorf("%s: Ready is %q, waits are %+v", when, ready.Message, s.cluster.Status.Waits)
 		}
 	}
+	fail := func(r *reporter) { r.proceed(step.Invalid("broken")) }
+	skip := func(r *reporter) { r.proceed(step.Skip(outcome.Stale("changed"))) }
+	s.reconcile(t, fail)
+	s.reconcile(t, skip)
+	expect("after a skipped action", true)
+	s.reconcile(t, func(r *reporter) {
+		if err := journal(r, r.setOperation).Intend(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		expect("before the action", true)
+	})
+	expect("after the action", false)
+	s.reconcile(t, fail)
+	s.cluster.Generation++
+	s.reconcile(t, skip)
+	expect("after an edit", false)
 }
 
 func TestSlowMembersArePolledLessOften(t *testing.T) {
@@ -167,7 +126,7 @@ func TestSlowMembersArePolledLessOften(t *testing.T) {
 }
 
 func testReporter(r *Reconciler, cluster *v1beta2.GarageCluster) *reporter {
-	return newReporter(r.env(), r.Metrics, cluster, &blockerLog{})
+	return newReporter(r.env(), r.Metrics, cluster)
 }
 
 func TestWarningsAccumulate(t *testing.T) {
@@ -175,8 +134,8 @@ func TestWarningsAccumulate(t *testing.T) {
 	for _, warnings := range [][]string{{"secret changed"}, nil, {"peer down", "secret changed"}} {
 		r.proceed(outcome.Outcome{Warnings: warnings})
 	}
-	if want := "secret changed; peer down"; r.report.Warning != want {
-		t.Errorf("got %q, want %q", r.report.Warning, want)
+	if want := "secret changed; peer down"; strings.Join(r.report.Warnings, "; ") != want {
+		t.Errorf("got %q, want %q", r.report.Warnings, want)
 	}
 }
 
@@ -191,29 +150,33 @@ func TestActionOverridesDrainInterval(t *testing.T) {
 	}
 }
 
-func TestBlockerIsEmittedOncePerChange(t *testing.T) {
-	blocked := func(gate, why string) *rollout.Plan {
-		return &rollout.Plan{Next: "a", Gates: []wait.Wait{{Gate: gate, Cause: why}}}
+func TestWaitIsAMetricAndOneEventPerChange(t *testing.T) {
+	blocked := func(gate wait.Gate, why string) *rollout.Plan {
+		return &rollout.Plan{Next: "a", Behind: []string{"a"}, Gates: wait.Closed(gate.Closed(why))}
 	}
-	var history blockerLog
+	s := store(t)
 	for _, c := range []struct {
-		name string
-		plan *rollout.Plan
-		want int
+		name   string
+		plan   *rollout.Plan
+		events int
 	}{
-		{"first gate", blocked("A", "3 left"), 1},
-		{"same gate, new detail", blocked("A", "2 left"), 0},
+		{"first gate", blocked(rollout.GatePods, "3 left"), 1},
+		{"same gate, new detail", blocked(rollout.GatePods, "2 left"), 0},
 		{"step did not run", nil, 0},
-		{"still the same gate", blocked("A", "1 left"), 0},
-		{"another gate", blocked("B", ""), 1},
+		{"still the same gate", blocked(rollout.GatePods, "1 left"), 0},
+		{"another gate", blocked(rollout.GatePVCs, ""), 1},
 		{"unblocked", &rollout.Plan{}, 0},
-		{"blocked again", blocked("B", ""), 1},
+		{"blocked again", blocked(rollout.GatePVCs, ""), 1},
 	} {
-		sink := recorders.NewFakeRecorder(9)
-		report := status.Report{Cluster: &v1beta2.GarageCluster{}, Rollout: c.plan}
-		history.emitChanges(events.Recorder{Events: sink}, report, true)
-		if got := len(sink.Events); got != c.want {
-			t.Errorf("%s: got %d events, want %d", c.name, got, c.want)
+		s.reconcile(t, func(r *reporter) { r.report.Rollout = c.plan })
+		got := 0
+		for range len(s.sink.Events) {
+			got += strings.Count(<-s.sink.Events, rollout.Operation+" a is waiting for")
+		}
+		families, err := s.registry.Gather()
+		exported := strings.Contains(fmt.Sprint(families), rollout.Operation)
+		if err != nil || got != c.events || exported == (c.name == "unblocked") {
+			t.Errorf("%s: got %d events, want %d; exported: %t, %v", c.name, got, c.events, exported, err)
 		}
 	}
 }

@@ -58,7 +58,9 @@ func (r *reconciliation) changeTopology(
 	}
 }
 
-func (r *reconciliation) drainNode(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) outcome.Outcome {
+func (r *reconciliation) drainNode(
+	ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan,
+) outcome.Outcome {
 	r.out.report.ScaleDown = drain.ScaleDownBlocker(r.snap)
 	in, err := inputs.Drain(ctx, r.snap, layoutPlan)
 	if err != nil {

@@ -40,7 +40,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+var (
+	// gateSecret waits for the Secrets that a GarageCluster refers to, to exist and be valid.
+	gateSecret = wait.Gate{Name: "ClusterSecretsValid", Patience: wait.Startup, Reason: v1beta2.ReasonReconcileFailed}
+	// gateRPC waits for an RPC secret that nodes may still use to be restored.
+	gateRPC = wait.Gate{Name: "RPCSecretRestored", Patience: wait.Brief, Reason: v1beta2.ReasonReconcileFailed}
+)
+
+func unusable(problem string) wait.Wait {
+	return gateSecret.Closed(problem).With(wait.Do("Create or correct the Secret"))
+}
 
 // Input is the observed state that Decide works from.
 type Input struct {
@@ -95,7 +107,7 @@ type Action struct {
 type Plan struct {
 	Action *Action
 	// Wait explains which Secret is missing or invalid, if any.
-	Wait string
+	Wait wait.Wait
 	// Warning describes a problem that does not block reconciliation.
 	Warning string
 	// Foreign names required Secrets that exist but are not controlled by this GarageCluster.
@@ -152,17 +164,17 @@ func planRPC(in Input, plan *Plan) bool {
 	case stored != nil:
 		return checkStoredRPC(plan, string(stored.Data[render.KeyRPCSecret]), named, in.RPC)
 	case in.NodesMayRun:
-		plan.Wait = fmt.Sprintf("Secret %s is missing, and nodes may still use its RPC secret: restore the Secret. If it "+
-			"is lost, create it with a new key %s and delete all Garage Pods together, which is an outage",
-			plan.RPC, render.KeyRPCSecret)
+		plan.Wait = gateRPC.Closedf("Secret %s is missing, and nodes may still use its RPC secret", plan.RPC).With(
+			wait.Do("Restore the Secret"), wait.Do("If it is lost, create it with a new key "+render.KeyRPCSecret+
+				" and delete all Garage Pods together, which is an outage"))
 	case source == nil && in.PeersMayRun:
-		plan.Wait = fmt.Sprintf("Secret %s is missing, and other sites or external nodes may use its RPC secret. Create "+
-			"it with their value: kubectl create secret generic %[1]s -n %s --from-literal=%s=VALUE",
-			plan.RPC, in.Namespace, render.KeyRPCSecret)
+		plan.Wait = gateRPC.Closedf("Secret %s is missing, and other sites or external nodes may use its RPC secret",
+			plan.RPC).With(wait.Do("Save their value, without a newline, in the file "+render.KeyRPCSecret+" and create it",
+			"kubectl", "create", "secret", "generic", plan.RPC, "-n", in.Namespace, "--from-file="+render.KeyRPCSecret))
 	case source == nil:
 		plan.Action = &Action{Kind: GenerateRPC, Name: plan.RPC}
 	case problem != "":
-		plan.Wait = problem
+		plan.Wait = unusable(problem)
 	default:
 		plan.Action = &Action{Kind: CopyRPC, Name: plan.RPC, Data: map[string][]byte{render.KeyRPCSecret: []byte(named)}}
 	}
@@ -172,8 +184,8 @@ func planRPC(in Input, plan *Plan) bool {
 // checkStoredRPC validates the stored RPC secret, and warns if the referenced one has changed.
 func checkStoredRPC(plan *Plan, stored, named string, ref *Reference) bool {
 	if !rpcForm.MatchString(stored) {
-		plan.Wait = fmt.Sprintf("key %s of Secret %s is not 64 hexadecimal digits: restore the original value",
-			render.KeyRPCSecret, plan.RPC)
+		plan.Wait = gateRPC.Closedf("key %s of Secret %s is not 64 hexadecimal digits", render.KeyRPCSecret, plan.RPC).
+			With(wait.Do("Restore the original value"))
 		return false
 	}
 	if ref != nil && named != "" && named != stored {
@@ -228,7 +240,7 @@ func tokens(in Input, plan *Plan) (map[string][]byte, bool) {
 	}{{render.KeyAdminToken, admin}, {render.KeyMetricsToken, in.Metrics}} {
 		value, problem := of.ref.value(bearer, bearerForm)
 		if problem != "" {
-			plan.Wait = problem
+			plan.Wait = unusable(problem)
 			return nil, false
 		}
 		if of.ref != nil {
@@ -244,7 +256,7 @@ func owned(in Input, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*co
 	secret, known := of.Get()
 	switch {
 	case !known:
-		plan.Wait = fmt.Sprintf("Secret %s cannot be read: %s", name, of.Why())
+		plan.Wait = unusable(fmt.Sprintf("Secret %s cannot be read: %s", name, of.Why()))
 		return nil, false
 	case secret == nil:
 		return nil, true
@@ -310,8 +322,8 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Pla
 }
 
 func (p Plan) outcome() (out outcome.Outcome) {
-	if p.Wait != "" {
-		out = step.Invalid(p.Wait)
+	if p.Wait.Blocks() {
+		out = step.Block(p.Wait)
 	}
 	if p.Warning != "" {
 		out.Warnings = []string{p.Warning}

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const uid = types.UID("7f0c")
@@ -53,8 +55,6 @@ func holding(data map[string][]byte) func(string) fact.Fact[*corev1.Secret] {
 }
 
 func TestDecide(t *testing.T) {
-	const remedy = "restore the Secret. If it is lost, create it with a new key rpc-secret and delete all Garage " +
-		"Pods together, which is an outage"
 	none, unknown := fact.Known[*corev1.Secret](nil), fact.Unknown[*corev1.Secret]("forbidden")
 	static := StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("token")})
 	named := secret("mine", "", render.KeyRPCSecret, digits+"\n", render.KeyAdminToken, "mine-1",
@@ -75,15 +75,14 @@ func TestDecide(t *testing.T) {
 			change: func(in *Input) { in.OwnRPC, in.NodesMayRun = none, true },
 			want: Plan{
 				RPC:  "g-rpc-secret",
-				Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: " + remedy,
+				Wait: gateRPC.Closed("Secret g-rpc-secret is missing, and nodes may still use its RPC secret"),
 			},
 		},
 		"RPC secret is not regenerated for a federated site": {
 			change: func(in *Input) { in.OwnRPC, in.PeersMayRun, in.Namespace = none, true, "ns" },
 			want: Plan{
-				RPC: "g-rpc-secret",
-				Wait: "Secret g-rpc-secret is missing, and other sites or external nodes may use its RPC secret. Create " +
-					"it with their value: kubectl create secret generic g-rpc-secret -n ns --from-literal=rpc-secret=VALUE",
+				RPC:  "g-rpc-secret",
+				Wait: gateRPC.Closed("Secret g-rpc-secret is missing, and other sites or external nodes may use its RPC secret"),
 			},
 		},
 		"RPC secret is recovered from edge gateways": {
@@ -94,7 +93,7 @@ func TestDecide(t *testing.T) {
 		},
 		"RPC Secret unreadable": {
 			change: func(in *Input) { in.OwnRPC = unknown },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret cannot be read: forbidden"},
+			want:   Plan{RPC: "g-rpc-secret", Wait: unusable("Secret g-rpc-secret cannot be read: forbidden")},
 		},
 		"RPC Secret has another owner": {
 			change: func(in *Input) { in.OwnRPC = fact.Known(secret("g-rpc-secret", "other", render.KeyRPCSecret, digits)) },
@@ -107,8 +106,7 @@ func TestDecide(t *testing.T) {
 		"RPC Secret corrupt": {
 			change: func(in *Input) { in.OwnRPC = fact.Known(secret("g-rpc-secret", uid, render.KeyRPCSecret, "x")) },
 			want: Plan{
-				RPC: "g-rpc-secret", Wait: "key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits: " +
-					"restore the original value",
+				RPC: "g-rpc-secret", Wait: gateRPC.Closed("key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits"),
 			},
 		},
 		"referenced RPC secret is copied": {
@@ -121,26 +119,28 @@ func TestDecide(t *testing.T) {
 			change: func(in *Input) { in.OwnRPC, in.RPC, in.NodesMayRun = none, ref(named, render.KeyRPCSecret), true },
 			want: Plan{
 				RPC:  "g-rpc-secret-snapshot",
-				Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: " + remedy,
+				Wait: gateRPC.Closed("Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret"),
 			},
 		},
 		"referenced Secret missing": {
 			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(nil, render.KeyRPCSecret) },
-			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine does not exist"},
+			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: unusable("Secret mine does not exist")},
 		},
 		"referenced key missing": {
 			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(named, "other") },
-			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine has no key other"},
+			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: unusable("Secret mine has no key other")},
 		},
 		"referenced value invalid": {
 			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(named, "short") },
-			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "key short of Secret mine is invalid: want 64 hexadecimal digits"},
+			want: Plan{
+				RPC: "g-rpc-secret-snapshot", Wait: unusable("key short of Secret mine is invalid: want 64 hexadecimal digits"),
+			},
 		},
 		"referenced Secret unreadable": {
 			change: func(in *Input) {
 				in.OwnRPC, in.RPC = none, &Reference{Name: "mine", Key: render.KeyRPCSecret, Secret: unknown}
 			},
-			want: Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine cannot be read: forbidden"},
+			want: Plan{RPC: "g-rpc-secret-snapshot", Wait: unusable("Secret mine cannot be read: forbidden")},
 		},
 		"referenced value changed": {
 			change: func(in *Input) {
@@ -170,7 +170,7 @@ func TestDecide(t *testing.T) {
 		},
 		"admin Secret unreadable": {
 			change: func(in *Input) { in.OwnAdmin = unknown },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-admin-token cannot be read: forbidden"},
+			want:   Plan{RPC: "g-rpc-secret", Wait: unusable("Secret g-admin-token cannot be read: forbidden")},
 		},
 		"referenced token is published": {
 			change: func(in *Input) { in.Admin, in.OwnAdmin = ref(named, render.KeyAdminToken), unknown },
@@ -192,18 +192,19 @@ func TestDecide(t *testing.T) {
 		"token with a dot": {
 			change: func(in *Input) { in.Admin, in.Metrics = ref(named, "dotted"), ref(named, "nothing") },
 			want: Plan{
-				RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want " +
-					"up to 512 printable ASCII characters without spaces or dots",
+				RPC: "g-rpc-secret", Wait: unusable("key dotted of Secret mine is invalid: want " +
+					"up to 512 printable ASCII characters without spaces or dots"),
 			},
 		},
 		"metrics token missing": {
 			change: func(in *Input) { in.Metrics = ref(named, "nothing") },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret mine has no key nothing"},
+			want:   Plan{RPC: "g-rpc-secret", Wait: unusable("Secret mine has no key nothing")},
 		},
 		"token Secret unreadable": {
 			change: func(in *Input) { in.Static = func(string) fact.Fact[*corev1.Secret] { return unknown } },
 			want: Plan{
-				RPC: "g-rpc-secret", Static: static, Token: "token", Wait: "Secret " + static + " cannot be read: forbidden",
+				RPC: "g-rpc-secret", Static: static, Token: "token",
+				Wait: unusable("Secret " + static + " cannot be read: forbidden"),
 			},
 		},
 		"token Secret has another owner": {
@@ -216,7 +217,7 @@ func TestDecide(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			in := complete()
 			c.change(&in)
-			if diff := cmp.Diff(c.want, Decide(in)); diff != "" {
+			if diff := cmp.Diff(c.want, Decide(in), cmpopts.IgnoreFields(wait.Wait{}, "Remedies")); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})

@@ -181,7 +181,7 @@ func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) wait.Wait {
 		})
 		if !byOperator || !v.counts(change.Node()) && !slices.Contains(v.RemoteZones, role.Zone) {
 			return GateStaged.Closedf("no site in spec.remoteClusters staged the change to node %.16s", change.Node()).
-				With(wait.EditSpec("Add the site to spec.remoteClusters"), v.revert())
+				With(wait.EditSpec("Add the site to spec.remoteClusters"), v.Revert())
 		}
 	}
 	for _, zone := range v.RemoteZones {

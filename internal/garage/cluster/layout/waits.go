@@ -127,7 +127,7 @@ func (a Advisor) Consent(key, token string, lost ...loss.Item) consent.Consent {
 
 // StagedChanges is what a revert of the layout discards.
 func (a Advisor) StagedChanges() loss.Item {
-	return loss.Unknown("cluster", a.Cluster, "staged layout change")
+	return loss.Whole("the staged layout changes of", a.Cluster)
 }
 
 // ForeignStaging returns the wait for members with staged changes that this operator did not make.
@@ -136,10 +136,11 @@ func (a Advisor) ForeignStaging(found Findings) wait.Wait {
 	if a.Shared {
 		gate = GateSharedStaging
 	}
-	return found.At(gate).With(a.revert())
+	return found.At(gate).With(a.Revert())
 }
 
-func (a Advisor) revert() wait.Remedy {
+// Revert returns the remedy of discarding the staged changes.
+func (a Advisor) Revert() wait.Remedy {
 	return a.Consent(v1beta2.AnnotationRevertLayout, consent.True, a.StagedChanges()).Remedy("Revert all staged changes")
 }
 

@@ -71,7 +71,8 @@ func syncObject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	case !enabled:
 		return nil
 	case live.GetUID() != "" && !owned:
-		return errors.New(wait.Describe(step.Fail(cluster, apply.ForeignErrors(live.GetKind(), cluster.Namespace, []string{cluster.Name})).Waits...))
+		foreign := apply.ForeignErrors(live.GetKind(), cluster.Namespace, []string{cluster.Name})
+		return errors.New(wait.Describe(step.Fail(cluster, foreign).Waits...))
 	}
 	return applyMonitor(ctx, env, cluster, live)
 }

@@ -8,11 +8,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Lost returns the persisted record of a lost node ID, and whether there is one.
@@ -31,10 +34,19 @@ func (s Snapshot) IsLost(node Node) bool {
 	return lost
 }
 
-// DeclareLostCommand returns the kubectl command that declares a GarageNode lost.
-func DeclareLostCommand(namespace, name string, id adminapi.NodeID) string {
-	return fmt.Sprintf("kubectl -n %s annotate garagenode %s --overwrite %s=true %s=%s %s=%s", namespace, name,
-		v1beta2.AnnotationDrain, v1beta2.AnnotationAcknowledgeLostSource, id, v1beta2.AnnotationRemoveLostRole, id)
+// LossOf returns the consents that together declare a GarageNode lost.
+func LossOf(node client.Object, id adminapi.NodeID) []consent.Consent {
+	return []consent.Consent{
+		{On: node, Key: v1beta2.AnnotationDrain, Token: consent.True},
+		{On: node, Key: v1beta2.AnnotationAcknowledgeLostSource, Token: string(id), Loss: ReplicasOf(node.GetName())},
+		{On: node, Key: v1beta2.AnnotationRemoveLostRole, Token: string(id)},
+	}
+}
+
+// DeclareLost returns the remedy of giving those consents.
+func DeclareLost(text, namespace, name string, id adminapi.NodeID) wait.Remedy {
+	all := LossOf(consent.Object(v1beta1.KindGarageNode, namespace, name, nil), id)
+	return all[0].Remedy(text, all[1:]...)
 }
 
 // WithoutLost returns the snapshot as if the lost nodes had been deleted.
@@ -68,7 +80,7 @@ func (s Snapshot) Recovering() string {
 // Confirms reports whether the GarageNode has the annotation with its own node ID as the value.
 func (n Node) Confirms(annotation string) bool {
 	id := Recorded(n.GarageNode)
-	return id != "" && strings.EqualFold(n.GarageNode.Annotations[annotation], string(id))
+	return id != "" && strings.EqualFold(consent.Value(n.GarageNode, annotation), string(id))
 }
 
 // LossTarget returns the value of the allow-missing-data annotation that lets the node be deleted without a drain: its
@@ -79,17 +91,41 @@ func LossTarget(node *v1beta1.GarageNode) string {
 
 // AllowsMissingData reports whether the allow-missing-data annotation names the node.
 func AllowsMissingData(node *v1beta1.GarageNode) bool {
-	value := node.Annotations[v1beta2.AnnotationAllowMissingData]
+	value := consent.Value(node, v1beta2.AnnotationAllowMissingData)
 	return value != "" && strings.EqualFold(value, LossTarget(node))
 }
 
-// UIDsOf returns the value of the allow-missing-data annotation that names the node's PVCs.
-func (n Node) UIDsOf(pvcs []string) string {
+// Abandon returns the consent to delete the node without a drain.
+func (n Node) Abandon() consent.Consent {
+	return consent.Consent{
+		On: n.GarageNode, Key: v1beta2.AnnotationAllowMissingData, Token: LossTarget(n.GarageNode),
+		Loss: ReplicasOf(n.Name()),
+	}
+}
+
+// Release returns the consent to release the node's deleted PVCs, which names them by UID.
+func (n Node) Release(pvcs ...string) consent.Consent {
+	release := consent.Consent{On: n.GarageNode, Key: v1beta2.AnnotationAllowMissingData, List: true}
 	var uids []string
 	for _, name := range pvcs {
 		uids = append(uids, string(n.PVC(name).UID))
+		release.Loss = append(release.Loss, loss.Unknown("PVC", name, "block replica"))
 	}
-	return strings.Join(uids, ",")
+	release.Token = strings.Join(uids, ",")
+	return release
+}
+
+// SkipDeadNodes returns the remedy that ends a layout sync without the nodes that are down. Unless version is 0, it
+// also does without a quorum in that layout version.
+func SkipDeadNodes(text string, cluster *v1beta2.GarageCluster, version uint64) wait.Remedy {
+	skip := consent.Consent{
+		On: cluster, Key: v1beta2.AnnotationSkipDeadNodes, Token: consent.True,
+		Loss: loss.Loss{loss.Whole("data", "that only the skipped nodes have")},
+	}
+	if version == 0 {
+		return skip.Remedy(text)
+	}
+	return skip.Remedy(text, consent.Consent{Key: v1beta2.AnnotationAllowMissingData, Token: fmt.Sprint(version)})
 }
 
 // ReplicasOf returns what a cluster loses with a node that was not drained. Garage cannot count that for a node that is

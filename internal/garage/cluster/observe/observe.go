@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Node is a GarageNode and its Kubernetes objects. A nil field means that the object does not exist.
@@ -76,6 +77,14 @@ func (n Node) CycleRequested() bool {
 // Ready reports whether the Pod is ready and not terminating.
 func (n Node) Ready() bool {
 	return n.Pod != nil && n.Pod.DeletionTimestamp == nil && pods.Ready(n.Pod)
+}
+
+// Inspect returns the remedy of finding out why the node does not run.
+func (n Node) Inspect() wait.Remedy {
+	if n.Pod != nil {
+		return wait.InspectPod(n.Pod.Namespace, n.Pod.Name)
+	}
+	return wait.Do("Check the state and events of "+n.Name(), wait.Kubectl("describe", n.GarageNode)...)
 }
 
 // Unscheduled reports whether the node has no recorded ID and no scheduled Pod.

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -96,7 +97,7 @@ func (o Request) deletesOrphans() bool {
 
 func layoutParser(kind layout.RequestKind) func(string, map[string]string) Request {
 	return func(value string, _ map[string]string) Request {
-		if value != "true" {
+		if value != consent.True {
 			return Request{Invalid: wantsTrue}
 		}
 		return Request{Layout: &layout.Request{Kind: kind}}
@@ -117,7 +118,7 @@ func skip(value string, all map[string]string) Request {
 		}
 		request.Layout.AllowMissing = number
 	}
-	if value != "true" {
+	if value != consent.True {
 		request.Invalid = wantsTrue
 	}
 	return request
@@ -162,7 +163,7 @@ func repair(value string, _ map[string]string) Request {
 }
 
 func snapshot(value string, _ map[string]string) Request {
-	if value != "true" {
+	if value != consent.True {
 		return Request{Invalid: wantsTrue}
 	}
 	return Request{Snapshot: true}

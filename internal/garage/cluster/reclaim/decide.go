@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -110,7 +111,7 @@ func (in Input) identity() owner.Identity {
 func (in Input) isNew() bool { return in.Cluster.Status.LayoutVersion == nil }
 
 func (in Input) isHandedOver(object client.Object) bool {
-	return object.GetAnnotations()[owner.AnnotationAdopt] == v1beta2.KindGarageCluster+"/"+in.Cluster.Name
+	return consent.Value(object, owner.AnnotationAdopt) == v1beta2.KindGarageCluster+"/"+in.Cluster.Name
 }
 
 func isAbandoned(object client.Object) bool {

@@ -1,10 +1,10 @@
-// Package reclaim lets a recreated or restored GarageCluster take back its Kubernetes objects, and marks the objects of
-// earlier versions in place. It runs before any other step could conclude that an object is missing.
+// Package reclaim lets a recreated or restored GarageCluster take back its Kubernetes objects.
+// It runs before any other step could conclude that an object is missing.
 //
 // # Guarantees
 //
 // Only metadata changes, so no Pod restarts. An object is taken if it carries the identity of the GarageCluster or of
-// one of its GarageNodes, or if a user has annotated it for adoption. A PVC from an earlier version is recognized by
+// one of its GarageNodes, or if a user has annotated it for adoption. A PVC that has lost its marker is recognized by
 // its labels. Objects that need a user's decision are all reported together, before anything is created.
 //
 // # Crash safety

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -25,8 +26,8 @@ func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
 		if problem := r.PodProblems[node.Name()]; problem != "" {
 			return "The Pod of " + node.Name() + " is not running: " + problem
 		}
-		if problem := r.fullDisk(node); problem != "" {
-			return problem
+		if problem := r.fullDisk(node); problem.Blocks() {
+			return wait.Describe(problem)
 		}
 	}
 	if r.Cluster.IsEdge() {
@@ -42,13 +43,14 @@ func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
 	return ""
 }
 
-// fullDisk describes the node's full volume, or returns "".
-func (r Report) fullDisk(node observe.Node) string {
+// fullDisk is closed if a volume of the node is full.
+func (r Report) fullDisk(node observe.Node) wait.Wait {
 	process, _ := r.Processes.Of(node.Name()).Get()
 	if volume := process.FullDisk(); volume != "" {
-		return fmt.Sprintf("The %s volume of %s is full, so writes to it fail. %s", volume, node.Name(), freeSpaceHint)
+		return gateDisk.Closedf("The %s volume of %s is full, so writes to it fail", volume, node.Name()).
+			On(node.Name()).With(wait.EditSpec(freeSpaceHint))
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // diskPressure builds the DiskPressure condition from the usage in the node statuses, which does not flap.

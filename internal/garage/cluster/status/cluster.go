@@ -17,8 +17,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // maxSnapshots limits the credential Secrets listed in the status. Older ones are deleted with the GarageCluster.
@@ -33,6 +35,7 @@ const maxLayoutVersions = 64
 func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) v1beta2.GarageClusterStatus {
 	next := *r.Cluster.Status.DeepCopy()
 	next.ObservedGeneration = r.Cluster.Generation
+	r.waits = r.publish(now)
 	if r.Nodes != nil {
 		r.count(&next, nodes)
 		r.countGateways(&next, nodes)
@@ -70,6 +73,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if r.Operation != nil {
 		next.LastOperation = r.Operation
 	}
+	r.waits = r.publish(now, r.healthWaits(next, nodes)...)
 	if r.Cluster.IsHandle() {
 		return r.finishHandle(next, now)
 	}
@@ -83,13 +87,13 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	ready = r.withRetirement(r.withMigration(r.withRecovery(ready), next))
 	next.ReadyMembership = r.readyMembership(ready)
 	remotes, drainReady := r.fillRemotes(&next, now), r.fillRetirement(&next)
-	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
+	r.finish(&next, now,
 		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(), r.diskPressure(nodes),
 		}, r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
 			r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost(),
-			r.S3Exposure)...))
+			r.S3Exposure))
 	return next
 }
 
@@ -104,13 +108,15 @@ func (r Report) snapshots(previous []string) []string {
 	return all[max(0, len(all)-maxSnapshots):]
 }
 
-// Deleting returns the status of a GarageCluster whose deletion is waiting for the given reason.
-func Deleting(cluster *v1beta2.GarageCluster, reason string, now time.Time) v1beta2.GarageClusterStatus {
+// Deleting returns the status of a GarageCluster whose deletion is waiting.
+func Deleting(cluster *v1beta2.GarageCluster, waits []wait.Wait, now time.Time) v1beta2.GarageClusterStatus {
 	next := *cluster.Status.DeepCopy()
-	next.ObservedGeneration, next.Phase = cluster.Generation, v1beta2.PhaseDeleting
+	next.ObservedGeneration, next.Phase, next.Warnings = cluster.Generation, v1beta2.PhaseDeleting, nil
+	next.Waits = wait.Publish(cluster, next.Waits, now, wait.Operation{Name: removal.Operation}.Running(waits...), nil)
+	ready := condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting,
+		"The cluster is being deleted: "+wait.Message(next.Waits))
 	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now,
-		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting,
-			"The cluster is being deleted: "+reason))
+		append([]metav1.Condition{ready}, wait.Stalled(next.Waits)...)...)
 	return next
 }
 
@@ -220,19 +226,14 @@ func (r Report) staged() string {
 // diagnosis explains the state of the layout. staged lists the changes that the operator did not stage.
 func (r Report) diagnosis(staged string) string {
 	plan := r.Layout
-	var why []string
-	for _, gate := range plan.Gates {
-		why = append(why, gate.Cause)
-	}
 	switch {
 	case plan.Refused != "":
 		return "Garage rejected the layout change: " + plan.Refused
 	case len(plan.Foreign) > 0:
-		return "The layout has staged changes that the operator did not make. " +
-			"To discard them all, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout +
-			"=true. Staged: " + staged
-	case plan.Wanted && len(why) > 0:
-		return "A layout change is blocked: " + strings.Join(why, "; ")
+		return joinSentences("The layout has staged changes that the operator did not make", "Staged: "+staged,
+			layout.NewAdvisor(r.snapshot()).Revert().String())
+	case plan.Wanted && len(plan.Gates) > 0:
+		return "A layout change is blocked: " + r.message(layout.Operation)
 	case plan.Action != nil:
 		return "Changing the layout: " + plan.Action.For
 	case plan.Version == 0:

@@ -15,7 +15,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+const notConnected = "At least one member is not connected to every node in the layout."
+
+// gateSkipped waits for the user to restore or skip a node without a role that has blocked the layout sync for ten
+// minutes.
+var gateSkipped = wait.Gate{Name: "RemovedNodesSkipped", Reason: v1beta2.ReasonWaitingForLayoutSync}
 
 // ready builds the Ready condition. The first matching reason wins.
 func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady metav1.Condition) metav1.Condition {
@@ -24,15 +31,15 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 	}
 	behind := r.behindSpec(rolloutReady)
 	switch {
-	case r.Failure.Text != "":
-		return notReady(v1beta2.ReasonReconcileFailed, r.Failure.Text)
+	case r.failure() != "":
+		return notReady(v1beta2.ReasonReconcileFailed, r.failure())
 	case r.Nodes == nil || next.Replicas == nil:
 		return notReady(v1beta2.ReasonReconcileFailed, "The operator could not read the GarageNodes.")
 	case *next.ReadyReplicas < *next.Replicas:
 		return notReady(v1beta2.ReasonNotAllReplicasReady,
 			fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
 	case r.ScaleDown != "":
-		return notReady(v1beta2.ReasonStorageScaleDownBlocked, r.ScaleDown)
+		return notReady(v1beta2.ReasonStorageScaleDownBlocked, ScaleDownMessage(r.ScaleDown))
 	case r.poolsPending() != "":
 		return notReady(v1beta2.ReasonNodeLocalPoolsNotReady, r.poolsPending())
 	case topology.Status != metav1.ConditionTrue:
@@ -40,21 +47,15 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 	case behind != "":
 		return notReady(v1beta2.ReasonStorageRolloutNotReady, behind)
 	case next.Health == nil || !*next.Health.Healthy:
-		return notReady(v1beta2.ReasonLayoutNotReady, "At least one member is not connected to every node in the layout.")
+		return notReady(v1beta2.ReasonLayoutNotReady, notConnected)
 	}
 	return condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady,
 		r.readyMessage(*next.Replicas))
 }
 
 func (r Report) readyMessage(replicas int32) string {
-	message := fmt.Sprintf("All %d nodes are connected and have their roles.", replicas)
-	if r.Warning != "" {
-		message = joinSentences(message, r.Warning)
-	}
-	if len(r.Expansion.Stuck) > 0 {
-		message = joinSentences(message, msgfmt.Clauses(r.Expansion.Stuck))
-	}
-	return message
+	return joinSentences(fmt.Sprintf("All %d nodes are connected and have their roles.", replicas),
+		msgfmt.Clauses(r.Warnings), msgfmt.Clauses(r.Expansion.Stuck))
 }
 
 // behindSpec returns why the nodes may not run the current spec, or "". A condition carried over from an earlier
@@ -102,7 +103,7 @@ func (r Report) topology() metav1.Condition {
 	case r.Layout == nil:
 		return notReady(v1beta2.ReasonWaitingForLayoutSync, "The operator could not evaluate the layout.")
 	case r.ScaleDown != "":
-		return notReady(v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
+		return notReady(v1beta2.ReasonWouldDropBelowReplicationFactor, ScaleDownMessage(r.ScaleDown))
 	case r.Drain != nil && r.Drain.Source != "":
 		return notReady(v1beta2.ReasonDrainingMember, r.Drain.summary()+". See condition StorageDrainReady.")
 	case len(r.Workload.Surplus) > 0:
@@ -114,7 +115,7 @@ func (r Report) topology() metav1.Condition {
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			"Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
 	case r.layoutPending():
-		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.lostNodeHint()))
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, r.diagnosis(r.staged()))
 	case r.layoutSyncing():
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.lostNodeHint()))
@@ -134,11 +135,27 @@ func (r Report) layoutPending() bool {
 	return plan.Wanted || len(plan.Gates) > 0 || plan.Version == 0
 }
 
-// lostNodeHint explains how to skip unreachable nodes without a role that block the layout sync, or returns "".
-func (r Report) lostNodeHint() string {
+// layoutWaits completes the waits of the layout change with what only the whole report shows.
+func (r Report) layoutWaits() []wait.Wait {
+	waits := r.Layout.Waits()
+	operation := wait.Operation{Name: layout.Operation}
+	if len(waits) > 0 {
+		operation = waits[0].Operation
+	}
+	waits = append(waits, operation.Waits(r.diverged(), r.removedNodes())...)
+	return layout.Explained(layout.Explained(waits, gateDiverged, layout.GateSites), gateSkipped, layout.GateSyncing)
+}
+
+func (r Report) lostNodeHint() string { return wait.Describe(r.removedNodes()) }
+
+// removedNodes is closed while unreachable nodes without a role block the layout sync.
+func (r Report) removedNodes() wait.Wait {
 	view, _ := r.view()
-	if hint := r.deadGatewaysHint(view); hint != "" {
-		return hint
+	if layout.Settled(view.History) {
+		return wait.Wait{}
+	}
+	if gateways := r.deadGateways(view); gateways.Blocks() {
+		return gateways
 	}
 	var lost []string
 	for id, tracker := range view.History.Trackers {
@@ -151,17 +168,14 @@ func (r Report) lostNodeHint() string {
 			lost = append(lost, fmt.Sprintf("node %.16s", id))
 		}
 	}
-	if len(lost) == 0 {
-		return ""
-	}
 	slices.Sort(lost)
-	command := fmt.Sprintf("kubectl annotate garagecluster %s -n %s %s=true", r.Cluster.Name, r.Cluster.Namespace,
-		v1beta2.AnnotationSkipDeadNodes)
+	var version uint64
 	if render.Factor(r.Cluster) < 3 {
-		command += fmt.Sprintf(" %s=%d", v1beta2.AnnotationAllowMissingData, view.Layout.Version)
+		version = view.Layout.Version
 	}
-	return "The sync is waiting for " + msgfmt.Names(lost) +
-		", which is unreachable and no longer has a role. If it is permanently lost, skip it: " + command
+	return gateSkipped.If(len(lost) > 0,
+		"The sync is waiting for "+msgfmt.Names(lost)+", which is unreachable and no longer has a role").With(
+		observe.SkipDeadNodes("If it is permanently lost, skip it", r.Cluster, version))
 }
 
 func (r Report) layoutSyncing() bool {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Drain is the result of a reconcile's drain step.
@@ -44,15 +45,15 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 			"No drain is in progress.")
 	case r.Drain.Step == drain.PhasePreflight:
 		return notReady(r.preflightReason(),
-			r.drainCaveats()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.Drain.gates()))
+			r.drainCaveats()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.message(drain.Operation)))
 	case r.Drain.Journal != nil && !r.Drain.Journal.CompletedAt.IsZero():
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted,
 			r.drainCaveats()+r.Drain.Source+" is drained and can be deleted.")
 	}
-	message := r.Drain.progress(reported)
+	message := joinSentences(r.Drain.progress(reported), msgfmt.Because("Waiting", r.message(drain.Operation)))
 	if r.sourceMayBeLost() {
 		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, follow condition StorageRecoveryReady.")
-	} else if how := r.cancelHint(); how != "" {
+	} else if how := r.cancelHint(); how != "" && !wait.NeedsUser(wait.Of(r.waits, drain.Operation)) {
 		message = joinSentences(message, how)
 	}
 	if r.Drain.isProving() {
@@ -110,12 +111,20 @@ func (r Report) preflightReason() string {
 	return v1beta2.ReasonWaitingForClusterHealth
 }
 
-func (d Drain) gates() string {
-	var why []string
-	for _, gate := range d.Gates {
-		why = append(why, gate.Gate.Name+" ("+gate.Cause+")")
+// causes is for the status of the source, which is written before the cluster's waits are published.
+func (d Drain) causes() string {
+	return wait.Message(wait.Publish(nil, nil, time.Time{}, d.Waits(), nil))
+}
+
+// drainWaits adds the drain annotations that have no effect.
+func (r Report) drainWaits() []wait.Wait {
+	waits := r.Drain.Waits()
+	for _, node := range r.nodes() {
+		if w := ignoredDrainAnnotation(node, node.GarageNode.Status); node.Name() != r.Drain.Source {
+			waits = append(waits, wait.Operation{Name: drain.Operation, Step: node.Name()}.Waits(w.On(node.Name()))...)
+		}
 	}
-	return msgfmt.Clauses(why)
+	return waits
 }
 
 func (d Drain) summary() string {
@@ -157,9 +166,6 @@ func (d Drain) progress(reported v1beta2.StorageDrain) string {
 	if reported.EarliestEnd != nil {
 		message += ", earliest completion " + reported.EarliestEnd.UTC().Format(time.DateTime) + " UTC"
 	}
-	if why := d.gates(); why != "" {
-		message += ". Waiting for " + why
-	}
 	return message
 }
 
@@ -167,7 +173,7 @@ func (d Drain) progress(reported v1beta2.StorageDrain) string {
 func (r Report) scaleDownBlocked() metav1.Condition {
 	if r.ScaleDown != "" {
 		return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionTrue,
-			v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
+			v1beta2.ReasonWouldDropBelowReplicationFactor, ScaleDownMessage(r.ScaleDown))
 	}
 	return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionFalse, v1beta2.ReasonScaleDownSafe,
 		"No scale-down is blocked by the replication factor.")
@@ -178,8 +184,8 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 	prepared := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
 		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, message)}
 	}
-	if why := ignoredDrainAnnotation(node, next); why != "" && (r.Drain == nil || r.Drain.Source != node.Name()) {
-		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, why)
+	if why := ignoredDrainAnnotation(node, next); why.Blocks() && (r.Drain == nil || r.Drain.Source != node.Name()) {
+		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, wait.Describe(why))
 	}
 	switch {
 	case r.Drain == nil:
@@ -192,7 +198,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 		return nil
 	case r.Drain.Step == drain.PhasePreflight:
 		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked,
-			msgfmt.Because("The drain cannot start", r.Drain.gates()))
+			msgfmt.Because("The drain cannot start", r.Drain.causes()))
 	case r.Drain.Journal == nil || r.Drain.Journal.Cancelled:
 		return nil
 	case next.DrainProof.NodeID != "":
@@ -200,7 +206,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 			"All of the node's data is on other nodes. It can be deleted.")
 	}
 	return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparing,
-		msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
+		msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.causes()))
 }
 
 func (r Report) proof(node observe.Node, id adminapi.NodeID) v1beta1.DrainProof {

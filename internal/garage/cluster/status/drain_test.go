@@ -63,7 +63,7 @@ func TestDrainConditions(t *testing.T) {
 		},
 		"another mode": {
 			refused(drain.GateMode), "False UnsupportedConsistencyMode: " + name(2) +
-				" cannot start draining: ClusterHealthy (x); ConsistentMode (y)",
+				" cannot start draining: y; x",
 			"False PreparationBlocked: The drain cannot start", "False ScaleDownSafe", false,
 		},
 		"unverified peers": {
@@ -90,8 +90,8 @@ func TestDrainConditions(t *testing.T) {
 			},
 			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, " +
 				"earliest completion " + now.UTC().Format(time.DateTime) +
-				" UTC. Waiting for TablesEmpty (rows). To cancel the drain, set spec.storage.replicas back to 3.",
-			"False Preparing: The node is draining, phase MovingMetadata: TablesEmpty (rows)", "False ScaleDownSafe", false,
+				" UTC. Waiting: rows. To cancel the drain, set spec.storage.replicas back to 3.",
+			"False Preparing: The node is draining, phase MovingMetadata: rows", "False ScaleDownSafe", false,
 		},
 		"cancelling": {
 			func(r *Report) {
@@ -102,7 +102,7 @@ func TestDrainConditions(t *testing.T) {
 					},
 				}
 			},
-			"False Draining: " + name(2) + " is getting its role back. Waiting for TablesEmpty (rows)", "none",
+			"False Draining: " + name(2) + " is getting its role back. Waiting: rows", "none",
 			"False ScaleDownSafe", false,
 		},
 		"annotated": {
@@ -115,7 +115,8 @@ func TestDrainConditions(t *testing.T) {
 				}}
 			},
 			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. " +
-				"To cancel, run kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
+				"Waiting: the operator is taking the next step. To cancel the drain, remove its annotation: " +
+				"kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
 			"False Preparing: ", "False ScaleDownSafe", false,
 		},
 		"proved": {

@@ -23,7 +23,7 @@ func (r Report) fillFactor(next *v1beta2.GarageClusterStatus) {
 func (r Report) withMigration(ready metav1.Condition, next v1beta2.GarageClusterStatus) metav1.Condition {
 	record, message := next.FactorMigration, "The nodes do not use spec.replication.factor yet."
 	pending := factor.Pending(r.Cluster) && ready.Status == metav1.ConditionTrue
-	if r.Failure.Text != "" || !pending && !record.Running() {
+	if r.failure() != "" || !pending && !record.Running() {
 		return ready
 	}
 	if record.Running() || record.Phase == v1beta2.FactorValidating {

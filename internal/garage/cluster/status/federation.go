@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // fillRemotes sets status.remoteClusters and returns the RemoteClustersHealthy and FederationConfigured conditions.
@@ -114,16 +115,25 @@ func (r Report) withSiteConflict(topology metav1.Condition) metav1.Condition {
 	if !r.Cluster.IsFederated() || r.Layout == nil {
 		return topology
 	}
-	const oneWriter = "set spec.layoutManagement.readOnly at all sites but one, then "
-	if why := layout.Diverged(r.snapshot()); why != "" {
-		return condition(topology.Type, metav1.ConditionFalse, v1beta2.ReasonLayoutDiverged, fmt.Sprintf(
-			"The layouts have diverged: %s. To recover, %srun this in one of its Pods: /garage layout apply --version %d",
-			why, oneWriter, r.snapshot().Newest().Layout.Version+1))
+	if w := r.diverged(); w.Blocks() {
+		return condition(topology.Type, metav1.ConditionFalse, v1beta2.ReasonLayoutDiverged, wait.Describe(w))
 	}
 	if r.Layout.Wanted && len(r.Layout.Foreign) > 0 {
-		return condition(topology.Type, metav1.ConditionFalse, v1beta2.ReasonConcurrentLayoutWriter,
-			"Another site or user is also changing the layout. If this persists, "+oneWriter+
-				"annotate its GarageCluster with "+v1beta2.AnnotationRevertLayout+"=true. Staged: "+r.staged())
+		return condition(topology.Type, metav1.ConditionFalse, v1beta2.ReasonConcurrentLayoutWriter, joinSentences(
+			"Another site or user is also changing the layout. Staged: "+r.staged(), "If this persists, "+oneWriter,
+			layout.NewAdvisor(r.snapshot()).Revert().String()))
 	}
 	return topology
+}
+
+const oneWriter = "set spec.layoutManagement.readOnly at all sites but one"
+
+// gateDiverged waits for the user to apply a new layout version after two sites have written different ones.
+var gateDiverged = wait.Gate{Name: "LayoutsReunited", Reason: v1beta2.ReasonLayoutDiverged}
+
+func (r Report) diverged() wait.Wait {
+	why := layout.Diverged(r.snapshot())
+	return gateDiverged.If(r.Cluster.IsFederated() && why != "", "The layouts have diverged: "+why).With(wait.Do(
+		fmt.Sprintf("To recover, %s, then run /garage layout apply --version %d in one of its Pods", oneWriter,
+			r.snapshot().Newest().Layout.Version+1)))
 }

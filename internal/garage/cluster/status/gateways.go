@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // maxTombstones is the size limit of status.pendingGatewayTombstones.
@@ -92,9 +92,14 @@ func (r Report) edgeConditions() []metav1.Condition {
 	return []metav1.Condition{connected, handle}
 }
 
-// deadGatewaysHint explains how to retire a layout version that has lost its majority with removed gateways, or returns
-// "". Garage syncs buckets and keys only with that majority.
-func (r Report) deadGatewaysHint(view observe.Process) string {
+// gateGateways waits for a layout version to sync although most of its nodes were gateways that are now down.
+var gateGateways = wait.Gate{
+	Name: "RemovedGatewaysSkipped", Patience: wait.Brief, Reason: v1beta2.ReasonWaitingForLayoutSync,
+}
+
+// deadGateways is closed if a layout version has lost its majority with removed gateways. Garage syncs buckets and keys
+// only with that majority.
+func (r Report) deadGateways(view observe.Process) wait.Wait {
 	removed := 0
 	for id := range view.History.Trackers {
 		if !view.SeesUp(id) && !adminapi.HasRole(view.Layout.Roles, id) {
@@ -106,9 +111,9 @@ func (r Report) deadGatewaysHint(view observe.Process) string {
 		return v.GatewayNodes > 0
 	})
 	if removed == 0 || 2*removed < len(view.History.Trackers) || storageLeft || !hadGateways {
-		return ""
+		return wait.Wait{}
 	}
-	return fmt.Sprintf("Too many of the previous nodes were gateways that are now down. If no storage role has just "+
-		"changed, skipping them loses no objects: kubectl annotate garagecluster %s -n %s %s=true %s=%d", r.Cluster.Name,
-		r.Cluster.Namespace, v1beta2.AnnotationSkipDeadNodes, v1beta2.AnnotationAllowMissingData, view.Layout.Version)
+	return gateGateways.Closed("Too many of the previous nodes were gateways that are now down").With(
+		observe.SkipDeadNodes("If no storage role has just changed, skipping them loses no objects", r.Cluster,
+			view.Layout.Version))
 }

@@ -6,7 +6,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
 // finishHandle completes the status of a management handle. Its phase depends only on the Admin API.
@@ -15,11 +14,11 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 		"The Admin API responds.")
 	next.Phase = v1beta2.PhaseRunning
 	if r.HandleReason != v1beta2.ReasonReconcileSuccess {
-		next.Phase, handle.Status, handle.Message = v1beta2.PhasePending, metav1.ConditionFalse, r.Failure.Text
+		next.Phase, handle.Status, handle.Message = v1beta2.PhasePending, metav1.ConditionFalse, r.failure()
 	}
 	ready := condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady, handle.Message)
-	if r.Failure.Text != "" {
-		ready = condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonReconcileFailed, r.Failure.Text)
+	if r.failure() != "" {
+		ready = condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonReconcileFailed, r.failure())
 	}
 	others := append([]metav1.Condition{handle, r.quorum(next.Health)}, r.suspension()...)
 	if len(r.nodes()) == 0 && r.recovering() == "" {
@@ -29,7 +28,6 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 		others = append(others, r.topology(), r.drainReady(next.StorageDrain), r.unreachable())
 		others = append(others, r.recoveryReady()...)
 	}
-	all := append([]metav1.Condition{ready}, others...)
-	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, all...))
+	r.finish(&next, now, append([]metav1.Condition{ready}, others...))
 	return next
 }

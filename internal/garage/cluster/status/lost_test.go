@@ -13,12 +13,14 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A lost node without a role blocks the layout sync, and the condition explains how to skip it.
 func TestLayoutThatWaitsForALostNode(t *testing.T) {
-	const on = "kubectl annotate garagecluster g -n ns garage.rajsingh.info/skip-dead-nodes=true"
+	const on = "kubectl annotate garagecluster g -n ns --overwrite garage.rajsingh.info/skip-dead-nodes=true"
 	for name, c := range map[string]struct {
 		factor int32
 		ago    uint64
@@ -38,7 +40,7 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 		}
 		status, _ := r.all()
 		message := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionStorageTopologyReady).Message
-		if _, command, _ := strings.Cut(message, "skip it: "); command != c.want ||
+		if _, command, _ := strings.Cut(message, "the skipped nodes have): "); command != c.want ||
 			!strings.HasPrefix(message, "Layout version 2 is still syncing.") {
 			t.Errorf("%s: %s", name, message)
 		}
@@ -67,7 +69,7 @@ func TestNeverSeenPeerBecomesUnreachable(t *testing.T) {
 func TestPhaseOfAFailure(t *testing.T) {
 	r := healthyReport()
 	before, _ := r.all()
-	r.Failure.Text = "Secret a does not exist"
+	r.Failures = wait.Closed(step.GateSpec.Closed("Secret a does not exist"))
 	after, _ := r.all()
 	if diff := cmp.Diff([]v1beta2.Phase{v1beta2.PhaseRunning, v1beta2.PhaseFailed},
 		[]v1beta2.Phase{before.Phase, after.Phase}); diff != "" {
@@ -79,7 +81,9 @@ func TestIgnoredDrainAnnotationIsReported(t *testing.T) {
 	for annotation, want := range map[string]string{
 		"":      "",
 		"false": "",
-		"yes":   `garage.rajsingh.info/drain is "yes" and is ignored. Set it to true to drain the node.`,
+		"yes": `garage.rajsingh.info/drain is "yes" and is ignored. Remove the annotation: ` +
+			"kubectl annotate garagenode g-storage-1 -n ns garage.rajsingh.info/drain-. Set it to true to drain the node: " +
+			"kubectl annotate garagenode g-storage-1 -n ns --overwrite garage.rajsingh.info/drain=true",
 	} {
 		r := healthyReport()
 		(*r.Nodes)[1].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: annotation}

@@ -2,10 +2,8 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -19,9 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Node returns the status of one GarageNode. It leaves the recorded identity unchanged.
@@ -49,6 +49,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 		}
 	}
 	r.fillRemovalState(&next, node, id)
+	next.Joining = joining(node.GarageNode.Status, next)
 	ready := r.nodeReady(node, next)
 	next.Phase = v1beta2.PhasePending
 	switch {
@@ -63,6 +64,15 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now,
 		slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), cycling, r.suspensionOf(node))...)
 	return next
+}
+
+// joining returns status.joining. It outlasts NeverInLayout, which ends before the first role is applied.
+func joining(before, next v1beta1.GarageNodeStatus) *bool {
+	isNew := observe.NeverInLayout(before) || ptr.Deref(before.Joining, false)
+	if !isNew || ptr.Deref(next.InLayout, false) {
+		return nil
+	}
+	return new(true)
 }
 
 // fillRemovalState sets the fields that later decide whether the node may be deleted.
@@ -144,7 +154,7 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	if lost := r.lossOf(node); lost != nil {
 		return lost
 	}
-	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Blocked[node.Name()] != ""
+	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Blocked[node.Name()].Blocks()
 	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained
 	}
@@ -152,7 +162,7 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 		v1beta1.ConditionDrainPrepared); r.Removal.Blocked == nil && reported != nil {
 		return []metav1.Condition{*reported}
 	}
-	why := r.Removal.Blocked[node.Name()]
+	why := wait.Describe(r.Removal.Blocked[node.Name()])
 	if why == "" {
 		return nil
 	}
@@ -161,24 +171,31 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	}
 }
 
-// ignoredDrainAnnotation returns why the node's drain annotation cannot start a drain, or "".
-func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) string {
-	annotation := node.GarageNode.Annotations[v1beta2.AnnotationDrain]
-	switch {
+var (
+	// gateDrainRequest waits for the user to correct or remove a drain annotation that has no effect.
+	gateDrainRequest = wait.Gate{Name: "DrainRequestValid"}
+	// gateSourceID waits for a node with the drain annotation to report its node ID.
+	gateSourceID = wait.Gate{Name: "DrainSourceIdentified", Patience: wait.Startup}
+)
+
+// ignoredDrainAnnotation is closed if the node's drain annotation cannot start a drain.
+func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) wait.Wait {
+	request := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
+	switch annotation := consent.Value(request.On, request.Key); {
+	case annotation == "":
 	case node.GarageNode.DeletionTimestamp != nil: // the reason that blocks the deletion is more useful
-		return ""
-	case annotation != "" && node.Gateway():
-		return "A gateway stores no objects and can be deleted without a drain."
-	case annotation != "" && !node.DrainRequested() && !strings.EqualFold(annotation, "false"):
-		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.",
-			v1beta2.AnnotationDrain, annotation)
-	case node.DrainRequested() && next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
-		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. "+
-			"If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
-			"kubectl annotate garagenode %s -n %s --overwrite %s=%s", node.Name(), node.GarageNode.Namespace,
-			v1beta2.AnnotationAllowMissingData, observe.LossTarget(node.GarageNode))
+	case node.Gateway():
+		return gateDrainRequest.Closed("A gateway stores no objects and can be deleted without a drain").With(
+			request.Withdraw("Remove the annotation"))
+	case !node.DrainRequested():
+		return gateDrainRequest.Closedf("%s is %.63q and is ignored", request.Key, annotation).With(
+			request.Withdraw("Remove the annotation"), request.Remedy("Set it to true to drain the node"))
+	case next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
+		return gateSourceID.Closed("The node cannot be drained until its Pod runs and reports a node ID").With(
+			node.Inspect(), node.Abandon().Remedy(
+				"If its disk is permanently lost, accept the loss of any data that only it holds, then delete it"))
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // fillRole copies the node's role from the layout. While its identity is in doubt the recorded role is kept: the role
@@ -246,8 +263,8 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 		return notReady(v1beta1.ReasonReconcileFailed, blocked)
 	case r.recorded(node.Name()) == "":
 		return notReady(v1beta1.ReasonNodeDisconnected, "The node has not reported its node ID: "+why)
-	case r.fullDisk(node) != "":
-		return notReady(v1beta1.ReasonDiskFull, r.fullDisk(node))
+	case r.fullDisk(node).Blocks():
+		return notReady(v1beta1.ReasonDiskFull, wait.Describe(r.fullDisk(node)))
 	case !ptr.Deref(next.Connected, false):
 		return notReady(v1beta1.ReasonNodeDisconnected, disconnected(node, why))
 	case next.InLayout == nil || !*next.InLayout:

@@ -6,9 +6,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // phase returns status.phase. It stays Running during a planned change to a healthy cluster, because GitOps tools
@@ -19,7 +22,7 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 		return written && reported.Phase != v1beta2.PhaseReady && !r.isPlanned(node, reported)
 	}
 	switch {
-	case r.needsUser():
+	case r.hasFailed():
 		return v1beta2.PhaseFailed
 	case ptr.Deref(next.ReadyReplicas, 0) == 0 && !r.Cluster.IsRetiring():
 		return v1beta2.PhasePending
@@ -30,18 +33,19 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 	return v1beta2.PhaseRunning
 }
 
-// needsUser reports whether the reconcile failed in a way that a retry is not expected to fix.
-func (r Report) needsUser() bool {
-	stillRetrying := r.Failure.Text == r.Failure.Before && r.Cluster.Status.Phase != v1beta2.PhaseFailed
-	return r.Failure.Text != "" && !r.Retrying && !stillRetrying &&
-		r.PodExtras.Invalid == nil // invalid extras do not affect the running Pods
+// hasFailed reports whether the reconcile stopped for another reason than a slow response. Invalid extras do not affect
+// the running Pods.
+func (r Report) hasFailed() bool {
+	return r.PodExtras.Invalid == nil && slices.ContainsFunc(wait.Of(r.waits, wait.Reconcile), func(w common.Wait) bool {
+		return w.Gate != step.GateAdminAPI.Name
+	})
 }
 
 // isPlanned reports whether a node is not ready only because it is joining, leaving or being restarted.
 func (r Report) isPlanned(node observe.Node, reported v1beta1.GarageNodeStatus) bool {
 	name, hasRole := node.Name(), ptr.Deref(reported.InLayout, false)
 	switch {
-	case r.Identity.Conflicts[name] != "" || r.fullDisk(node) != "":
+	case r.Identity.Conflicts[name] != "" || r.fullDisk(node).Blocks():
 		return false
 	case observe.NeverInLayout(reported):
 		return true

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -42,8 +43,12 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 				editProcess(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[:2] })
 			}
 		}, running, ready, "False"},
-		"Admin API call timed out": {func(r *Report) { r.Failure.Text, r.Retrying = "slow", true }, running, ready, "slow"},
-		"spec is invalid":          {func(r *Report) { r.Failure.Text = "invalid" }, v1beta2.PhaseFailed, ready, "invalid"},
+		"Admin API call timed out": {
+			func(r *Report) { r.Failures = wait.Closed(step.GateAdminAPI.Closed("slow")) }, running, ready, "slow",
+		},
+		"spec is invalid": {
+			func(r *Report) { r.Failures = step.Invalid("invalid").Waits }, v1beta2.PhaseFailed, ready, "invalid",
+		},
 		"disk is nearly full": {
 			func(r *Report) { editProcess(*r, 1, func(p *observe.Process) { p.Info.Metadata = free(1 << 29) }) },
 			running, v1beta2.ConditionDiskPressure, "True LowDiskSpace: At least 90% full: g-storage-1 (metadata)",

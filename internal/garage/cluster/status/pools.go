@@ -1,22 +1,27 @@
 package status
 
 import (
-	"k8s.io/apimachinery/pkg/api/meta"
+	"fmt"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // poolsReady returns the NodeLocalPoolsReady condition, which is present only while the cluster has pools.
 func (r Report) poolsReady() []metav1.Condition {
-	ready := r.Pools
-	if ready == nil {
-		ready = meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionNodeLocalPoolsReady)
-	}
-	if ready == nil || ready.Type == "" {
+	const kind = v1beta2.ConditionNodeLocalPoolsReady
+	switch {
+	case r.Pools == nil:
+		return r.previousConditions(kind)
+	case !r.Pools.Exists:
 		return nil
+	case len(r.Pools.Waits) > 0:
+		return []metav1.Condition{condition(kind, metav1.ConditionFalse, r.Pools.Reason(), wait.Describe(r.Pools.Waits...))}
 	}
-	return []metav1.Condition{*ready}
+	return []metav1.Condition{condition(kind, metav1.ConditionTrue, r.Pools.Reason(),
+		fmt.Sprintf("All %d selected Nodes are in the layout.", r.Pools.Selected))}
 }
 
 // poolsPending returns why the pools may not match the spec, or "".

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"fmt"
-
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -11,10 +9,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
-
-// maxMessage is the length at which a condition message is truncated.
-const maxMessage = 1024
 
 // recovering returns the name of a node whose acknowledged loss is not repaired yet, or "".
 func (r Report) recovering() string {
@@ -29,13 +27,8 @@ func (r Report) recoveryReady() []metav1.Condition {
 	if len(r.Recovery.Findings) == 0 {
 		return nil
 	}
-	first := r.Recovery.Findings[0]
-	if count := len(r.Recovery.Findings); count > 1 {
-		first.Message = fmt.Sprintf("(1 of %d) %s", count, first.Message)
-	}
-	return []metav1.Condition{
-		condition(v1beta2.ConditionStorageRecoveryReady, metav1.ConditionFalse, first.Reason, first.Message),
-	}
+	return []metav1.Condition{condition(v1beta2.ConditionStorageRecoveryReady, metav1.ConditionFalse,
+		r.Recovery.Findings[0].Gate.Reason, r.message(recovery.Operation))}
 }
 
 // historyLost builds the HistoryLost condition, which is present only while True.
@@ -47,20 +40,17 @@ func (r Report) historyLost() []metav1.Condition {
 		return nil
 	}
 	return []metav1.Condition{condition(v1beta2.ConditionHistoryLost, metav1.ConditionTrue, v1beta2.ReasonRecordsMissing,
-		fmt.Sprintf("The disks were used before, but have no record of lost nodes, Garage versions or an unfinished "+
-			"factor migration. Check that none is from a lost node and that the image is not older, then run: "+
-			"kubectl annotate garagecluster %s -n %s --overwrite %s=%s",
-			r.Cluster.Name, r.Cluster.Namespace, v1beta2.AnnotationAcknowledgeHistoryLost, r.Cluster.UID))}
+		wait.Describe(disksettings.AwaitAcknowledgement(r.Cluster)))}
 }
 
 // withRecovery adds the state of a loss to the Ready condition. It never lets a command be truncated.
 func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
-	if name := r.recovering(); name != "" && r.Failure.Text == "" {
+	if name := r.recovering(); name != "" && r.failure() == "" {
 		ready = condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonRecovering,
 			"Recovering from a loss on "+name+".")
 	}
 	for _, loss := range r.recoveryReady() {
-		if len(joinSentences(ready.Message, loss.Message)) > maxMessage {
+		if len(joinSentences(ready.Message, loss.Message)) > wait.MaxMessage {
 			loss.Message = "See condition " + loss.Type + "."
 		}
 		ready.Message = joinSentences(ready.Message, loss.Message)
@@ -72,7 +62,7 @@ func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
 func (r Report) lossOf(node observe.Node) []metav1.Condition {
 	id := observe.Recorded(node.GarageNode)
 	_, accepted := observe.Lost(r.Cluster, id)
-	if !accepted && node.GarageNode.Annotations[v1beta2.AnnotationAcknowledgeLostSource] == "" {
+	if !accepted && consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) == "" {
 		return nil
 	}
 	for _, finding := range ptr.Deref(r.Recovery, recovery.Plan{}).Findings {
@@ -80,7 +70,7 @@ func (r Report) lossOf(node observe.Node) []metav1.Condition {
 			continue
 		}
 		value, reason := metav1.ConditionFalse, v1beta1.ReasonReplacingLostNode
-		switch finding.Reason {
+		switch finding.Gate.Reason {
 		case v1beta2.ReasonRecoveryBlocked:
 			reason = v1beta1.ReasonPreparationBlocked
 		case string(v1beta2.RecoveryWaitingForReplacement):
@@ -88,7 +78,7 @@ func (r Report) lossOf(node observe.Node) []metav1.Condition {
 		case string(v1beta2.RecoveryCompleted):
 			value, reason = metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion
 		}
-		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, finding.Message)}
+		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, wait.Describe(finding.Wait))}
 	}
 	return previousCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared)
 }
@@ -101,12 +91,14 @@ func (r Report) fillCycle(next *v1beta1.GarageNodeStatus, node observe.Node) []m
 	state, value := r.Cycles[node.Name()], metav1.ConditionTrue
 	next.CyclePhase, next.CycleSiblingName, next.CycleSiblingNodeID = state.Phase, state.Sibling, string(state.SiblingID)
 	switch {
-	case state.Reason == "":
+	case !state.Wait.Blocks():
 		return nil
 	case state.Phase == "":
 		value = metav1.ConditionFalse
 	}
-	return []metav1.Condition{condition(v1beta1.ConditionCycling, value, state.Reason, state.Message)}
+	return []metav1.Condition{
+		condition(v1beta1.ConditionCycling, value, state.Wait.Gate.Reason, wait.Describe(state.Wait)),
+	}
 }
 
 func previousCondition(conditions []metav1.Condition, kind string) []metav1.Condition {

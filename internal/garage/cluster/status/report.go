@@ -5,6 +5,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -19,7 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
-	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Report holds the results of one reconcile, from which the statuses are built.
@@ -50,8 +52,9 @@ type Report struct {
 	Rollout *rollout.Plan
 	// Drain is nil if the reconcile did not reach the drain step.
 	Drain *Drain
-	// Pools is the NodeLocalPoolsReady condition. Nil keeps the previous one, and the zero value removes it.
-	Pools *metav1.Condition
+	// Pools is nil if the reconcile did not reach the pools. Expected counts their members without a GarageNode.
+	Pools    *membership.Plan
+	Expected int
 	// Recovery and Cycles are nil if the reconcile did not reach their steps.
 	Recovery *recovery.Plan
 	Cycles   cycle.Plan
@@ -79,17 +82,21 @@ type Report struct {
 	// ones that no longer exist.
 	CurrentSnapshot  string
 	DeletedSnapshots []string
-	// Failure describes the error that stopped the reconcile, if any.
-	Failure kitstatus.Failure
-	// Retrying is true if the failure is expected to pass without the user's help.
+	// Failures are the waits at which the reconcile stopped.
+	Failures []wait.Wait
+	// Retrying is true if the action that failed before has not been repeated yet, so that its failure still applies.
 	Retrying bool
+	// Complete is true if Warnings has those of all steps that can run. Idle is true if no operation can run.
+	Complete, Idle bool
 	// PodProblems explains, by node name, why a Pod is missing or not ready.
 	PodProblems map[string]string
 	// Stranded names unused PVCs that may hold the only replica of some data.
 	Stranded []string
-	// Warning describes problems that do not block the reconcile.
-	Warning string
+	// Warnings describe problems that do not block the reconcile.
+	Warnings []string
 
+	// waits is set by Build.
+	waits common.Waits
 	// knownByName and membersByName are set by Indexed.
 	knownByName, membersByName map[string]observe.Process
 }

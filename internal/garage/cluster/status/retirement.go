@@ -1,11 +1,14 @@
 package status
 
 import (
-	"fmt"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // fillRetirement sets status.siteRetirement and returns the StorageDrainReady condition. During a retirement, reason
@@ -22,29 +25,55 @@ func (r Report) fillRetirement(next *v1beta2.GarageClusterStatus) metav1.Conditi
 		return ofNode
 	case next.SiteRetirement == nil:
 		return condition(kind, metav1.ConditionFalse, v1beta2.ReasonRetirementBlocked,
-			"The site cannot retire: "+r.Retirement.Waiting)
+			"The site cannot retire: "+r.message(retirement.Operation))
 	case next.SiteRetirement.CompletedAt != nil:
 		return condition(kind, metav1.ConditionTrue, v1beta2.ReasonCompleted,
 			"All data of this site is on the other sites. The GarageCluster can be deleted.")
 	case r.Drain != nil && ofNode.Status == metav1.ConditionFalse:
 		return ofNode
 	}
-	return condition(kind, metav1.ConditionFalse, v1beta2.ReasonDraining, "The site is retiring; "+r.Retirement.Waiting)
+	return condition(kind, metav1.ConditionFalse, v1beta2.ReasonDraining,
+		"The site is retiring; "+r.message(retirement.Operation))
 }
 
 // withRetirement replaces the Ready condition of a site that is retiring, or must retire before it is deleted.
 func (r Report) withRetirement(ready metav1.Condition) metav1.Condition {
 	switch {
-	case r.Cluster.DeletionTimestamp != nil && (!r.Cluster.IsRetiring() || r.Failure.Text != ""):
-		return condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonDeleting, joinSentences(fmt.Sprintf(
-			"The deletion waits until the site is retired, or spec.deletionPolicy is Destroy. If the namespace is being "+
-				"deleted, only Destroy works and it deletes the PVCs; to keep the data, first set the reclaim policy of "+
-				"their PersistentVolumes to Retain. Otherwise set Drain and run: "+
-				"kubectl annotate garagecluster %s -n %s %s=true", r.Cluster.Name, r.Cluster.Namespace,
-			v1beta2.AnnotationDrain), r.Failure.Text))
-	case r.Cluster.IsRetiring() && r.Failure.Text == "":
+	case r.Cluster.DeletionTimestamp != nil && (!r.Cluster.IsRetiring() || r.failure() != ""):
+		return condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonDeleting,
+			joinSentences(wait.Describe(r.mustRetire()), r.failure()))
+	case r.Cluster.IsRetiring() && r.failure() == "":
 		return condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonSiteRetiring,
 			"The site is leaving the federation. See condition StorageDrainReady.")
 	}
 	return ready
+}
+
+var (
+	// gateRetired waits for the user to retire a federated site that was deleted, or to give up its data.
+	gateRetired = wait.Gate{Name: "RetirementRequested", Reason: v1beta2.ReasonDeleting}
+	// gateSiteDeleted waits for the deletion of the GarageCluster of a retired site.
+	gateSiteDeleted = wait.Gate{Name: "RetiredSiteDeleted", Patience: time.Hour, Reason: v1beta2.ReasonSiteRetiring}
+)
+
+func (r Report) mustRetire() wait.Wait {
+	request := consent.Consent{On: r.Cluster, Key: v1beta2.AnnotationDrain, Token: consent.True}
+	return gateRetired.Closed("The deletion waits until the site is retired, or spec.deletionPolicy is Destroy").With(
+		request.Remedy("Set the policy to Drain, and retire the site"),
+		retirement.Destroy("If the namespace is being deleted, only Destroy works and it deletes the PVCs; to keep the "+
+			"data, first set the reclaim policy of their PersistentVolumes to Retain"))
+}
+
+func (r Report) retirementWaits() []wait.Wait {
+	operation, deleted := wait.Operation{Name: retirement.Operation}, r.Cluster.DeletionTimestamp != nil
+	switch plan := r.Retirement; {
+	case deleted && !r.Cluster.RetirementRequested():
+		return operation.Waits(r.mustRetire())
+	case plan == nil:
+		return nil
+	case plan.Record != nil && plan.Record.CompletedAt != nil:
+		return operation.Waits(gateSiteDeleted.Closed("all data of this site is on the other sites").With(
+			wait.Do("Delete the GarageCluster", wait.Kubectl("delete", r.Cluster)...)))
+	}
+	return operation.Waits(r.Retirement.Waiting)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
 // rolloutReady builds the StorageRolloutReady condition.
@@ -33,7 +33,7 @@ func (r Report) rolloutReady(
 	case plan.Journal != nil:
 		return notReady(v1beta2.ReasonRollingOut, r.replacing())
 	case len(plan.Behind) > 0:
-		return notReady(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.gates()))
+		return notReady(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.message(rollout.Operation)))
 	case r.Drain != nil && r.Drain.Journal != nil:
 		return notReady(v1beta2.ReasonWaiting, r.Drain.summary()+". Rollouts wait until the drain ends.")
 	case r.hasUnreadyMember(next, nodes):
@@ -65,42 +65,16 @@ func (r Report) replacing() string {
 	// Each node needs two healthy observations, however quickly it restarts.
 	message := fmt.Sprintf("%s is restarting (%d of %d, each must catch up and stay healthy for %s)%s", name,
 		len(r.nodes())-len(after), len(r.nodes()), health.StablePeriod, r.images(name))
-	switch {
+	switch why := r.message(rollout.Operation); {
 	case plan.Action != nil:
-		return message
 	case len(plan.Gates) > 0:
-		return message + ". Waiting for " + r.gates() + ". The rollout then continues automatically."
+		return message + ". The rollout waits: " + why
 	case plan.CatchingUp:
-		return fmt.Sprintf("%s. The rollout waits for this node: it is up, but may lack recent writes; %s. "+
-			"The rollout then continues automatically.", message, plan.WaitingFor.Cause)
-	case plan.WaitingFor.Cause != "":
-		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.WaitingFor.Cause, r.recoveryHint(name))
+		return message + ". The rollout waits for this node: it is up, but may lack recent writes; " + why
+	case plan.WaitingFor.Blocks():
+		return message + ". The rollout waits for this node: " + why
 	}
 	return message
-}
-
-// recoveryHint returns what to do about a node that has not come back.
-func (r Report) recoveryHint(name string) string {
-	node, exists := r.nodes().Get(name)
-	pod := render.PodName(name)
-	if exists && node.GarageNode.InPool() {
-		pod = "-l " + v1beta2.LabelNode + "=" + name
-	}
-	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and fix or revert the spec", pod, r.Cluster.Namespace)
-	if exists && r.Cluster.Status.LayoutVersion != nil && canRecreate(node) {
-		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s",
-			name, r.Cluster.Namespace)
-	}
-	if node.Pod != nil && pods.Stuck(node.Pod) {
-		return "The Pod cannot start: " + next
-	}
-	return "If this persists, " + next
-}
-
-// canRecreate reports whether deleting the node is harmless: it never had a role, and the operator would recreate it.
-func canRecreate(node observe.Node) bool {
-	_, ours := render.Ordinal(node.GarageNode)
-	return ours && observe.NeverInLayout(node.GarageNode.Status)
 }
 
 // images describes the rollout's image change, or returns "" if no outdated Pod runs a different image.
@@ -124,12 +98,4 @@ func (r Report) behind() string {
 		message += ", " + next + " first"
 	}
 	return message
-}
-
-func (r Report) gates() string {
-	var why []string
-	for _, gate := range r.Rollout.Gates {
-		why = append(why, gate.Gate.Name+" ("+gate.Cause+")")
-	}
-	return msgfmt.Clauses(why)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
@@ -70,7 +71,7 @@ func healthyReport() Report {
 	for i := range 3 {
 		slot := map[string]string{v1beta2.LabelAutoNodeSlot: strconv.Itoa(i)}
 		node := &v1beta1.GarageNode{
-			ObjectMeta: metav1.ObjectMeta{Name: name(i), Generation: 1, Labels: slot},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name(i), Generation: 1, Labels: slot},
 			Status:     v1beta1.GarageNodeStatus{NodeID: string(id(i))},
 		}
 		node.Spec.ClusterRef.Name = "g"
@@ -154,8 +155,9 @@ func TestConditions(t *testing.T) {
 		first    = "g-storage-0's Ready"
 		// diagnosis selects status.layoutDiagnosis instead of a condition.
 		diagnosis = "the diagnosis of the layout"
-		theirs    = "The layout has staged changes that the operator did not make. " +
-			"To discard them all, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true. Staged: "
+		theirs    = "The layout has staged changes that the operator did not make. Staged: "
+		revert    = ". Revert all staged changes (can discard the staged layout changes of g): " +
+			"kubectl annotate garagecluster g -n ns --overwrite garage.rajsingh.info/revert-layout=true"
 	)
 	listed := func(n int) string {
 		var entries []string
@@ -259,10 +261,10 @@ func TestConditions(t *testing.T) {
 					{Gate: health.GateHealthy, Cause: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
-				ready: "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a " +
-					"change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
-				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a " +
-					"change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
+				ready: "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: a " +
+					"change of the layout comes first",
+				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: a " +
+					"change of the layout comes first",
 			},
 		},
 		"replacing a Pod": {
@@ -330,16 +332,11 @@ func TestConditions(t *testing.T) {
 					Journal:    &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
 					WaitingFor: rollout.GateRestarted.Closed("its new Pod is not ready: container garage, ImagePullBackOff"),
 				}
-				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
-				(*r.Nodes)[0].Pod = &corev1.Pod{
-					Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "garage", State: waiting}}},
-				}
 			},
 			want: map[string]string{
 				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
 					"healthy for 3s). The rollout waits for this node: its new Pod is not ready: container garage, " +
-					"ImagePullBackOff. The Pod cannot start: check kubectl describe pod g-storage-0-0 -n ns, and " +
-					"fix or revert the spec",
+					"ImagePullBackOff",
 			},
 		},
 		"restarted node is catching up": {
@@ -352,21 +349,21 @@ func TestConditions(t *testing.T) {
 			want: map[string]string{
 				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
 					"healthy for 3s). The rollout waits for this node: it is up, but may lack recent writes; " +
-					"g-storage-1 is syncing table key. The rollout then continues automatically.",
+					"g-storage-1 is syncing table key",
 			},
 		},
-		"joining node does not come up": {
+		"an overdue restart shows its remedies": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{
-					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: rollout.GateRestarted.Closed("it is not ready"),
+					Journal:    &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+					WaitingFor: rollout.GateRestarted.Closed("it is not ready").With(wait.EditSpec("Fix or revert the spec")),
 				}
-				r.Cluster.Status.LayoutVersion = new(int64(1))
+				r.store(now.Add(-time.Hour))
 			},
 			want: map[string]string{
 				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
 					"healthy for 3s). The rollout waits for this node: it is not ready. " +
-					"If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec; " +
-					"or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns",
+					"Fix or revert the spec: kubectl edit garagecluster g -n ns",
 			},
 		},
 		"replacement blocked by a gate": {
@@ -378,7 +375,7 @@ func TestConditions(t *testing.T) {
 			},
 			want: map[string]string{
 				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay healthy for 3s). " +
-					"Waiting for PVCsRetained (claim c is being deleted). The rollout then continues automatically.",
+					"The rollout waits: claim c is being deleted",
 			},
 		},
 		"replacement not blocked": {
@@ -390,7 +387,7 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"warning keeps Ready true": {
-			change: func(r *Report) { r.Warning = "Secret mine has changed" },
+			change: func(r *Report) { r.Warnings = []string{"Secret mine has changed"} },
 			want: map[string]string{
 				ready: "True ClusterReady: All 3 nodes are connected and have their roles. Secret mine has changed",
 			},
@@ -406,7 +403,10 @@ func TestConditions(t *testing.T) {
 		},
 		"a suspected loss keeps Ready true": {
 			change: func(r *Report) {
-				r.Recovery = &recovery.Plan{Findings: []recovery.Finding{{Reason: "DataVolumeLost", Message: "Advice."}}}
+				r.Recovery = &recovery.Plan{Findings: []recovery.Finding{{Wait: wait.Wait{
+					Operation: wait.Operation{Name: recovery.Operation}, Cause: "Advice.",
+					Gate: wait.Gate{Name: "Data", Reason: "DataVolumeLost"},
+				}}}}
 			},
 			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. Advice."},
 		},
@@ -427,8 +427,11 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"a failure comes first": {
-			change: func(r *Report) { r.Failure.Text = "Secret mine does not exist"; makeUnreachable(*r, 0) },
-			want:   map[string]string{ready: "False ReconcileFailed: Secret mine does not exist"},
+			change: func(r *Report) {
+				r.Failures = wait.Closed(step.GateSpec.Closed("Secret mine does not exist"))
+				makeUnreachable(*r, 0)
+			},
+			want: map[string]string{ready: "False ReconcileFailed: Secret mine does not exist"},
 		},
 		"node unreachable": {
 			change: func(r *Report) {
@@ -538,9 +541,7 @@ func TestConditions(t *testing.T) {
 				r.Layout.Gates, r.Layout.Foreign = []wait.Wait{{Gate: layout.GateStaging}}, []string{"node 01 without a role"}
 			},
 			want: map[string]string{
-				topology: "False WaitingForLayoutSync: The layout has staged changes that the operator did not " +
-					"make. To discard them all, annotate the GarageCluster with " +
-					"garage.rajsingh.info/revert-layout=true. Staged: node 01 without a role",
+				topology: "False WaitingForLayoutSync: " + theirs + "node 01 without a role" + revert,
 			},
 		},
 		"foreign staging exceeds the message limit": {
@@ -548,8 +549,9 @@ func TestConditions(t *testing.T) {
 				r.Layout.Gates, r.Layout.Foreign = []wait.Wait{{Gate: layout.GateStaging}}, strings.Split(listed(256), ", ")
 			},
 			want: map[string]string{
-				topology:  "False WaitingForLayoutSync: " + theirs + listed(5) + " and 251 more; see status.layoutDiagnosis",
-				diagnosis: theirs + listed(61) + " and 195 more",
+				topology: "False WaitingForLayoutSync: " + theirs + listed(5) + " and 251 more; see status.layoutDiagnosis" +
+					revert,
+				diagnosis: theirs + listed(61) + " and 195 more" + revert,
 			},
 		},
 		"layout syncing": {
@@ -681,7 +683,7 @@ func TestUnobservedValuesAreKept(t *testing.T) {
 	}
 	r.Identity.Current, r.Layout = map[string]bool{}, nil
 	is, _ := r.all()
-	is.Conditions, previous.Conditions, is.Phase, previous.Phase = nil, nil, "", ""
+	is.Waits, is.Conditions, previous.Conditions, is.Phase, previous.Phase = nil, nil, nil, "", ""
 	is.ReadyReplicas, is.StorageReadyReplicas, previous.ReadyReplicas, previous.StorageReadyReplicas = nil, nil, nil, nil
 	if diff := cmp.Diff(previous, is); diff != "" {
 		t.Errorf("(-was +is):\n%s", diff)
@@ -859,7 +861,7 @@ func TestRoleVersion(t *testing.T) {
 func TestBlockedDeletionConditionIsKept(t *testing.T) {
 	r := healthyReport()
 	node := (*r.Nodes)[0]
-	r.Removal = removal.Plan{Blocked: map[string]string{node.Name(): "it has its role"}}
+	r.Removal = removal.Plan{Blocked: map[string]wait.Wait{node.Name(): removal.GatePods.Closed("it has its role")}}
 	node.GarageNode.Status = r.Node(node, now)
 	const want = "False PreparationBlocked: it has its role"
 	if got := formatCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); got != want {
@@ -869,7 +871,7 @@ func TestBlockedDeletionConditionIsKept(t *testing.T) {
 	if got := formatCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	r.Removal.Blocked = map[string]string{}
+	r.Removal.Blocked = map[string]wait.Wait{}
 	if got := meta.FindStatusCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != nil {
 		t.Errorf("deletion is no longer blocked, but the condition is %v", got)
 	}

@@ -96,11 +96,13 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 
 // AddMembers creates the GarageNodes that an inherited replication factor migration lacks, without their workloads. It
 // ends the reconcile unless missing is empty.
-func AddMembers(ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, missing []string) outcome.Outcome {
+func AddMembers(
+	ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, missing []string,
+) outcome.Outcome {
 	if len(missing) == 0 {
 		return outcome.Continue()
 	}
-	result := step.Invalid(disksettings.MissingMembersMessage(snap.Cluster, missing))
+	result := step.Block(disksettings.AwaitMembers(snap.Cluster, missing))
 	for _, desired := range want.Nodes {
 		if !slices.Contains(missing, desired.Name) {
 			continue

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,12 +16,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// CheckRetained explains why the spec is incompatible with retained PVCs or GarageNodes, or returns "". marked lists
+// CheckRetained explains why the spec is incompatible with retained PVCs or GarageNodes, if it is. marked lists
 // the PVCs that may contain data.
 //
 // A recreated GarageCluster adopts the PVCs of its predecessor, and admission cannot compare the two specs. Omitting a
@@ -30,11 +32,15 @@ import (
 func CheckRetained(
 	cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes,
 	marked []corev1.PersistentVolumeClaim,
-) string {
+) wait.Wait {
 	if left := ejected(cluster, wanted, nodes); len(left) > 0 {
-		return fmt.Sprintf("GarageNodes %s already exist and are user-managed. Set spec.layoutPolicy to Manual, or hand "+
-			"them over: kubectl annotate garagenode %s -n %s --overwrite %s=%s/%s", msgfmt.Names(left),
-			strings.Join(left, " "), cluster.Namespace, owner.AnnotationAdopt, v1beta2.KindGarageCluster, cluster.Name)
+		var objects []client.Object
+		for _, name := range left {
+			objects = append(objects, consent.Object(v1beta1.KindGarageNode, cluster.Namespace, name, nil))
+		}
+		adopt := consent.Consent{Key: owner.AnnotationAdopt, Token: v1beta2.KindGarageCluster + "/" + cluster.Name}
+		return apply.GateNames.Closedf("GarageNodes %s already exist and are user-managed", msgfmt.Names(left)).With(
+			wait.EditSpec("Set spec.layoutPolicy to Manual"), adopt.RemedyFor("Or hand them over", objects...))
 	}
 	specs := map[string]*v1beta1.GarageNode{}
 	for _, node := range wanted {
@@ -48,16 +54,17 @@ func CheckRetained(
 		node, exists := nodes.Get(name)
 		return specs[name] == nil || claim.DeletionTimestamp != nil || exists && neverUsed(cluster, node, claim)
 	})
-	const remedy = ". Restore the previous settings in the spec. To start an empty cluster, use another name."
+	remedy := wait.EditSpec("Restore the previous settings in the spec. To start an empty cluster, use another name")
 	if left := unmounted(specs, marked); len(left) > 0 {
-		return "Retained PVCs " + msgfmt.Names(left) + " may contain data, but spec.storage would not mount them" + remedy
+		return disksettings.GateMatch.Closedf("Retained PVCs %s may contain data, but spec.storage would not mount them",
+			msgfmt.Names(left)).With(remedy)
 	}
 	engine := render.Engine(cluster)
 	if unreadable := withOtherEngine(engine, marked); len(unreadable) > 0 {
-		return fmt.Sprintf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
-			msgfmt.Names(unreadable)) + remedy
+		return disksettings.GateMatch.Closedf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
+			msgfmt.Names(unreadable)).With(remedy)
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // SettingsHolders returns the existing PVCs of the storage nodes, and of the wanted nodes that do not exist yet.

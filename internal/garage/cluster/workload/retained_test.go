@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestCheckRetained(t *testing.T) {
@@ -71,8 +72,8 @@ func TestCheckRetained(t *testing.T) {
 		},
 		"desired node is user-managed": {
 			node(same), node(users), nil,
-			"GarageNodes n already exist and are user-managed. Set spec.layoutPolicy to Manual, or hand them over: " +
-				"kubectl annotate garagenode n -n  --overwrite holdfast.dev/adopt=GarageCluster/",
+			"GarageNodes n already exist and are user-managed. Set spec.layoutPolicy to Manual. Or hand them over: " +
+				"kubectl annotate -n '' --overwrite garagenode/n holdfast.dev/adopt=GarageCluster/",
 		},
 		"user-managed node is not desired": {nil, node(users), nil, ""},
 	} {
@@ -84,20 +85,20 @@ func TestCheckRetained(t *testing.T) {
 		if c.there != nil {
 			nodes = append(nodes, observe.Node{GarageNode: c.there})
 		}
-		if got := CheckRetained(cluster, wanted, nodes, c.marked); got != c.want {
+		if got := wait.Describe(CheckRetained(cluster, wanted, nodes, c.marked)); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 	m, taken := node(same), node(users)
 	m.Name = "m"
-	if got := CheckRetained(cluster, []*v1beta1.GarageNode{m, taken},
-		observe.Nodes{{GarageNode: m}, {GarageNode: taken}}, nil); got != "" {
+	if got := wait.Describe(CheckRetained(cluster, []*v1beta1.GarageNode{m, taken},
+		observe.Nodes{{GarageNode: m}, {GarageNode: taken}}, nil)); got != "" {
 		t.Errorf("a user-created node next to owned nodes was rejected: %q", got)
 	}
 	going := claim("data-n-0", "n", "")
 	going.DeletionTimestamp = &metav1.Time{}
-	if got := CheckRetained(cluster, []*v1beta1.GarageNode{node(paths)}, nil,
-		[]corev1.PersistentVolumeClaim{going}); got != "" {
+	if got := wait.Describe(CheckRetained(cluster, []*v1beta1.GarageNode{node(paths)}, nil,
+		[]corev1.PersistentVolumeClaim{going})); got != "" {
 		t.Errorf("a terminating PVC was rejected: %q", got)
 	}
 }

@@ -122,8 +122,8 @@ func Render(
 	if err != nil {
 		return plan, objects, step.Fail(snap.Cluster, err)
 	}
-	if problem := CheckRetained(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem != "" {
-		return plan, objects, step.Invalid(problem)
+	if problem := CheckRetained(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem.Blocks() {
+		return plan, objects, step.Block(problem)
 	}
 	return plan, objects, outcome.Continue()
 }

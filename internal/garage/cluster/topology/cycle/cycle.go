@@ -7,7 +7,6 @@
 package cycle
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -25,7 +24,29 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Operation names a cycle in status.waits.
+const Operation = "Replacement"
+
+var (
+	// gateSupported waits for the user to withdraw a cycle that is not possible for this node.
+	gateSupported = wait.Gate{Name: "CycleSupported", Reason: v1beta1.ReasonCycleBlocked}
+	// gateSource waits for the node that is to be replaced to be ready, and neither suspended nor leaving.
+	gateSource = wait.Gate{Name: "CycleSourceReady", Patience: wait.Startup, Reason: v1beta1.ReasonCycleBlocked}
+	// gateTurn waits for another cycle, or the retirement of the site.
+	gateTurn = wait.Gate{Name: "CycleTurn", Patience: wait.Unlimited, Reason: v1beta1.ReasonCycleBlocked}
+	// gateJoined waits for the layout change that adds the new node of a cycle.
+	gateJoined = wait.Gate{Name: "SiblingJoined", Patience: wait.Unlimited, Reason: v1beta1.ReasonSiblingProvisioning}
+	// gateSynced waits for the layout to settle with the new node of a cycle.
+	gateSynced = wait.Gate{Name: "SiblingSynced", Patience: wait.Unlimited, Reason: v1beta1.ReasonSiblingSyncing}
+	// gateDrained waits for the drain of the node that a cycle replaces.
+	gateDrained = wait.Gate{Name: "CycleSourceDrained", Patience: wait.Unlimited, Reason: v1beta1.ReasonDraining}
+	// gateCancelled waits for the drain of the new node of a cancelled cycle.
+	gateCancelled = wait.Gate{Name: "SiblingDrained", Patience: wait.Unlimited, Reason: v1beta1.ReasonCancelling}
 )
 
 // A Kind is a type of action.
@@ -43,10 +64,10 @@ const (
 // State is the progress of one node's cycle and its next action.
 type State struct {
 	Phase v1beta1.CyclePhase
-	// Reason and Message are those of the Cycling condition.
-	Reason, Message string
-	Sibling         string
-	SiblingID       adminapi.NodeID
+	// Wait has the reason and message of the Cycling condition.
+	Wait      wait.Wait
+	Sibling   string
+	SiblingID adminapi.NodeID
 	// Action is empty if the cycle is waiting. Target names the source, or the sibling of a cancelled cycle.
 	Action Kind
 	Target string
@@ -54,6 +75,18 @@ type State struct {
 
 // Plan contains the cycles, by the name of the source.
 type Plan map[string]State
+
+// Waits returns what the cycles are waiting for.
+func (p Plan) Waits() (waits []wait.Wait) {
+	for _, name := range slices.Sorted(maps.Keys(p)) {
+		operation := wait.Operation{Name: Operation}
+		if p[name].Sibling != "" { // those that have not started share an entry
+			operation.Step = name
+		}
+		waits = append(waits, operation.Waits(p[name].Wait.On(name))...)
+	}
+	return waits
+}
 
 // Decide returns the state of every requested or unfinished cycle. Only one runs at a time. settled is true if the
 // layout matches the spec and has synced.
@@ -74,8 +107,10 @@ func Decide(snap observe.Snapshot, settled bool) Plan {
 		if _, started := plan[source.Name()]; started || !source.CycleRequested() {
 			continue
 		}
-		if why := cmp.Or(unsupported(snap, source), notNow(snap, source, others)); why != "" {
-			plan[source.Name()] = State{Reason: v1beta1.ReasonCycleBlocked, Message: "The cycle cannot start: " + why + "."}
+		if w := blocker(snap, source, others); w.Blocks() {
+			request := consent.Consent{On: source.GarageNode, Key: v1beta2.AnnotationCycle}
+			w.Cause = "The cycle cannot start: " + w.Cause
+			plan[source.Name()] = State{Wait: w.With(request.Withdraw("To cancel it, remove the annotation"))}
 			continue
 		}
 		state := provisioning(render.SiblingName(source.GarageNode))
@@ -99,20 +134,24 @@ func unsupported(snap observe.Snapshot, source observe.Node) string {
 	return ""
 }
 
-func notNow(snap observe.Snapshot, source observe.Node, others arbiter.State) string {
-	switch object := source.GarageNode; {
+func blocker(snap observe.Snapshot, source observe.Node, others arbiter.State) wait.Wait {
+	switch object, why := source.GarageNode, unsupported(snap, source); {
+	case why != "":
+		return gateSupported.Closed(why)
 	case source.DrainRequested() || object.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, object):
-		return "the node is being removed"
+		return gateSource.Closed("the node is being removed")
 	case object.Status.Phase != v1beta2.PhaseReady:
-		return "the node is not ready"
+		return gateSource.Closed("the node is not ready").With(source.Inspect())
+	case others.BlocksStart(arbiter.Cycle) != "":
+		return gateTurn.Closed(others.BlocksStart(arbiter.Cycle))
 	}
-	return cmp.Or(others.BlocksStart(arbiter.Cycle), source.Suspended())
+	return gateSource.If(source.Suspended() != "", source.Suspended())
 }
 
 func provisioning(sibling string) State {
 	return State{
-		Phase: v1beta1.CycleProvisioning, Reason: v1beta1.ReasonSiblingProvisioning, Sibling: sibling,
-		Message: "Waiting for the replacement, GarageNode " + sibling + ", to join the layout.",
+		Phase: v1beta1.CycleProvisioning, Sibling: sibling,
+		Wait: gateJoined.Closed("Waiting for the replacement, GarageNode " + sibling + ", to join the layout"),
 	}
 }
 
@@ -122,16 +161,18 @@ func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) 
 	joined := sibling.GarageNode.Status.Phase == v1beta2.PhaseReady
 	switch {
 	case sibling.DrainRequested() || !source.CycleRequested() && !source.DrainRequested():
-		state.Phase, state.Reason = "", v1beta1.ReasonCancelling
-		state.Message = "The cycle was cancelled. Its replacement, " + sibling.Name() + ", is drained and then deleted."
+		state.Phase = ""
+		state.Wait = gateCancelled.Closed(
+			"The cycle was cancelled. Its replacement, " + sibling.Name() + ", is drained and then deleted")
 		state.Action, state.Target = nextRemovalAction(snap, sibling), sibling.Name()
 	case source.DrainRequested() || joined && settled:
-		state.Phase, state.Reason = v1beta1.CycleDraining, v1beta1.ReasonDraining
-		state.Message = "The node is drained and then deleted. To cancel, remove its cycle and drain annotations."
+		state.Phase = v1beta1.CycleDraining
+		state.Wait = gateDrained.Closed(
+			"The node is drained and then deleted. To cancel, remove its cycle and drain annotations")
 		state.Action, state.Target = nextRemovalAction(snap, source), source.Name()
 	case joined:
-		state.Phase, state.Reason = v1beta1.CycleSyncing, v1beta1.ReasonSiblingSyncing
-		state.Message = "Waiting for the layout to settle with " + sibling.Name() + "."
+		state.Phase = v1beta1.CycleSyncing
+		state.Wait = gateSynced.Closed("Waiting for the layout to settle with " + sibling.Name())
 	}
 	return state
 }

@@ -70,8 +70,8 @@ func TestDecide(t *testing.T) {
 		c.change(source.GarageNode, other.GarageNode)
 		snap := observe.Snapshot{Cluster: cluster, Plan: plan, Nodes: observe.Nodes{other, source}}
 		state := Decide(snap, !c.unsettled)[source.Name()]
-		if got := strings.TrimSpace(fmt.Sprintln(state.Reason, state.Action, state.Target)); got != c.want {
-			t.Errorf("%s: got %q (%s), want %q", name, got, state.Message, c.want)
+		if got := strings.TrimSpace(fmt.Sprintln(state.Wait.Gate.Reason, state.Action, state.Target)); got != c.want {
+			t.Errorf("%s: got %q (%s), want %q", name, got, state.Wait.Cause, c.want)
 		}
 	}
 }

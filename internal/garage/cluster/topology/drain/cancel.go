@@ -4,13 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
-	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -176,12 +174,8 @@ func (p *proof) awaitFormerOwners() []wait.Wait {
 }
 
 func (p *proof) declareLost(m *Member) wait.Remedy {
-	node := consent.Object("GarageNode", p.Namespace, m.Name, nil)
-	return consent.Consent{On: node, Key: v1beta2.AnnotationDrain, Token: consent.True}.Remedy(
-		"If it is permanently lost, give up the data that only it stores, which cannot be undone",
-		consent.Consent{On: node, Key: v1beta2.AnnotationAcknowledgeLostSource, Token: string(m.ID)},
-		consent.Consent{On: node, Key: v1beta2.AnnotationRemoveLostRole, Token: string(m.ID)},
-	).Discarding(loss.Unknown("node", m.Name, "object"))
+	return observe.DeclareLost("If it is permanently lost, give up the data that only it stores, which cannot be undone",
+		p.Namespace, m.Name, m.ID)
 }
 
 // awaitHandover blocks until the former owners have handed over all of their blocks.

@@ -122,8 +122,7 @@ func ScaleDownBlocker(snap observe.Snapshot) string {
 		}
 	}
 	if factor := int(render.Factor(snap.Cluster)); leaving > 0 && remaining < factor {
-		return fmt.Sprintf("%d nodes would be left, fewer than the replication factor of %d. "+
-			"Restore spec.storage.replicas, or add nodes first.", remaining, factor)
+		return fmt.Sprintf("%d nodes would be left, fewer than the replication factor of %d", remaining, factor)
 	}
 	return ""
 }

@@ -46,8 +46,6 @@ var (
 	GateTasks = wait.Gate{Name: "MetadataTasksDone", Patience: 30 * time.Minute}
 	// GateIndexed waits for the nodes to index the last writes before they stopped.
 	GateIndexed = wait.Gate{Name: "MetadataIndexed", Patience: wait.Unlimited}
-	// GateVerified waits for the new replicas to be copied and verified.
-	GateVerified = wait.Gate{Name: "ReplicasVerified", Patience: wait.Unlimited}
 )
 
 const forceSuffix = ",force"

@@ -229,8 +229,7 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 		ids, processes[node.Name()] = append(ids, observe.Recorded(node.GarageNode)), snap.Processes.Of(node.Name())
 	}
 	snap.Processes = processes
-	why := rebuild.Advance(ctx, env, snap, &m.rebuild, ids, eventReason)
-	return GateVerified.If(why != "", why)
+	return rebuild.Advance(ctx, env, snap, &m.rebuild, ids, eventReason)
 }
 
 // mostUrgent returns the closed gate with the least patience, so that bulk work does not hide a failure.

@@ -60,7 +60,7 @@ func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
 		member := Member{Workers: fact.Known(after)}
 		c.change(&member, after)
 		p.observe([]Member{member}, start.Add(time.Hour))
-		launch, waiting := p.observe([]Member{member}, start.Add(2*time.Hour))
+		launch, waiting, _ := p.observe([]Member{member}, start.Add(2*time.Hour))
 		if p.round != c.round || !strings.Contains(fmt.Sprint(waiting), c.want) || len(launch) > 0 != c.relaunch {
 			t.Errorf("%s: round %d, waiting for %q, %d launches", name, p.round, waiting, len(launch))
 		}
@@ -73,7 +73,7 @@ func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 	for round, want := range []time.Duration{startDelay, 2 * startDelay} {
 		began := now
 		for ; p.round == round && now.Sub(began) < time.Hour; now = now.Add(time.Second) {
-			if launch, _ := p.observe([]Member{{Workers: fact.Known(finished())}}, now); len(launch) > 0 {
+			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(finished())}}, now); len(launch) > 0 {
 				p.launched(Member{}, now)
 			}
 		}
@@ -102,13 +102,23 @@ func TestBlocksCountAsCopiedAfterTheRepairThatReachesThem(t *testing.T) {
 	for round, workers := range cases {
 		p, now := Progress{rpcTimeout: time.Hour}, start
 		for copied := false; !copied && p.round < len(rounds); now = now.Add(startDelay) {
-			if launch, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
+			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
 				p.launched(Member{}, now)
 			}
 			_, copied = p.Copied()
 		}
 		if _, copied := p.Copied(); !copied || p.round != round || p.notBefore.Sub(start) < 2*time.Hour {
 			t.Errorf("copied is %t in round %d, want round %d; second pass at %s", copied, p.round, round, p.notBefore)
+		}
+	}
+}
+
+func TestFailedRepairStaysAFailureWhileItIsRepeated(t *testing.T) {
+	p, member := Progress{round: 1}, Member{Workers: fact.Known(finished())}
+	for launches := range 2 {
+		p.launched(member, start)
+		if _, waiting, failing := p.observe([]Member{member}, start); len(waiting) != 1 || len(failing) != launches {
+			t.Errorf("after %d earlier launches: waiting for %q, failing %q", launches, waiting, failing)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -23,6 +24,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateRepairs waits for the repairs that restore and verify the replicas.
+	GateRepairs = wait.Gate{
+		Name: "ReplicasRestored", Patience: wait.Unlimited, Reason: string(v1beta2.RecoveryResyncing),
+	}
+	// gateErrors waits for a failed repair, or the blocks that a repair could not fetch, to succeed when retried.
+	gateErrors = wait.Gate{Name: "RepairsSucceed", Patience: time.Hour, Reason: string(v1beta2.RecoveryResyncing)}
+	// gateMembers waits for all members to be healthy, so that the repairs can continue.
+	gateMembers = wait.Gate{
+		Name: "RepairMembersHealthy", Patience: wait.Startup, Reason: string(v1beta2.RecoveryResyncing),
+	}
 )
 
 // rounds are the repairs in order. The quiet period precedes the round at index secondPass.
@@ -71,6 +86,8 @@ type repair struct {
 	startedAt, doneAt time.Time
 	// baseline is the highest worker ID before the launch.
 	baseline uint64
+	// failed is true if an earlier launch of the round ended with errors.
+	failed bool
 	// idle holds the workers that were seen idle afterwards. Under load, they are never all idle at once.
 	idle map[uint64]bool
 }
@@ -85,6 +102,7 @@ func (p *Progress) launched(m Member, now time.Time) {
 	if p.repairs == nil {
 		p.repairs = map[adminapi.NodeID]*repair{}
 	}
+	r.failed = p.repairs[m.ID] != nil // only a failed repair is launched again
 	p.repairs[m.ID] = r
 }
 
@@ -95,13 +113,16 @@ func (p *Progress) interrupt() {
 	}
 }
 
-// observe returns the members that need the current repair launched, and what the round waits for. If it waits for
-// nothing, the next round begins.
-func (p *Progress) observe(members []Member, now time.Time) (launch []Member, waiting []string) {
+// observe returns the members that need the current repair launched, what the round waits for, and which of that
+// is due to errors. If it waits for nothing, the next round begins.
+func (p *Progress) observe(members []Member, now time.Time) (launch []Member, waiting, failing []string) {
 	for _, m := range members {
 		why, start := p.check(m, now)
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
+		}
+		if why != "" && p.isFailing(m) {
+			failing = append(failing, m.Name+" "+why)
 		}
 		if start {
 			launch = append(launch, m)
@@ -113,7 +134,17 @@ func (p *Progress) observe(members []Member, now time.Time) (launch []Member, wa
 			p.notBefore = now.Add(max(resync.DeletionDelay, resync.WriteCheckDelay(p.rpcTimeout)) + resync.Margin)
 		}
 	}
-	return launch, waiting
+	return launch, waiting, failing
+}
+
+// isFailing reports whether the member's part of the round has run into errors.
+func (p *Progress) isFailing(m Member) bool {
+	workers, known := m.Workers.Get()
+	repeated := p.repairs[m.ID] != nil && p.repairs[m.ID].failed
+	erring := slices.ContainsFunc(slices.Concat(adminapi.SyncWorkers(workers), adminapi.ResyncWorkers(workers)),
+		func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 })
+	return !known || repeated || erring || m.FailedBlocks > m.DanglingBlocks ||
+		adminapi.AwaitsRetry(workers, m.FailedBlocks)
 }
 
 func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
@@ -146,7 +177,7 @@ func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time)
 	busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
 	switch {
 	case m.FailedBlocks > m.DanglingBlocks:
-		return "is retrying blocks that it cannot fetch (if this persists, run /garage block list-errors there)", false
+		return "is retrying blocks that it cannot fetch", false
 	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
 		return resync.NotRetried, false
 	case now.Sub(r.doneAt) < startDelay || !r.allSeenIdle(adminapi.ResyncWorkers(workers), busy):
@@ -165,13 +196,13 @@ func (r *repair) allSeenIdle(workers []adminapi.Worker, busy func(adminapi.Worke
 }
 
 // Advance continues the verification for the nodes that have lost data. It returns what the verification waits for, or
-// "" once it has passed. The snapshot must not include lost nodes.
+// the zero Wait once it has passed. The snapshot must not include lost nodes.
 func Advance(
 	ctx context.Context, env step.Env, snap observe.Snapshot, p *Progress, losses []adminapi.NodeID, eventReason string,
-) string {
+) wait.Wait {
 	if why := health.Why(health.Members(snap), ""); why != "" {
 		p.interrupt()
-		return why
+		return gateMembers.Closed(why).With(wait.Do("Bring the unavailable nodes back"))
 	}
 	current := snap.Newest().Layout // all members agree
 	if subject := fmt.Sprint(losses, current.Version, snap.Processes.Incarnations()); p.subject != subject {
@@ -183,25 +214,30 @@ func Advance(
 	for p.round < len(rounds) {
 		now := env.Clock.Now()
 		if now.Before(p.notBefore) {
-			return "the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST")
+			return GateRepairs.Closed(
+				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST"))
 		}
 		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], dangling: &p.dangling}
-		launch, waiting := p.observe(observe.Concurrently(participants(current, c.repair, losses),
+		launch, waiting, failing := p.observe(observe.Concurrently(participants(current, c.repair, losses),
 			func(id adminapi.NodeID) Member { return c.query(ctx, id) }), now)
 		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
 			if err != nil {
-				waiting = slices.Insert(waiting, 0, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
+				failing = slices.Insert(failing, 0, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
 				continue
 			}
 			p.launched(launch[i], env.Clock.Now())
 			env.Events.Action(snap.Cluster, nil, eventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}
+		if len(failing) > 0 {
+			return gateErrors.Closed(msgfmt.Reasons(failing)).With(
+				wait.Do("Check the logs of those nodes, and run /garage block list-errors there"))
+		}
 		if len(waiting) > 0 {
-			return msgfmt.Reasons(waiting)
+			return GateRepairs.Closed(msgfmt.Reasons(waiting))
 		}
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // participants returns the nodes that run a repair. If the affected nodes kept their roles, only they lack blocks.

@@ -16,9 +16,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // maxLostNodes is the size limit of status.lostNodes.
@@ -29,8 +31,8 @@ type Input struct {
 	observe.Snapshot
 	// Layout is the layout plan for the same snapshot.
 	Layout layout.Plan
-	// Rebuild is what the verification of Plan.Resyncing waits for, or "" once it has passed.
-	Rebuild fact.Fact[string]
+	// Rebuild is what the verification of Plan.Resyncing waits for, or the zero Wait once it has passed.
+	Rebuild fact.Fact[wait.Wait]
 	Now     time.Time
 }
 
@@ -63,10 +65,10 @@ type Action struct {
 	Host string
 }
 
-// A Finding is the state of one loss and the user's next step, for a condition.
+// A Finding is what one loss waits for. Its gate has the reason of the StorageRecoveryReady condition.
 type Finding struct {
-	ID              adminapi.NodeID
-	Reason, Message string
+	wait.Wait
+	ID adminapi.NodeID
 }
 
 // Plan is the result of Decide.
@@ -74,10 +76,18 @@ type Plan struct {
 	Actions []Action
 	// Lost is the next status.lostNodes. It does not include the targets of Accept actions.
 	Lost []v1beta2.LostNode
-	// Findings start with those that end in a command for the user.
+	// Findings start with those that only the user can end.
 	Findings []Finding
 	// Resyncing lists the IDs whose recovery waits only for the verification.
 	Resyncing []adminapi.NodeID
+}
+
+// Waits returns the waits of all findings.
+func (p Plan) Waits() (waits []wait.Wait) {
+	for _, finding := range p.Findings {
+		waits = append(waits, finding.Wait)
+	}
+	return waits
 }
 
 type decision struct {
@@ -103,14 +113,14 @@ func Decide(in Input) Plan {
 		d.plan.Lost = append(d.plan.Lost, d.advance(lost))
 	}
 	for _, node := range live {
-		switch annotations := node.GarageNode.Annotations; {
+		switch {
 		case len(node.OutdatedPVCs()) > 0:
-			d.report(node, v1beta2.ReasonRecoveryBlocked, d.outdatedPVCsMessage(node))
-		case annotations[v1beta2.AnnotationAcknowledgeLostSource] != "":
+			d.report(node, outdatedPVCs(node))
+		case consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) != "":
 			d.planAcceptance(node)
 		case isRefused(node):
 			d.do(ClearRefusal, node)
-		case annotations[v1beta2.AnnotationAcknowledgeLostData] != "":
+		case consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostData) != "":
 			d.planDataVolume(node)
 		default:
 			d.diagnose(node)
@@ -136,8 +146,13 @@ func (d *decision) do(kind Kind, node observe.Node) {
 	})
 }
 
-func (d *decision) report(node observe.Node, reason, message string) {
-	d.plan.Findings = append(d.plan.Findings, Finding{observe.Recorded(node.GarageNode), reason, message})
+func (d *decision) report(node observe.Node, w wait.Wait) {
+	d.reportID(observe.Recorded(node.GarageNode), node.Name(), w)
+}
+
+func (d *decision) reportID(id adminapi.NodeID, name string, w wait.Wait) {
+	w.Operation = wait.Operation{Name: Operation, Step: name}
+	d.plan.Findings = append(d.plan.Findings, Finding{w.On(name), id})
 }
 
 func (d *decision) anyWitness(is func(observe.Process) bool) bool {
@@ -164,22 +179,33 @@ func (d *decision) isTracked(id adminapi.NodeID) bool {
 }
 
 func (d *decision) planAcceptance(node observe.Node) {
-	why := cmp.Or(invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node))
-	switch {
-	case why != "":
+	var w wait.Wait
+	drain := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
+	lost := observe.ReplicasOf(node.Name())
+	switch invalid, up := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node); {
+	case invalid != "":
+		w = gateDeclaration.Closed(invalid)
+	case up != "" && isRefused(node):
+		w = gateDeclaration.Closed(up)
+	case up != "":
+		w = gateConfirmed.Closed(up)
 	case isRefused(node):
-		why = "it was running after that was requested; if it is lost now, remove its annotation " +
-			v1beta2.AnnotationLostSourceRefused
+		refusal := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationLostSourceRefused}
+		w = gateDeclaration.Closed("it was running after that was requested").With(
+			refusal.Withdraw("If it is lost now, confirm again").Discarding(lost...))
 	case !node.DrainRequested():
-		why = "it also needs the annotation " + v1beta2.AnnotationDrain + "=true"
+		w = gateDeclaration.Closed("it also needs the annotation " + drain.Key + "=true").With(
+			drain.Remedy("If it is lost, complete the request").Discarding(lost...))
 	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
-		why = "too many other recoveries are in progress"
+		w = gateConfirmed.Closed("too many other recoveries are in progress")
 	default:
 		d.do(Accept, node)
 		return
 	}
-	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("%s is not accepted as lost: %s. To withdraw the "+
-		"request, remove its acknowledge-lost-source and drain annotations.", node.Name(), why))
+	withdraw := drain.Withdraw(withdrawRequest)
+	withdraw.Command = append(withdraw.Command,
+		v1beta2.AnnotationAcknowledgeLostSource+"-", v1beta2.AnnotationRemoveLostRole+"-")
+	d.report(node, w.Gate.Closed(node.Name()+" is not accepted as lost: "+w.Cause).With(withdraw).With(w.Remedies...))
 }
 
 // mustRefuse reports whether the node is declared lost, but responds or is seen by any member. The operator never
@@ -254,7 +280,7 @@ func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
 		lost.Step = phase
 	}
 	if exists || phase != v1beta2.RecoveryCompleted {
-		d.plan.Findings = append(d.plan.Findings, Finding{id, string(phase), d.progressMessage(lost, phase, node)})
+		d.reportID(id, lost.GarageNodeName, d.progress(lost, phase, node))
 	}
 	return lost
 }
@@ -281,7 +307,7 @@ func (d *decision) phaseAfterFencing(lost v1beta2.LostNode) v1beta2.RecoveryPhas
 func (d *decision) verify(id adminapi.NodeID) bool {
 	d.plan.Resyncing = append(d.plan.Resyncing, id)
 	waitingFor, known := d.Rebuild.Get()
-	return known && waitingFor == ""
+	return known && !waitingFor.Blocks()
 }
 
 // planDataVolume advances the replacement of a data volume.
@@ -290,10 +316,11 @@ func (d *decision) planDataVolume(node observe.Node) {
 	_, deleted := deletedPVCs(node)
 	switch why := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostData); {
 	case why != "":
-		d.report(node, v1beta2.ReasonRecoveryBlocked, "The data volume of "+node.Name()+" is not replaced: "+why+".")
+		d.report(node, gateDeclaration.Closed("The data volume of "+node.Name()+" is not replaced: "+why).With(
+			dataConsent(node).Withdraw(withdrawRequest)))
 	case node.External():
-		d.report(node, v1beta2.ReasonRecoveryBlocked, "The operator cannot replace the data volume of external node "+
-			node.Name()+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+", and repair the node on its host.")
+		d.report(node, gateDeclaration.Closed("The operator cannot replace the data volume of external node "+node.Name()).
+			With(dataConsent(node).Withdraw("Repair the node on its host, and withdraw the request")))
 	case d.metadataProblem(node) != "":
 		d.diagnose(node)
 	case len(deleted) > 0:
@@ -302,11 +329,11 @@ func (d *decision) planDataVolume(node observe.Node) {
 		if len(node.TaskPods) == 0 && lastCrash(node) != nil {
 			d.do(ResetDataLayout, node)
 		}
-		d.report(node, v1beta2.ReasonReplacingDataVolume, restartMessage(node))
+		d.report(node, restarting(node))
 	case d.verify(observe.Recorded(node.GarageNode)):
 		d.do(Finish, node)
 	default:
-		d.report(node, string(v1beta2.RecoveryResyncing), d.resyncMessage(node.Name()))
+		d.report(node, d.resyncing(node.Name()))
 	}
 }
 
@@ -314,39 +341,39 @@ func (d *decision) planDataVolume(node observe.Node) {
 // would also cover the next one.
 func (d *decision) planRelease(node observe.Node, pvcs []string) {
 	if node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "" {
-		d.report(node, v1beta2.ReasonRecoveryBlocked, "Releasing PVC "+msgfmt.Names(pvcs)+" would also lose the "+
-			"EmptyDir of Pod "+node.Pod.Name+". Remove the annotation "+v1beta2.AnnotationAcknowledgeLostData+
-			", delete the Pod, and replace "+node.Name()+" as a lost node.")
+		d.report(node, gateDeclaration.Closedf("Releasing PVC %s would also lose the EmptyDir of Pod %s",
+			msgfmt.Names(pvcs), node.Pod.Name).With(dataConsent(node).Withdraw(withdrawRequest),
+			wait.Do("Then delete the Pod, and replace "+node.Name()+" as a lost node").
+				Discarding(observe.ReplicasOf(node.Name())...)))
 		return
 	}
-	why, target := d.mayHaveLastReplica(node), node.UIDsOf(pvcs)
-	accepted := node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData]
-	if why == "" || accepted != "" && accepted == target {
+	w, release := d.mayHaveLastReplica(node), node.Release(pvcs...)
+	if !w.Blocks() || release.Given() {
 		d.do(ReleasePVCs, node)
 		return
 	}
-	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("PVC %s is kept, because it may have the last replica "+
-		"of some data: %s. If that cannot be resolved, accept the loss: %s", msgfmt.Names(pvcs), why,
-		d.kubectl("annotate garagenode %s --overwrite %s=%s", node.Name(), v1beta2.AnnotationAllowMissingData, target)))
+	d.report(node, w.Gate.Closedf("PVC %s is kept, because it may have the last replica of some data: %s",
+		msgfmt.Names(pvcs), w.Cause).With(release.Remedy("If that cannot be resolved, accept the loss")))
 }
 
-// mayHaveLastReplica returns why the other nodes are not known to have all of the node's blocks, or "".
-func (d *decision) mayHaveLastReplica(node observe.Node) string {
+// mayHaveLastReplica returns why the other nodes are not known to have all of the node's blocks.
+func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
 	switch {
 	case render.Factor(d.Cluster) == 1:
-		return "the replication factor is 1"
+		return gateLastReplica.Closed("the replication factor is 1")
 	case render.Consistency(d.Cluster) == v1beta2.ConsistencyDangerous:
-		return "the consistency mode is dangerous"
+		return gateLastReplica.Closed("the consistency mode is dangerous")
 	case d.ReplacingLost() != "":
-		return d.ReplacingLost() + " is lost"
+		return gateOtherReplicas.Closed(d.ReplacingLost() + " is lost")
 	}
 	for _, other := range d.WithoutLost().Nodes {
 		if _, kept := deletedPVCs(other); len(kept) == 0 && other.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
-			return other.Name() + " is still restoring its blocks"
+			return gateOtherReplicas.Closed(other.Name() + " is still restoring its blocks")
 		}
 	}
 	members := append(health.Members(d.WithoutLost()), health.RemoteMembers(d.Snapshot)...)
-	return cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
+	why := cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
+	return gateOtherReplicas.If(why != "", why)
 }
 
 // deletedPVCs returns the names of the node's deleted PVCs that the operator's finalizer preserves.

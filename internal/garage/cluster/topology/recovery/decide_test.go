@@ -19,8 +19,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -135,7 +137,8 @@ var (
 	fenced   = all(accepted, stopped)
 	noRole   = views(func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[:2] })
 	tracked  = views(func(p *observe.Process) { p.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(2): {}} })
-	rebuilt  = func(in *Input) { in.Rebuild = fact.Known("") }
+	copying  = func(in *Input) { in.Rebuild = fact.Known(rebuild.GateRepairs.Closed("x")) }
+	rebuilt  = func(in *Input) { in.Rebuild = fact.Known(wait.Wait{}) }
 	deleted  = func(in *Input) { in.Nodes = in.Nodes[:2] }
 )
 
@@ -159,7 +162,7 @@ func TestDecide(t *testing.T) {
 		"metadata PVC":   {deletedPVC("metadata"), `\[\] \[\] MetadataVolumeLost: .*delete Pod n2-0 .*`},
 		"no other nodes": {all(silent("n0"), silent("n1"), runsAs(7)), `\[\] \[\] MetadataVolumeLost: .*a backup.*`},
 		"outdated PVC": {
-			func(in *Input) { observe.MarkOutdated(&in.Nodes[2].PVCs[0], id(7)) }, blocked + "delete pvc metadata-n2-0",
+			func(in *Input) { observe.MarkOutdated(&in.Nodes[2].PVCs[0], id(7)) }, blocked + "delete pvc metadata-n2-0 -n .*",
 		},
 
 		"accept":                 {all(acknowledged, down), `\[Accept\] \[\]`},
@@ -203,10 +206,10 @@ func TestDecide(t *testing.T) {
 			all(fenced, removal, func(in *Input) { in.Layout.NeedsReplacement = true }),
 			`\[\] \[WaitingForReplacement\] .*delete garagenode n2`,
 		},
-		"settling":         {all(fenced, noRole, tracked, rebuilt), `\[\] \[SettlingLayout\] .*lost node n2\.`},
+		"settling":         {all(fenced, noRole, tracked, rebuilt), `\[\] \[SettlingLayout\] .*lost node n2`},
 		"no quorum":        {all(fenced, noRole, tracked, factor(2)), `\[\] \[SettlingLayout\] .*allow-missing-data=1`},
 		"not verified":     {all(fenced, noRole), `\[\] \[Resyncing\] .*`},
-		"still verifying":  {all(fenced, noRole, func(in *Input) { in.Rebuild = fact.Known("x") }), `\[\] \[Resyncing\] .*`},
+		"still verifying":  {all(fenced, noRole, copying), `\[\] \[Resyncing\] .*`},
 		"layout unknown":   {all(fenced, rebuilt, silent("n0"), silent("n1")), `\[\] \[Fencing\] .*`},
 		"complete":         {all(fenced, noRole, rebuilt), `\[\] \[Completed\] .*delete garagenode n2`},
 		"only a record":    {all(down, recorded(2, v1beta2.RecoveryCompleted), deleted), `\[\] \[Completed\]`},
@@ -297,8 +300,8 @@ func TestDataVolumeOfAnExternalNodeIsNotReplaced(t *testing.T) {
 		in.Nodes[2].PVCs = nil
 	})
 	testDecide(t, map[string]decideCase{
-		"responds through a handle": {external, blocked + "Remove the annotation.*"},
-		"is never queried":          {all(external, silent("n2")), blocked + "Remove the annotation.*"},
+		"responds through a handle": {external, blocked + "acknowledge-lost-data-.*"},
+		"is never queried":          {all(external, silent("n2")), blocked + "acknowledge-lost-data-.*"},
 	})
 }
 
@@ -323,7 +326,7 @@ func summarize(plan Plan) string {
 	}
 	summary := fmt.Sprint(actions, phases)
 	if len(plan.Findings) > 0 {
-		summary += " " + plan.Findings[0].Reason + ": " + plan.Findings[0].Message
+		summary += " " + plan.Findings[0].Gate.Reason + ": " + wait.Describe(plan.Findings[0].Wait)
 	}
 	return summary
 }

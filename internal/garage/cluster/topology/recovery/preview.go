@@ -5,6 +5,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const declaredLost = "the node is declared lost"
@@ -16,10 +17,7 @@ func discards(kind Kind, node observe.Node) (lost loss.Loss, consent string) {
 		return observe.ReplicasOf(node.Name()), declaredLost
 	case ReleasePVCs:
 		_, deleted := deletedPVCs(node)
-		for _, name := range deleted {
-			lost = append(lost, loss.Unknown("PVC", name, "block replica"))
-		}
-		return lost, "the PVC is deleted and its data is declared lost"
+		return node.Release(deleted...).Loss, "the PVC is deleted and its data is declared lost"
 	default:
 		return nil, ""
 	}
@@ -41,11 +39,11 @@ func Preview(in Input) (steps preview.Steps) {
 		steps.Discard(consent, lost)
 		for _, finding := range plan.Findings {
 			switch {
-			case finding.ID != observe.Recorded(node.GarageNode) || finding.Reason != v1beta2.ReasonRecoveryBlocked:
+			case finding.ID != observe.Recorded(node.GarageNode) || finding.Gate.Reason != v1beta2.ReasonRecoveryBlocked:
 			case len(lost) > 0:
-				steps.Add(preview.Wait, finding.Message, node.Name())
+				steps.Add(preview.Wait, wait.Describe(finding.Wait), node.Name())
 			default:
-				steps.Add(preview.Blocked, finding.Message, node.Name())
+				steps.Add(preview.Blocked, wait.Describe(finding.Wait), node.Name())
 			}
 		}
 	}
@@ -64,7 +62,7 @@ func previewRole(snap observe.Snapshot, plan Plan) (steps preview.Steps) {
 	}
 	for _, finding := range plan.Findings {
 		if finding.ID == id {
-			steps.Add(kind, finding.Message, shortID(id))
+			steps.Add(kind, wait.Describe(finding.Wait), shortID(id))
 		}
 	}
 	return steps

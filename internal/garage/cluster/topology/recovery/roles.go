@@ -17,12 +17,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // declaredRole returns the node ID that the GarageCluster's annotation declares lost, or "".
 func declaredRole(cluster *v1beta2.GarageCluster) adminapi.NodeID {
-	return adminapi.NodeID(strings.ToLower(cluster.Annotations[v1beta2.AnnotationRemoveLostRole]))
+	return adminapi.NodeID(strings.ToLower(consent.Value(cluster, v1beta2.AnnotationRemoveLostRole)))
 }
 
 // PendingRole returns the node ID that the GarageCluster declares lost, or "" if that loss is already recorded.
@@ -87,56 +89,57 @@ func (d *decision) planRoles() {
 	} else if isInUse(d.Snapshot, declared) {
 		why = "Garage still reports it as up"
 	}
-	d.reportRole(declared, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("Node %.16s is not accepted as lost: %s. To "+
-		"withdraw the request, remove the annotation %s from the GarageCluster.", declared, why,
-		v1beta2.AnnotationRemoveLostRole))
+	d.refuseRole(declared, gateConfirmed.Closed(why))
 }
 
-func (d *decision) reportRole(id adminapi.NodeID, reason, message string) {
-	d.plan.Findings = append(d.plan.Findings, Finding{id, reason, message})
+func (d *decision) refuseRole(id adminapi.NodeID, w wait.Wait) {
+	if isRoleRefused(d.Cluster, id) {
+		w.Gate = gateDeclaration
+	}
+	withdraw := consent.Consent{On: d.Cluster, Key: v1beta2.AnnotationRemoveLostRole}.Withdraw(withdrawRequest)
+	d.reportID(id, shortID(id),
+		w.Gate.Closedf("Node %.16s is not accepted as lost: %s", id, w.Cause).With(withdraw).With(w.Remedies...))
 }
 
 func (d *decision) planRoleAcceptance(role adminapi.NodeRole) {
-	name := d.nameOf(role)
-	var why string
-	switch {
+	switch name := d.nameOf(role); {
 	case isRoleRefused(d.Cluster, role.ID):
-		why = "it was in use after that was requested. If it is lost now, confirm again: " + d.removeRoleCommand(role.ID)
+		d.refuseRole(role.ID, gateDeclaration.Closed("it was in use after that was requested").With(
+			d.removeRole("If it is lost now, confirm again", role.ID)))
 	case d.isStarting(name) && !d.isUnreachable(role.ID):
-		why = name + " is starting and may have that ID. The request is accepted after ten minutes without contact."
+		d.refuseRole(role.ID, gateConfirmed.Closed(
+			name+" is starting and may have that ID. The request is accepted after ten minutes without contact"))
 	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
-		why = "too many other recoveries are in progress."
+		d.refuseRole(role.ID, gateConfirmed.Closed("too many other recoveries are in progress"))
 	default:
 		d.plan.Actions = append(d.plan.Actions, Action{
 			AcceptRole, cmp.Or(name, shortID(role.ID)), role.ID, render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
 		})
-		return
 	}
-	d.reportRole(role.ID, v1beta2.ReasonRecoveryBlocked, "Node "+shortID(role.ID)+" is not accepted as lost: "+why)
 }
 
 // diagnoseRole skips the members of a management handle that it did not add, because something else manages them.
 func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 	name := d.nameOf(role)
 	_, exists := d.Nodes.Get(name)
-	advice := "Otherwise remove the role, which cannot be undone: " + d.removeRoleCommand(role.ID)
+	advice := "Otherwise remove the role, which cannot be undone"
 	isOwn := slices.Contains(role.Tags, render.ClusterTag(d.Cluster))
 	if other := render.TagValue(role.Tags, v1beta2.TagCluster); other != "" && !isOwn {
 		cluster, namespace, _ := strings.Cut(other, "/")
 		advice = fmt.Sprintf("Otherwise declare it lost in GarageCluster %s of namespace %s, which added it and can stop "+
-			"it. Only if that cluster is gone, remove the role here, which cannot be undone: %s",
-			cluster, namespace, d.removeRoleCommand(role.ID))
+			"it. Only if that cluster is gone, remove the role here, which cannot be undone", cluster, namespace)
 	}
 	switch {
 	case d.Cluster.IsHandle() && !isOwn:
 	case exists && !d.isStarting(name):
-		d.reportRole(role.ID, v1beta2.ReasonMetadataVolumeLost, fmt.Sprintf("The layout has a role for node %.16s, but %s "+
-			"now runs on other volumes with another ID. If the old volumes still exist, recreate the GarageNode on them. %s",
-			role.ID, name, advice))
+		d.reportID(role.ID, name, gateMetadata.Closedf(
+			"The layout has a role for node %.16s, but %s now runs on other volumes with another ID", role.ID, name).With(
+			wait.Do("If the old volumes still exist, recreate the GarageNode on them"), d.removeRole(advice, role.ID)))
 	case d.isUnreachable(role.ID):
-		d.reportRole(role.ID, v1beta2.ReasonNodeUnreachable, fmt.Sprintf("The role of node %s has no running GarageNode, "+
-			"and has been down for ten minutes. If its disks still exist, start the node on them again. %s",
-			cmp.Or(name, shortID(role.ID)), advice))
+		name = cmp.Or(name, shortID(role.ID))
+		d.reportID(role.ID, name, gateReachable.Closedf(
+			"The role of node %s has no running GarageNode, and has been down for ten minutes", name).With(
+			wait.Do("If its disks still exist, start the node on them again"), d.removeRole(advice, role.ID)))
 	}
 }
 
@@ -165,13 +168,14 @@ func (d *decision) isUnreachable(id adminapi.NodeID) bool {
 	return d.Processes.Unreachable(id, d.Now) || d.Newest().Layout.Version == 0 && d.SiteViews().Unreachable(id, d.Now)
 }
 
-func (d *decision) removeRoleCommand(id adminapi.NodeID) string {
-	command := d.kubectl("annotate garagecluster %s --overwrite %s=%s", d.Cluster.Name,
-		v1beta2.AnnotationRemoveLostRole, id)
+func (d *decision) removeRole(text string, id adminapi.NodeID) wait.Remedy {
+	remedy := consent.Consent{
+		On: d.Cluster, Key: v1beta2.AnnotationRemoveLostRole, Token: string(id), Loss: observe.ReplicasOf(shortID(id)),
+	}.Remedy(text)
 	if isRoleRefused(d.Cluster, id) {
-		command += " " + v1beta2.AnnotationLostSourceRefused + "-"
+		remedy.Command = append(remedy.Command, v1beta2.AnnotationLostSourceRefused+"-")
 	}
-	return command
+	return remedy
 }
 
 // refuseRunningRole is RefuseRunning for the declaration on the GarageCluster.

@@ -33,7 +33,7 @@ func TestRoleWithoutGarageNode(t *testing.T) {
 	gone, starting := all(tagged, down, deleted), all(tagged, down, recordedID(""))
 	replaced := all(tagged, down, recordedID(id(7)), runsAs(7))
 	const nothing, accept = `\[\] \[\]`, `\[AcceptRole\] \[\]`
-	const command = `.*kubectl -n ns annotate garagecluster g --overwrite \S+/remove-lost-role=(a2){32}`
+	const command = `.*kubectl annotate garagecluster g -n ns --overwrite \S+/remove-lost-role=(a2){32}`
 	testDecide(t, map[string]decideCase{
 		"runs elsewhere":  {all(tagged, silent("n2"), deleted), nothing},
 		"briefly down":    {gone, nothing},

@@ -2,7 +2,6 @@ package removal
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -12,6 +11,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Operation names the deletion of a GarageCluster or GarageNode in status.waits.
+const Operation = "Deletion"
+
+var (
+	// GatePods waits for the Pods of deleted nodes to terminate.
+	GatePods = wait.Gate{Name: "PodsTerminated", Patience: wait.Startup, Reason: v1beta2.ReasonDeleting}
+	// gateDrain waits for the user to drain a deleted node that may still have data, to give it up, or to keep it.
+	gateDrain = wait.Gate{Name: "DeletedNodeDrained", Reason: v1beta2.ReasonDeleting}
+	// gateRelease waits for consent to release PVCs that were deleted before their GarageCluster.
+	gateRelease = wait.Gate{Name: "DeletedPVCsReleased", Reason: v1beta2.ReasonDeleting}
+	// gateRoleKnown waits for the members to report whether a deleted node has a layout role.
+	gateRoleKnown = wait.Gate{Name: "DeletedNodeRoleKnown", Patience: wait.Startup, Reason: v1beta2.ReasonDeleting}
+	// gateLeft waits for the drain, recovery or layout change that takes a deleted node out of the layout.
+	gateLeft = wait.Gate{Name: "DeletedNodeLeftLayout", Patience: wait.Unlimited, Reason: v1beta2.ReasonDeleting}
 )
 
 // A Kind is a type of removal action. Most are irreversible.
@@ -56,14 +72,14 @@ type Plan struct {
 	// Action is nil if there is nothing to do.
 	Action *Action
 	// Blocked explains, by node name, why a deleted node cannot be finalized.
-	Blocked map[string]string
-	// Waits describes the Pods that still have to terminate.
-	Waits []string
+	Blocked map[string]wait.Wait
+	// Stopping names the nodes whose Pods still have to terminate.
+	Stopping []string
 }
 
 // Decide returns the missing finalizers and at most one removal action.
 func Decide(in Input) Plan {
-	plan := Plan{Blocked: map[string]string{}}
+	plan := Plan{Blocked: map[string]wait.Wait{}}
 	if in.Cluster != nil && !in.Cluster.Deleting && !in.Cluster.Guarded {
 		plan.Guards = append(plan.Guards, Guard{})
 	}
@@ -75,7 +91,7 @@ func Decide(in Input) Plan {
 			plan.Action = cmp.Or(plan.Action, releaseGatewayPVC(node))
 		}
 	}
-	if plan.Action == nil && len(plan.Waits)+len(plan.Blocked) == 0 && in.teardownComplete() {
+	if plan.Action == nil && len(plan.Stopping)+len(plan.Blocked) == 0 && in.teardownComplete() {
 		plan.Action = &Action{Kind: FinalizeCluster}
 	}
 	return plan
@@ -92,7 +108,7 @@ func releaseGatewayPVC(node Node) *Action {
 }
 
 func (in Input) planRemoval(node Node, plan *Plan) {
-	if why := in.blocker(node); why != "" {
+	if why := in.blocker(node); why.Blocks() {
 		plan.Blocked[node.Name] = why
 		if in.mustRun(node) {
 			plan.Guards = append(plan.Guards, in.guards(node)...) // it keeps running and may have new PVCs
@@ -100,8 +116,8 @@ func (in Input) planRemoval(node Node, plan *Plan) {
 		return
 	}
 	switch kind, claim := in.nextAction(node); {
-	case kind == wait:
-		plan.Waits = append(plan.Waits, "the Pod of "+node.Name+" is terminating")
+	case kind == terminating:
+		plan.Stopping = append(plan.Stopping, node.Name)
 	case kind != "" && plan.Action == nil:
 		plan.Action = &Action{Kind: kind, Node: node.Name, PVC: claim}
 	}
@@ -120,7 +136,7 @@ func (in Input) KeepRunning() map[string]bool {
 // may already have been stopped.
 func (in Input) mustRun(node Node) bool {
 	role, unknown := in.role(node)
-	return in.blocker(node) != "" && !node.Proved() && (role || node.EverInLayout || len(unknown) == 0)
+	return in.blocker(node).Blocks() && !node.Proved() && (role || node.EverInLayout || len(unknown) == 0)
 }
 
 func (in Input) clusterDeleted(node Node) bool {
@@ -153,8 +169,8 @@ func (in Input) gaveRole(node Node) bool {
 	})
 }
 
-// wait is the pseudo-action for a node whose Pod is terminating.
-const wait Kind = "wait"
+// terminating is the pseudo-action for a node whose Pod is terminating.
+const terminating Kind = "terminating"
 
 // nextAction returns the next action for a node that may be removed, or "".
 func (in Input) nextAction(node Node) (kind Kind, claim string) {
@@ -182,7 +198,7 @@ func (in Input) stop(node Node) (kind Kind, claim string) {
 	case node.HasWorkload:
 		return Stop, ""
 	case node.HasPod:
-		return wait, ""
+		return terminating, ""
 	}
 	for _, claim := range node.PVCs {
 		switch {
@@ -232,7 +248,7 @@ func (in Input) empty(action Action) bool {
 }
 
 // Discards returns the data that the action gives up without a drain, and the user's consent to that.
-func (in Input) Discards(action Action) (lost loss.Loss, consent string) {
+func (in Input) Discards(action Action) (lost loss.Loss, because string) {
 	i := slices.IndexFunc(in.Nodes, func(node Node) bool { return node.Name == action.Node })
 	if i < 0 || in.empty(action) {
 		return nil, ""
@@ -264,77 +280,70 @@ func (in Input) teardownComplete() bool {
 		})
 }
 
-// blocker explains why a deleted node cannot be finalized, or returns "" if that loses no data.
-func (in Input) blocker(node Node) string {
+// blocker explains why a deleted node cannot be finalized. It is open if that loses no data.
+func (in Input) blocker(node Node) wait.Wait {
 	if !node.Guarded || node.Recovery.AllowsDeletion() {
-		return ""
+		return wait.Wait{}
 	}
 	if in.clusterDeleted(node) {
-		return cmp.Or(in.orphanBlocker(node), in.pvcBlocker(node))
+		if w := in.orphanBlocker(node); w.Blocks() {
+			return w
+		}
+		return in.pvcBlocker(node)
 	}
 	if node.Gateway {
-		return node.RolePending
+		return gateLeft.If(node.RolePending != "", node.RolePending)
 	}
 	if node.Recovery != "" {
-		return "the node is lost, and its replicas are not restored yet. See condition StorageRecoveryReady"
+		return gateLeft.Closed("the node is lost, and its replicas are not restored yet")
 	}
 	if node.Orphaning && !node.LossAccepted {
-		return "" // it keeps running, and a GarageNode with the same name takes it back
+		return wait.Wait{} // it keeps running, and a GarageNode with the same name takes it back
 	}
 	return in.dataBlocker(node)
 }
 
 // orphanBlocker explains why an orphan deletion of the GarageCluster must not complete the earlier deletion of a node
-// that still runs with its data, or returns "".
-func (in Input) orphanBlocker(node Node) string {
+// that still runs with its data.
+func (in Input) orphanBlocker(node Node) wait.Wait {
 	stops := node.Deleting && !node.Orphaning && node.OwnsWorkload && node.HasWorkload
 	hasData := !node.Gateway && node.EverInLayout && !node.Proved() && !node.LossAccepted
 	if in.Cluster == nil || !in.Cluster.Orphaning || !stops || !hasData {
-		return ""
+		return wait.Wait{}
 	}
-	return fmt.Sprintf("GarageNode %s was deleted earlier and would stop now. To keep it running, run: "+
-		"kubectl delete garagenode %[1]s -n %s --cascade=orphan", node.Name, node.Namespace)
+	return gateDrain.Closed("the GarageNode was deleted earlier and would stop now").With(
+		wait.Do("Keep it running", wait.Kubectl("delete", node.object(), "--cascade=orphan")...))
 }
 
-// pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs,
-// or returns "". Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
-func (in Input) pvcBlocker(node Node) string {
+// pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs.
+// Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
+func (in Input) pvcBlocker(node Node) wait.Wait {
 	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || node.Orphaning ||
 		in.Cluster.Orphaning && !node.Deleting || in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
-		return ""
+		return wait.Wait{}
 	}
-	return fmt.Sprintf("PVC %s was deleted earlier, and its volume would be released now. To keep the data, first set "+
-		"persistentVolumeReclaimPolicy of its PersistentVolume to Retain. To continue, run: "+
-		"kubectl annotate garagenode %s -n %s --overwrite %s=%s", msgfmt.Names(node.Unconfirmed), node.Name,
-		node.Namespace, v1beta2.AnnotationAllowMissingData, node.PVCTarget)
+	return gateRelease.Closedf("PVC %s was deleted earlier, and its volume would be released now",
+		msgfmt.Names(node.Unconfirmed)).With(node.Release)
 }
 
-// dataBlocker explains why the node may still store needed data, or returns "".
-func (in Input) dataBlocker(node Node) string {
-	role, unknown := in.role(node)
-	command := fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace,
-		v1beta2.AnnotationDrain)
-	switch {
+// dataBlocker explains why the node may still store needed data.
+func (in Input) dataBlocker(node Node) wait.Wait {
+	switch role, unknown := in.role(node); {
 	case role:
-		return "the node has a layout role and may store the only replica of some data. " + node.wayBack() +
-			"It keeps running until you drain it: " + command
+		return node.undrained("the node has a layout role and may store the only replica of some data")
 	case len(unknown) > 0:
-		return "cannot determine whether the node has a layout role: " + msgfmt.Reasons(unknown)
+		return gateRoleKnown.Closed("cannot determine whether the node has a layout role: " + msgfmt.Reasons(unknown)).
+			With(wait.Do("Bring the unavailable nodes back"))
 	case node.ID == "" && in.mayOwnRole(node):
-		return "the node uses an existing disk and has not reported its ID, so it may own a layout role that " +
-			"matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
+		return gateRoleKnown.Closed("the node uses an existing disk and has not reported its ID, so it may own a layout " +
+			"role that matches no GarageNode").With(wait.Do("Get its Pod to run, or remove that role"))
 	case node.Proved(), node.lost() && node.LossAccepted:
-		return ""
 	case node.EverInLayout && node.lost():
-		return "the node had a layout role, is unreachable, and was not drained. " +
-			"If it is permanently lost, accept the loss of any data stored only there: " +
-			fmt.Sprintf("kubectl annotate garagenode %s -n %s --overwrite %s=%s", node.Name, node.Namespace,
-				v1beta2.AnnotationAllowMissingData, node.LossTarget)
+		return gateDrain.Closed("the node had a layout role, is unreachable, and was not drained").With(node.Abandon)
 	case node.EverInLayout:
-		return "the node had a layout role, and its data is not verified on the other nodes. " +
-			"It keeps running until you drain it: " + command
+		return node.undrained("the node had a layout role, and its data is not verified on the other nodes")
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // role reports whether any member shows a role for the node, and lists the members that did not respond. An
@@ -377,13 +386,17 @@ func (in Input) mayOwnRole(node Node) bool {
 	})
 }
 
-// Waiting describes what the deletion of the GarageCluster is waiting for.
-func (p Plan) Waiting() string {
-	if len(p.Blocked) > 0 {
-		return p.Blocked[slices.Min(slices.Collect(maps.Keys(p.Blocked)))]
+// Waits returns what the deleted nodes of the namespace are waiting for.
+func (p Plan) Waits(namespace string) (waits []wait.Wait) {
+	for _, name := range slices.Sorted(maps.Keys(p.Blocked)) {
+		w := p.Blocked[name].On(name)
+		w.Cause = name + ": " + w.Cause
+		waits = append(waits, w)
 	}
-	if len(p.Waits) == 0 {
-		return "its GarageNodes are being deleted"
+	for _, name := range p.Stopping {
+		waits = append(waits, GatePods.Closed("the Pod of "+name+" is terminating").On(name).With(
+			wait.Do("Check the Pod and its Kubernetes node",
+				"kubectl", "describe", "pod", "-n", namespace, "-l", v1beta2.LabelNode+"="+name)))
 	}
-	return msgfmt.Clauses(p.Waits)
+	return wait.Operation{Name: Operation}.Waits(waits...)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func id(c string) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(c, 64)) }
@@ -28,7 +29,8 @@ func twoMembers(change func(in *Input)) Input {
 	in := Input{Cluster: &Cluster{UID: "u", Guarded: true}}
 	for _, c := range []string{"a", "b"} {
 		in.Nodes = append(in.Nodes, Node{
-			Name: c, Namespace: "ns", LossTarget: "id-" + c, Owned: true, Guarded: true, ID: id(c), EverInLayout: true,
+			Name: c, Namespace: "ns", Abandon: wait.Do("Abandon " + c), Owned: true, Guarded: true,
+			ID: id(c), EverInLayout: true,
 			Layout: layoutOf("a", "b"), HasWorkload: true, HasPod: true,
 			PVCs: []PVC{
 				{Name: "data-" + c, Guarded: true, Recorded: true, ClusterUID: "u"},
@@ -55,16 +57,23 @@ func deletingB(change func(in *Input, b *Node)) Input {
 
 const (
 	inLayout = "the node has a layout role and may store the only replica of some data. " +
-		"It keeps running until you drain it: kubectl annotate garagenode b -n ns garage.rajsingh.info/drain=true"
+		"It keeps running until you drain it: kubectl annotate garagenode b -n ns --overwrite " +
+		"garage.rajsingh.info/drain=true"
 	unproved = "the node had a layout role, and its data is not verified on the other nodes. " +
-		"It keeps running until you drain it: kubectl annotate garagenode b -n ns garage.rajsingh.info/drain=true"
+		"It keeps running until you drain it: kubectl annotate garagenode b -n ns --overwrite " +
+		"garage.rajsingh.info/drain=true"
 	noName = "the node uses an existing disk and has not reported its ID, so it may own a layout role that " +
-		"matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
-	silent = "cannot determine whether the node has a layout role: a: no answer"
+		"matches no GarageNode. Get its Pod to run, or remove that role."
+	silent = "cannot determine whether the node has a layout role: a: no answer. Bring the unavailable nodes back."
 )
 
+// byText compares waits by their message.
+var byText = cmp.Transformer("Describe", func(w wait.Wait) string { return wait.Describe(w) })
+
+func waiting(plan Plan) string { return wait.Describe(plan.Waits("ns")...) }
+
 func TestDecide(t *testing.T) {
-	held := func(why string) Plan { return Plan{Blocked: map[string]string{"b": why}} }
+	held := func(why string) Plan { return Plan{Blocked: map[string]wait.Wait{"b": gateDrain.Closed(why)}} }
 	does := func(kind Kind, names ...string) Plan {
 		names = append(names, "", "")
 		return Plan{Action: &Action{Kind: kind, Node: names[0], PVC: names[1]}}
@@ -129,7 +138,8 @@ func TestDecide(t *testing.T) {
 		"blocked node's PVCs get finalizers": {
 			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].PVCs[1] = true, PVC{Name: "metadata-b"} }),
 			want: Plan{
-				Blocked: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}},
+				Blocked: map[string]wait.Wait{"b": gateDrain.Closed(inLayout)},
+				Guards:  []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}},
 			},
 		},
 		"drained node's PVCs get none": {
@@ -152,9 +162,7 @@ func TestDecide(t *testing.T) {
 		"no role and no proof": {world: deletingB(func(*Input, *Node) {}), want: held(unproved)},
 		"lost node needs the annotation": {
 			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.Unreachable = unknown, true }),
-			want: held("the node had a layout role, is unreachable, and was not drained. If it is permanently lost, " +
-				"accept the loss of any data stored only there: kubectl annotate garagenode b -n ns " +
-				"--overwrite garage.rajsingh.info/allow-missing-data=id-b"),
+			want:  held("the node had a layout role, is unreachable, and was not drained. Abandon b."),
 		},
 		"loss accepted": {
 			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted, b.Unreachable = unknown, true, true }),
@@ -202,7 +210,7 @@ func TestDecide(t *testing.T) {
 		},
 		"waits for the Pod": {
 			world: deletingB(func(_ *Input, b *Node) { b.Proof, b.HasWorkload = id("b"), false }),
-			want:  Plan{Waits: []string{"the Pod of b is terminating"}},
+			want:  Plan{Stopping: []string{"b"}},
 		},
 		"finalizes the first PVC": {
 			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b) }), want: does(FinalizePVC, "b", "data-b"),
@@ -277,7 +285,7 @@ func TestDecide(t *testing.T) {
 			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].Guarded = true, false }),
 		},
 	} {
-		if diff := cmp.Diff(c.want, Decide(c.world), cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(c.want, Decide(c.world), byText, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
@@ -331,8 +339,8 @@ func TestClusterTeardownSequence(t *testing.T) {
 		if len(plan.Guards)+len(plan.Blocked) > 0 {
 			t.Fatalf("%+v", plan)
 		}
-		if len(plan.Waits) > 0 {
-			steps = append(steps, plan.Waiting())
+		if len(plan.Stopping) > 0 {
+			steps = append(steps, plan.Waits("ns")[0].Cause)
 			for i := range in.Nodes {
 				in.Nodes[i].HasPod = in.Nodes[i].HasPod && in.Nodes[i].HasWorkload
 			}
@@ -533,6 +541,14 @@ func TestPreexistingPVCIsAnnotatedOnlyAfterRole(t *testing.T) {
 		want := []Guard{{Node: "b", PVC: "data-b", ClusterUID: c.store}}
 		if diff := cmp.Diff(want, Decide(in).Guards); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestDeletedNodeNeedsTheUserOnlyUntilItsDrainIsRequested(t *testing.T) {
+	for draining, want := range map[bool]wait.Gate{false: gateDrain, true: gateLeft} {
+		if got := Decide(deletingB(func(_ *Input, b *Node) { b.Draining = draining })).Blocked["b"].Gate; got != want {
+			t.Errorf("draining %t: got %v, want %v", draining, got, want)
 		}
 	}
 }

@@ -3,9 +3,14 @@ package removal
 import (
 	"slices"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Input is the state that Decide evaluates.
@@ -51,9 +56,11 @@ type Node struct {
 	EverInLayout bool
 	// Proof is the node ID that both the node's status and the drain journal show as drained, or empty.
 	Proof adminapi.NodeID
-	// LossTarget is the value of the allow-missing-data annotation that names this node.
-	LossTarget string
-	// LossAccepted is true if the annotation has that value. Unreachable is true if no member has seen the node for ten
+	// Draining is true if the node's drain is requested, by its annotation or by the GarageCluster.
+	Draining bool
+	// Abandon gives the consent to delete the node without a drain.
+	Abandon wait.Remedy
+	// LossAccepted is true if the user has given it. Unreachable is true if no member has seen the node for ten
 	// minutes.
 	LossAccepted, Unreachable bool
 	// Recovery is the persisted progress if the node was accepted as lost, and empty otherwise.
@@ -71,9 +78,9 @@ type Node struct {
 	// PVCs are the operator-created PVCs, sorted by name.
 	PVCs []PVC
 	// Unconfirmed names the PVCs that the user deleted before the GarageCluster or an orphan deletion, without accepting
-	// the loss of their data. PVCTarget is the value of the allow-missing-data annotation that does so.
+	// the loss of their data. Release does so.
 	Unconfirmed []string
-	PVCTarget   string
+	Release     wait.Remedy
 	// DeletePVCs is true if the retention policy deletes the PVCs with the node.
 	DeletePVCs bool
 }
@@ -86,12 +93,23 @@ func (n Node) deletedByUser(pvc string) bool {
 	return !n.DeletePVCs && slices.ContainsFunc(n.PVCs, func(c PVC) bool { return c.Name == pvc && c.Deleting })
 }
 
-// wayBack explains how to undo the deletion of a node that keeps running, or returns "".
-func (n Node) wayBack() string {
-	if !n.OwnsWorkload {
-		return ""
+// object stands for the GarageNode in a command.
+func (n Node) object() client.Object {
+	return consent.Object(v1beta1.KindGarageNode, n.Namespace, n.Name, nil)
+}
+
+// undrained returns the wait of a deleted node that keeps running until it is drained.
+func (n Node) undrained(cause string) wait.Wait {
+	if n.Draining {
+		return gateLeft.Closed(cause)
 	}
-	return "To undo the deletion, delete it again with --cascade=orphan and recreate it. "
+	w := gateDrain.Closed(cause)
+	if n.OwnsWorkload {
+		w = w.With(wait.Do("To undo the deletion, delete it again with --cascade=orphan and recreate it",
+			wait.Kubectl("delete", n.object(), "--cascade=orphan")...))
+	}
+	drain := consent.Consent{On: n.object(), Key: v1beta2.AnnotationDrain, Token: consent.True}
+	return w.With(drain.Remedy("It keeps running until you drain it"))
 }
 
 // abandoned reports whether the user has allowed the deletion of a node that was not drained.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // runToEnd returns the actions that Decide plans until it has none.
@@ -70,7 +72,7 @@ func TestEarlierNodeDeletionBlocksAnOrphanDeletion(t *testing.T) {
 		"drained":       {func(b *Node) { b.Proof = b.ID }, ""},
 		"stopped, with a deleted PVC": {func(b *Node) {
 			b.HasWorkload, b.HasPod = false, false
-			b.PVCs[0].Deleting, b.Unconfirmed, b.PVCTarget = true, []string{"data-b"}, "uid"
+			b.PVCs[0].Deleting, b.Unconfirmed, b.Release = true, []string{"data-b"}, wait.Do("Run", "allow-missing-data=uid")
 		}, "allow-missing-data=uid"},
 	} {
 		plan := Decide(twoMembers(func(in *Input) {
@@ -78,8 +80,8 @@ func TestEarlierNodeDeletionBlocksAnOrphanDeletion(t *testing.T) {
 			in.Nodes[0].Deleting, in.Nodes[0].OwnsWorkload = true, true
 			c.change(&in.Nodes[0])
 		}))
-		if (plan.Action == nil) != (c.wayOut != "") || !strings.HasSuffix(plan.Waiting(), c.wayOut) {
-			t.Errorf("%s: %+v, waiting for %q", name, plan.Action, plan.Waiting())
+		if (plan.Action == nil) != (c.wayOut != "") || !strings.HasSuffix(waiting(plan), c.wayOut) {
+			t.Errorf("%s: %+v, waiting for %q", name, plan.Action, waiting(plan))
 		}
 	}
 }
@@ -128,11 +130,11 @@ func TestEarlierPVCDeletionBlocksTheClusterDeletion(t *testing.T) {
 		plan := Decide(twoMembers(func(in *Input) {
 			in.Cluster.Deleting, in.Nodes = true, in.Nodes[1:]
 			b := &in.Nodes[0]
-			b.PVCs[0].Deleting, b.Unconfirmed, b.PVCTarget = true, []string{"data-b"}, "uid"
+			b.PVCs[0].Deleting, b.Unconfirmed, b.Release = true, []string{"data-b"}, wait.Do("Run", "allow-missing-data=uid")
 			c.change(b)
 		}))
-		if (plan.Action == nil) != c.blocked || strings.HasSuffix(plan.Waiting(), "allow-missing-data=uid") != c.blocked {
-			t.Errorf("%s: %+v, waiting for %q", name, plan.Action, plan.Waiting())
+		if (plan.Action == nil) != c.blocked || strings.HasSuffix(waiting(plan), "allow-missing-data=uid") != c.blocked {
+			t.Errorf("%s: %+v, waiting for %q", name, plan.Action, waiting(plan))
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Result is the plan of the removal step and its consequences for later steps.
@@ -69,33 +69,33 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 // maxTeardownActions bounds the work of one reconcile.
 const maxTeardownActions = 64
 
-// TearDown finalizes a GarageCluster that is being deleted, or the nodes of one that no longer exists. It returns
-// what the deletion is waiting for, if anything. It reads only live objects and never queries Garage.
-func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingFor string, out outcome.Outcome) {
+// TearDown finalizes a GarageCluster that is being deleted, or the nodes of one that no longer exists. It reads
+// only live objects and never queries Garage.
+func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) outcome.Outcome {
 	actor := teardownActor(env, key, env.Clock.Now())
 	for range maxTeardownActions {
 		in, objects, err := actor.Reread(ctx)
 		if err != nil {
-			return "", outcome.Failed(err)
+			return outcome.Failed(err)
 		}
 		if in.Cluster != nil && !in.Cluster.Deleting {
-			return "", outcome.Retry(step.WhenBusy, "the GarageCluster exists and is not being deleted")
+			return outcome.Retry(step.WhenBusy, "the GarageCluster exists and is not being deleted")
 		}
 		plan := Decide(in)
 		switch {
-		case plan.Action == nil && in.Cluster == nil && len(plan.Waits) == 0:
-			return "", outcome.Continue() // watches result any later change to the nodes
+		case plan.Action == nil && in.Cluster == nil && len(plan.Stopping) == 0:
+			return outcome.Continue() // watches report any later change to the nodes
 		case plan.Action == nil:
-			return plan.Waiting(), outcome.Retry(step.WhenUnsettled, plan.Waiting())
+			return step.Block(wait.Operation{Name: Operation}.Running(plan.Waits(key.Namespace)...)...)
 		}
 		if err := actAndEmit(ctx, env, actor, observed{in, objects}, *plan.Action); err != nil {
-			return "", outcome.Failed(err)
+			return step.Fail(cmp.Or(objects.Cluster, &v1beta2.GarageCluster{}), err)
 		}
 		if plan.Action.Kind == FinalizeCluster {
-			return "", outcome.Continue()
+			return outcome.Continue()
 		}
 	}
-	return "", outcome.Retry(step.WhenActed, "the cluster is being deleted")
+	return outcome.Retry(step.WhenActed, "the cluster is being deleted")
 }
 
 func teardownActor(env step.Env, key client.ObjectKey, now time.Time) *Actor {
@@ -192,7 +192,8 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		if built.Unconfirmed, err = unconfirmedPVCs(ctx, env.Live, nodes[i], deleted); err != nil {
 			return observed{}, err
 		}
-		built.PVCTarget = nodes[i].UIDsOf(deleted)
+		built.Release = nodes[i].Release(deleted...).Remedy(
+			"To keep the data, first set persistentVolumeReclaimPolicy of its PersistentVolume to Retain. Then continue")
 		built.Unreachable = snap.Processes.Unreachable(built.ID, env.Clock.Now())
 		if nodes[i].Gateway() {
 			built.Gateway, built.DeletePVCs, built.RolePending = true, true, pendingGatewayRole(snap, nodes[i])
@@ -217,7 +218,7 @@ func deletedPVCs(cluster *v1beta2.GarageCluster, node observe.Node, orphaning bo
 // unconfirmedPVCs returns Node.Unconfirmed. The deletion of a namespace is consent to delete all PVCs in it.
 func unconfirmedPVCs(ctx context.Context, live client.Reader, node observe.Node, deleted []string) ([]string, error) {
 	names := slices.DeleteFunc(slices.Clone(deleted), func(name string) bool {
-		return strings.Contains(node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData], string(node.PVC(name).UID))
+		return node.Release(name).Given()
 	})
 	if len(names) == 0 {
 		return nil, nil
@@ -288,7 +289,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		UserMetadata: object.InPool() || object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
 		OwnsWorkload: object.Spec.Storage != nil,
 		Ephemeral:    node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "",
-		LossTarget:   observe.LossTarget(object),
+		Abandon:      node.Abandon().Remedy("If it is permanently lost, accept the loss of any data stored only there"),
 		LossAccepted: observe.AllowsMissingData(object),
 		Layout:       fact.Unknown[adminapi.Layout](response.Why()),
 	}
@@ -299,6 +300,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 	if cluster != nil {
 		lost, _ := observe.Lost(cluster, built.ID)
 		built.Recovery = lost.Step
+		built.Draining = node.DrainRequested() || observe.IsSurplus(cluster, object) || cluster.IsRetiring()
 		built.DeletePVCs = !alwaysRetains(cluster, node, built) &&
 			render.DeletesPVCs(cluster, isScaledDown(cluster, object, built.Proved()))
 	}

@@ -109,8 +109,8 @@ func TestDecide(t *testing.T) {
 			if got := summarize(plan); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
-			if done := !in.Requested || plan.Record != nil && plan.Record.CompletedAt != nil; done != (plan.Waiting == "") {
-				t.Errorf("Waiting is %q", plan.Waiting)
+			if done := !in.Requested || plan.Record != nil && plan.Record.CompletedAt != nil; done == plan.Waiting.Blocks() {
+				t.Errorf("Waiting is %q", plan.Waiting.Cause)
 			}
 		})
 	}

@@ -17,7 +17,6 @@
 package retirement
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -33,8 +32,26 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Operation names a site's retirement in status.waits.
+const Operation = "Retirement"
+
+var (
+	// gateAllowed waits for the spec and the other sites to allow the retirement of this site.
+	gateAllowed = wait.Gate{Name: "RetirementAllowed", Patience: wait.Brief, Reason: v1beta2.ReasonRetirementBlocked}
+	// gateLayout waits for a node of the retiring site to report the current layout.
+	gateLayout = wait.Gate{
+		Name: "RetirementLayoutKnown", Patience: wait.Startup, Reason: v1beta2.ReasonRetirementBlocked,
+	}
+	// gateDrains waits for the drains of the nodes of a retiring site.
+	gateDrains = wait.Gate{Name: "SiteDrained", Patience: wait.Unlimited, Reason: v1beta2.ReasonSiteRetiring}
+	// gateRoles waits for the last roles of a drained site to leave the layout.
+	gateRoles = wait.Gate{Name: "SiteRolesRemoved", Patience: 30 * time.Minute, Reason: v1beta2.ReasonSiteRetiring}
 )
 
 // Input is the observed state that Decide works from.
@@ -75,7 +92,7 @@ type Plan struct {
 	// CloseDrain means that Record includes the drain's result, so the same write clears the drain journal.
 	CloseDrain bool
 	// Waiting explains why a requested retirement has not started or is not complete.
-	Waiting string
+	Waiting wait.Wait
 }
 
 // Decide starts, advances, completes or cancels a retirement.
@@ -85,21 +102,26 @@ func Decide(in Input, now time.Time) Plan {
 	case !in.Requested:
 		return Plan{}
 	case in.layoutUnknown():
-		return Plan{Record: in.Record, Waiting: "no local node reports the current layout; if the site never joined, " +
-			"set spec.deletionPolicy to Destroy"}
+		return Plan{Record: in.Record, Waiting: gateLayout.Closed("no local node reports the current layout").With(
+			wait.Do("Bring a node back"), Destroy("If the site never joined, set spec.deletionPolicy to Destroy"))}
 	case in.Record == nil:
-		if why := in.startBlocker(); why != "" {
+		if why := in.startBlocker(); why.Blocks() {
 			return Plan{Waiting: why}
 		}
 		in.Record = &v1beta2.SiteRetirement{StartedAt: stamp}
 	}
 	plan := in.recordDrains()
-	if plan.Waiting = in.remaining(plan); plan.Waiting != "" {
+	if plan.Waiting = in.remaining(plan); plan.Waiting.Blocks() {
 		plan.Record.CompletedAt = nil
 	} else if plan.Record.CompletedAt == nil {
 		plan.Record.CompletedAt = stamp
 	}
 	return plan
+}
+
+// Destroy returns the remedy of letting a site be deleted without a retirement.
+func Destroy(text string) wait.Remedy {
+	return wait.EditSpec(text).Discarding(loss.Whole("data", "that only this site has"))
 }
 
 func (in Input) version() int64 { return int64(in.Layout.Version) }
@@ -113,21 +135,23 @@ func (in Input) isLocal(role adminapi.NodeRole) bool {
 		slices.ContainsFunc(in.Nodes, func(node Node) bool { return node.ID == role.ID })
 }
 
-func (in Input) startBlocker() string {
+func (in Input) startBlocker() wait.Wait {
 	survivors := 0
 	for _, role := range in.Layout.Roles {
 		if _, stores := role.Capacity.Storage(); stores && !in.isLocal(role) {
 			survivors++
 		}
 	}
-	switch why := cmp.Or(in.Refusal, in.Others.BlocksStart(arbiter.Retirement)); {
-	case why != "":
-		return why
+	switch busy := in.Others.BlocksStart(arbiter.Retirement); {
+	case in.Refusal != "":
+		return gateAllowed.Closed(in.Refusal).With(wait.EditSpec("Resolve this, or remove the drain annotation"))
+	case busy != "":
+		return gateDrains.Closed(busy)
 	case survivors < in.Factor:
-		return fmt.Sprintf("the other sites have %d storage nodes, fewer than the replication factor of %d; "+
-			"add nodes there", survivors, in.Factor)
+		return gateAllowed.Closedf("the other sites have %d storage nodes, fewer than the replication factor of %d",
+			survivors, in.Factor).With(wait.Do("Add nodes at the other sites"))
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // recordDrains sorts the storage nodes into drained and pending ones.
@@ -157,19 +181,18 @@ func (in Input) drainedEarlier(node Node) bool {
 	return slices.Contains(in.Record.DrainedNodeIDs, string(node.ID)) && in.version() <= in.Record.LayoutVersion+1
 }
 
-// remaining explains why the retirement is not complete, or returns "".
-func (in Input) remaining(plan Plan) string {
+// remaining explains why the retirement is not complete.
+func (in Input) remaining(plan Plan) wait.Wait {
 	if pending := plan.Record.PendingNodes; len(pending) > 0 {
-		return "not drained yet: " + msgfmt.Names(pending)
+		return gateDrains.Closed("not drained yet: " + msgfmt.Names(pending)).On(pending...)
 	}
 	if i := slices.IndexFunc(in.Layout.Roles, in.isLocal); i >= 0 {
-		return fmt.Sprintf("node %.16s of this site still has a role; if it has no GarageNode, recreate that or "+
-			"remove the role with Garage's CLI", in.Layout.Roles[i].ID)
+		return gateRoles.Closedf("node %.16s of this site still has a role", in.Layout.Roles[i].ID).With(
+			wait.Do("If it has no GarageNode, recreate that"), wait.Do("Otherwise remove the role with Garage's CLI").
+				Discarding(observe.ReplicasOf(string(in.Layout.Roles[i].ID))...))
 	}
-	if in.Drain.GarageNodeName != "" && !plan.CloseDrain {
-		return "the drain of " + in.Drain.GarageNodeName + " has not ended"
-	}
-	return ""
+	source := in.Drain.GarageNodeName
+	return gateDrains.If(source != "" && !plan.CloseDrain, "the drain of "+source+" has not ended")
 }
 
 // Run persists any change to the retirement and then ends the reconcile, so that other steps see only persisted state.

@@ -28,8 +28,22 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateMatch waits for the user to restore the settings with which the existing disks were written.
+	GateMatch = wait.Gate{Name: "DiskSettingsMatch", Reason: v1beta2.ReasonReconcileFailed}
+	// gateMembers waits for the GarageNodes with which an inherited replication factor migration began.
+	gateMembers = wait.Gate{
+		Name: "MigrationMembersPresent", Patience: wait.Brief, Reason: v1beta2.ReasonReconcileFailed,
+	}
+	// gateHistory waits for the user to check disks that were used before, but have no record of their history.
+	gateHistory = wait.Gate{Name: "HistoryAcknowledged", Reason: v1beta2.ReasonRecordsMissing}
 )
 
 // Settings describe how Garage uses the disks of one node.
@@ -135,21 +149,20 @@ func (h Holder) mismatch() (key, why string) {
 	return "", ""
 }
 
-// Check explains why a node must not start on the data that its disks already have, or returns "".
-func Check(holders []Holder) string {
+// Check explains why a node must not start on the data that its disks already have, if that is so.
+func Check(holders []Holder) wait.Wait {
 	for _, h := range holders {
 		key, why := h.mismatch()
 		if why == "" || h.Node != nil && h.Node.DeletionTimestamp != nil {
 			continue
 		}
-		command := fmt.Sprintf("kubectl annotate node %s %s-", h.Object.GetName(), key)
-		if namespace := h.Object.GetNamespace(); namespace != "" {
-			command = fmt.Sprintf("kubectl annotate pvc %s -n %s %s-", h.Object.GetName(), namespace, key)
-		}
-		return fmt.Sprintf("The data on %s %s %s. Restore the previous setting, and recreate the object if the field is "+
-			"immutable. If you have erased or converted the node's disks, run: %s", h.Kind, h.Object.GetName(), why, command)
+		forget := consent.Consent{On: h.Object, Key: key}.Withdraw(
+			"If you have erased or converted the node's disks, remove the record")
+		return GateMatch.Closedf("The data on %s %s %s", h.Kind, h.Object.GetName(), why).With(
+			wait.Do("Restore the previous setting, and recreate the object if the field is immutable"),
+			forget.Discarding(loss.Whole("the data on "+h.Kind, h.Object.GetName())))
 	}
-	return ""
+	return wait.Wait{}
 }
 
 // changes returns the annotations to write, with nil for those to remove.

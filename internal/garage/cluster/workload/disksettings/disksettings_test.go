@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const ownKey = v1beta2.AnnotationDiskSettings + "-own"
@@ -66,7 +67,7 @@ func TestCheck(t *testing.T) {
 	} {
 		h := recreated(c.key)
 		c.change(&h)
-		if got := Check([]Holder{h}); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := wait.Describe(Check([]Holder{h})); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

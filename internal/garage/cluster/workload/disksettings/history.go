@@ -19,13 +19,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // History is the part of the statuses that keeps data safe and cannot be observed again. Every disk has a copy, which
-// is written before the operator acts on a change. Records of earlier versions have none.
+// is written before the operator acts on a change. A record that was edited by hand may have none.
 type History struct {
 	// OwnerID and Cluster identify the GarageCluster.
 	OwnerID owner.ID `json:"ownerID,omitempty"`
@@ -93,7 +95,7 @@ func Foreign(holders []Holder, identity owner.Identity) error {
 		recorded, annotations := h.records()[h.Key], h.Object.GetAnnotations()
 		if cmp.Or(recorded.OwnerID, identity.ID) == identity.ID || recorded.ClusterUID == h.Next.ClusterUID ||
 			annotations[owner.Annotation] == identity.String() ||
-			annotations[owner.AnnotationAdopt] == identity.Kind+"/"+identity.Name {
+			consent.Value(h.Object, owner.AnnotationAdopt) == identity.Kind+"/"+identity.Name {
 			continue
 		}
 		errs = append(errs, &apply.ForeignError{Kind: h.Kind, Namespace: identity.Namespace, Name: h.Object.GetName()})
@@ -162,7 +164,9 @@ func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClu
 }
 
 // RestoreCluster writes the result of Inherit, and ends the reconcile if it differs from the status.
-func RestoreCluster(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder) outcome.Outcome {
+func RestoreCluster(
+	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder,
+) outcome.Outcome {
 	next := cluster.DeepCopy()
 	if next.Status = Inherit(cluster, holders); equality.Semantic.DeepEqual(next.Status, cluster.Status) {
 		return outcome.Continue()
@@ -180,7 +184,7 @@ func RestoreCluster(ctx context.Context, env step.Env, cluster *v1beta2.GarageCl
 // layouts or wait for their data.
 func MissingMembers(snap observe.Snapshot, holders []Holder) []string {
 	latest := latestMigration(inherited(snap.Cluster, holders))
-	if snap.Cluster.Annotations[v1beta2.AnnotationPurgeClusterLayoutAbort] == latest.Migration.PurgeID {
+	if consent.Value(snap.Cluster, v1beta2.AnnotationPurgeClusterLayoutAbort) == latest.Migration.PurgeID {
 		return nil
 	}
 	return slices.DeleteFunc(latest.Members, func(name string) bool {
@@ -189,12 +193,14 @@ func MissingMembers(snap observe.Snapshot, holders []Holder) []string {
 	})
 }
 
-// MissingMembersMessage explains what an inherited migration waits for.
-func MissingMembersMessage(cluster *v1beta2.GarageCluster, missing []string) string {
-	return fmt.Sprintf("The replication factor migration needs GarageNode %s. Restore the nodes that it began with. "+
-		"To abandon it and leave the replicas unverified, run: kubectl annotate garagecluster %s -n %s --overwrite %s=%s",
-		msgfmt.Names(missing), cluster.Name, cluster.Namespace, v1beta2.AnnotationPurgeClusterLayoutAbort,
-		cluster.Status.FactorMigration.PurgeID)
+// AwaitMembers returns the wait for the result of MissingMembers.
+func AwaitMembers(cluster *v1beta2.GarageCluster, missing []string) wait.Wait {
+	abort := consent.Consent{
+		On: cluster, Key: v1beta2.AnnotationPurgeClusterLayoutAbort, Token: cluster.Status.FactorMigration.PurgeID,
+		Loss: observe.ReplicasOf(msgfmt.Names(missing)),
+	}
+	return gateMembers.Closed("The replication factor migration needs GarageNode "+msgfmt.Names(missing)).On(missing...).
+		With(wait.Do("Restore the nodes that it began with"), abort.Remedy("Or abandon it and leave the replicas unverified"))
 }
 
 // formerID returns the ID that a node without one had on the same disks, or "". Pools keep their own record of IDs.
@@ -256,7 +262,7 @@ func withID(status v1beta1.GarageNodeStatus, id string) v1beta1.GarageNodeStatus
 func HistoryLost(snap observe.Snapshot, holders []Holder) bool {
 	cluster := snap.Cluster
 	switch {
-	case cluster.Annotations[v1beta2.AnnotationAcknowledgeHistoryLost] == string(cluster.UID):
+	case acknowledgement(cluster).Given():
 		return false
 	case meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionHistoryLost):
 		return true
@@ -264,6 +270,17 @@ func HistoryLost(snap observe.Snapshot, holders []Holder) bool {
 		return slices.ContainsFunc(holders, func(h Holder) bool { return h.own().Incomplete })
 	}
 	return slices.ContainsFunc(holders, func(h Holder) bool { return h.ranEarlier(snap) })
+}
+
+func acknowledgement(cluster *v1beta2.GarageCluster) consent.Consent {
+	return consent.Consent{On: cluster, Key: v1beta2.AnnotationAcknowledgeHistoryLost, Token: string(cluster.UID)}
+}
+
+// AwaitAcknowledgement returns the wait of a cluster whose history is lost.
+func AwaitAcknowledgement(cluster *v1beta2.GarageCluster) wait.Wait {
+	return gateHistory.Closed("The disks were used before, but have no record of lost nodes, Garage versions or an " +
+		"unfinished factor migration").With(acknowledgement(cluster).Remedy(
+		"Check that none is from a lost node and that the image is not older, then acknowledge it"))
 }
 
 // ranEarlier reports whether the holder, or the role of its node, names another GarageCluster.

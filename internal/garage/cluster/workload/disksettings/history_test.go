@@ -59,7 +59,7 @@ func TestInherit(t *testing.T) {
 		got := fmt.Sprintf("%d lost, %s at factor %d, missing %v", len(cluster.Status.LostNodes),
 			cluster.Status.FactorMigration.Phase, cluster.Status.ReplicationFactor,
 			MissingMembers(observe.Snapshot{Cluster: cluster}, holders()))
-		if got += Check(holders()); got != c.want {
+		if got += Check(holders()).Cause; got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

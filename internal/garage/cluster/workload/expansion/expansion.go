@@ -23,6 +23,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -38,6 +39,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Operation names an expansion in status.waits.
+const Operation = "VolumeExpansion"
+
+var (
+	// gateResized waits for the storage driver and the kubelet to resize the volumes of one node.
+	gateResized = wait.Gate{Name: "PVCResized", Patience: time.Hour}
+	// gateExpandable waits for a StorageClass, quota or storage driver to allow the size that the spec requests.
+	gateExpandable = wait.Gate{Name: "PVCExpandable", Patience: wait.Brief}
 )
 
 // Input is the state that Decide evaluates.
@@ -111,6 +123,8 @@ type Plan struct {
 	Growing []string
 	// Stuck has one message for each PVC that cannot reach the size in the spec.
 	Stuck []string
+	// Waits are those of the bound PVCs that are too small. A PVC that is not bound keeps its Pod from starting instead.
+	Waits []wait.Wait
 	// Undersized explains, by node name, why a node's data PVCs are smaller than the spec requests.
 	Undersized map[string]string
 	// Share is the available fraction of the requested capacity, for nodes whose PVCs cannot expand.
@@ -166,7 +180,25 @@ func Decide(in Input) Plan {
 		}
 	}
 	plan.share(all)
+	plan.Waits = in.waits(all, turn)
 	return plan
+}
+
+func (in Input) waits(all []volume, turn string) (waits []wait.Wait) {
+	for _, one := range all {
+		if one.live == nil || one.live.Status.Phase != corev1.ClaimBound || pvcs.HasCapacity(one.live, one.claim.Size) ||
+			in.node(one.node).Blocked != "" {
+			continue
+		}
+		inspect := wait.Do("Check the PVC and its StorageClass", wait.Kubectl("describe", one.live)...)
+		if one.at == blocked || one.at == failing {
+			waits = append(waits, gateExpandable.Closed(one.why).On(one.node).With(
+				wait.Do("If the volume cannot expand, replace the node with one on new volumes"), inspect))
+		} else if one.node == turn {
+			waits = append(waits, gateResized.Closed(one.why).On(one.node).With(inspect))
+		}
+	}
+	return wait.Operation{Name: Operation, Step: turn}.Waits(waits...)
 }
 
 func (p *Plan) share(all []volume) {

@@ -18,6 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // chooseDisks selects the spec that a pool is rendered from, and finds its conflicts. A pool that was removed, or whose
@@ -67,7 +70,7 @@ func (s *State) checkDisks(pool *poolState, disks hostpath.Disks, others neighbo
 	// A rollout must not stop a member that could not start with an additional disk.
 	for _, slot := range pool.Slots {
 		if slot.Active && !slot.Claim.Covers(disks) {
-			if conflict := s.conflict(pool.Name, slot, disks, others); conflict != "" {
+			if conflict := wait.Describe(s.conflict(pool.Name, slot, disks, others)); conflict != "" {
 				return fmt.Errorf("on Node %s, %s", slot.Node, conflict)
 			}
 		}
@@ -110,18 +113,19 @@ func (p *poolState) objects() []client.Object {
 	return objects
 }
 
-// conflict explains why a pool cannot use the disks on one Node, or returns "".
-func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disks, others neighbours) string {
+// conflict explains why a pool cannot use the disks on one Node, if it cannot.
+func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disks, others neighbours) wait.Wait {
 	host := s.hosts[slot.Node]
 	if host == nil {
-		return ""
+		return wait.Wait{}
 	}
 	for _, key := range slices.Sorted(maps.Keys(host.Annotations)) {
 		if !hostpath.IsClaim(key) {
 			continue
 		}
 		if conflict := s.claimConflict(pool, key, hostpath.ParseClaim(host.Annotations[key]), disks); conflict != "" {
-			return fmt.Sprintf("%s (to drop an obsolete claim, run kubectl annotate node %s %s-)", conflict, host.Name, key)
+			drop := consent.Consent{On: host, Key: key}.Withdraw("If the claim is obsolete, drop it")
+			return membership.GateHostPaths.Closed(conflict).With(drop.Discarding(loss.Whole("the claimed data on", host.Name)))
 		}
 	}
 	// An existing claim on a directory takes precedence over another cluster's spec.
@@ -135,9 +139,10 @@ func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disk
 		}
 	}
 	if len(conflicts) == 0 {
-		return ""
+		return wait.Wait{}
 	}
-	return slices.Min(conflicts) // the cache lists objects in random order
+	first := slices.Min(conflicts) // the cache lists objects in random order
+	return membership.GateHostPaths.Closed(first).With(wait.EditSpec("Use other host paths, or unselect the Node"))
 }
 
 func (s *State) claimConflict(pool, key string, claim *hostpath.Claim, disks hostpath.Disks) string {

@@ -3,7 +3,6 @@ package nodepool
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,8 +11,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // checkDirectories runs a short-lived Pod on each Node that is about to join although a member was lost there. It
@@ -21,15 +23,15 @@ import (
 // ID, because Garage reconnects to its former peers as soon as it starts.
 func checkDirectories(
 	ctx context.Context, env step.Env, snap observe.Snapshot, state *State,
-) (map[slotKey]string, error) {
+) (map[slotKey]wait.Wait, error) {
 	unused, err := listChecks(ctx, env, snap.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	problems := map[slotKey]string{}
+	problems := map[slotKey]wait.Wait{}
 	for key, slot := range state.slots {
 		desired := snap.Plan.CheckIdentityPod(key.pool, key.node, env.OperatorImage)
-		if desired == nil || !slot.Selected || slot.Claim != nil || slot.Member != nil || slot.Conflict != "" {
+		if desired == nil || !slot.Selected || slot.Claim != nil || slot.Member != nil || slot.Conflict.Blocks() {
 			continue
 		}
 		pod := unused[desired.Name]
@@ -58,15 +60,16 @@ func listChecks(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	return checks, err
 }
 
-func checkResult(pod *corev1.Pod, directory string) string {
+func checkResult(pod *corev1.Pod, directory string) wait.Wait {
 	switch phase := pods.TaskPhase(pod, render.TaskCheckIdentity); {
 	case phase == corev1.PodSucceeded && pod.DeletionTimestamp == nil:
-		return ""
+		return wait.Wait{}
 	case phase == corev1.PodFailed:
-		return fmt.Sprintf("%s may contain the metadata of a lost node (%s). Empty it except for %s, then delete "+
-			"Pod %s to check again", directory, pods.TaskProblem(pod, render.TaskCheckIdentity),
-			v1beta2.VolumeMarker, pod.Name)
+		return membership.GateHostPaths.Closedf("%s may contain the metadata of a lost node (%s)", directory,
+			pods.TaskProblem(pod, render.TaskCheckIdentity)).With(
+			wait.Do("Empty it except for "+v1beta2.VolumeMarker+", then delete Pod "+pod.Name+" to check again",
+				wait.Kubectl("delete", pod)...).Discarding(loss.Whole("directory", directory)))
 	}
-	return fmt.Sprintf("Pod %s is checking %s for the metadata of a lost node. If it does not start, check that each "+
-		"directory contains %s", pod.Name, directory, v1beta2.VolumeMarker)
+	return membership.GateChecked.Closedf("Pod %s is checking %s for the metadata of a lost node", pod.Name, directory).
+		With(wait.Do("If it does not start, check that each directory contains " + v1beta2.VolumeMarker))
 }

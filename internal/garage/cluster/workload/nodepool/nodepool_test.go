@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestHeartbeatsCauseNoReconcile(t *testing.T) {
@@ -35,7 +36,7 @@ func TestHeartbeatsCauseNoReconcile(t *testing.T) {
 // The check Pod cannot start in a directory that was emptied completely.
 func TestIdentityCheckAdviceNamesTheMarker(t *testing.T) {
 	for _, phase := range []corev1.PodPhase{corev1.PodPending, corev1.PodFailed} {
-		got := checkResult(&corev1.Pod{Status: corev1.PodStatus{Phase: phase}}, "/mnt")
+		got := wait.Describe(checkResult(&corev1.Pod{Status: corev1.PodStatus{Phase: phase}}, "/mnt"))
 		if !strings.Contains(got, v1beta2.VolumeMarker) {
 			t.Errorf("%s: got %q", phase, got)
 		}

@@ -4,6 +4,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Preview returns the members that the pools' selectors would add and retire. s may be nil.
@@ -15,8 +16,8 @@ func (s *State) Preview() (steps preview.Steps) {
 		steps.Note(preview.Blocked, pool.Rejected)
 		for _, slot := range pool.Slots {
 			switch name := render.MemberName(s.cluster.Name, pool.Name, slot.Node); {
-			case slot.Conflict != "":
-				steps.Add(preview.Blocked, slot.Conflict, name)
+			case slot.Conflict.Blocks():
+				steps.Add(preview.Blocked, wait.Describe(slot.Conflict), name)
 			case slot.Selected && slot.Member == nil:
 				steps.Add(preview.Create, "pool "+pool.Name+" selects the Node", name)
 			case !slot.Selected && slot.Member != nil && !slot.Member.Retiring:

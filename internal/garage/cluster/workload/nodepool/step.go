@@ -1,7 +1,6 @@
 package nodepool
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
@@ -23,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Used reports whether the cluster declares a pool, or has not finished removing one.
@@ -82,16 +81,16 @@ type Others struct {
 	Layout    layout.Plan
 	Conflicts map[string]string
 	// checked has the result of checkDirectories.
-	checked map[slotKey]string
+	checked map[slotKey]wait.Wait
 }
 
-// Run takes the next membership actions and returns the NodeLocalPoolsReady condition. The condition is the zero value
-// if nothing of any pool remains, and nil if it could not be evaluated.
+// Run takes the next membership actions. The plan is the zero value if nothing of any pool remains, and nil if it could
+// not be evaluated.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
-) (*metav1.Condition, outcome.Outcome) {
+) (*membership.Plan, outcome.Outcome) {
 	if state == nil || len(state.pools) == 0 {
-		return &metav1.Condition{}, outcome.Continue()
+		return &membership.Plan{}, outcome.Continue()
 	}
 	state.explain(ctx, env)
 	var err error
@@ -103,7 +102,7 @@ func Run(
 
 func changeMembership(
 	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
-) (*metav1.Condition, outcome.Outcome) {
+) (*membership.Plan, outcome.Outcome) {
 	plan, err := decide(env, snap, state, others)
 	if err == nil {
 		err = state.updateMembers(ctx, env.Applier, snap.Plan)
@@ -111,31 +110,25 @@ func changeMembership(
 	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
-	ready := condition(plan.Reason, plan.Message)
 	if len(plan.Actions) == 0 {
-		return ready, outcome.Continue()
+		return &plan, outcome.Continue()
 	}
 	if !hasCondition(snap.Cluster) { // without it, a pool that is removed again at once would never be cleaned up
-		return ready, step.Requeue(step.WhenActed, "the first node-local pool was added")
+		return &plan, step.Requeue(step.WhenActed, "the first node-local pool was added")
 	}
-	if failure := memory.probe(ctx, env, snap, plan.Actions); failure != nil {
-		ready, plan.Actions = condition(failure.Reason, failure.Message), slices.DeleteFunc(plan.Actions, needsGates)
+	if failure := memory.probe(ctx, env, snap, plan.Actions); failure.Blocks() {
+		// A probe that expires is repeated, so its gate stays closed in between.
+		repeated := gateprobe.GatePending.If(failure.Gate != gateprobe.GatePending, "no Node joins until the probe passes")
+		plan.Waits = append(wait.Closed(failure, repeated), plan.Waits...)
+		plan.Actions = slices.DeleteFunc(plan.Actions, needsGates)
 		if len(plan.Actions) == 0 {
-			return ready, outcome.Outcome{Incomplete: failure.Reason == v1beta2.ReasonSchedulingGateProbePending}
+			return &plan, outcome.Outcome{Incomplete: failure.Gate == gateprobe.GatePending}
 		}
 	}
 	if err := act(ctx, env, snap, others, plan.Actions); err != nil {
-		return ready, step.Fail(snap.Cluster, err)
+		return &plan, step.Fail(snap.Cluster, err)
 	}
-	return ready, step.Requeue(step.WhenActed, "a node-local pool changed")
-}
-
-func condition(reason, message string) *metav1.Condition {
-	status := metav1.ConditionFalse
-	if reason == v1beta2.ReasonConverged {
-		status = metav1.ConditionTrue
-	}
-	return &metav1.Condition{Type: v1beta2.ConditionNodeLocalPoolsReady, Status: status, Reason: reason, Message: message}
+	return &plan, step.Requeue(step.WhenActed, "a node-local pool changed")
 }
 
 // decide completes the state with the rendering and Garage's responses. Call it once per State.
@@ -157,7 +150,9 @@ func decide(env step.Env, snap observe.Snapshot, state *State, others Others) (m
 		pool.Published = set && config
 	}
 	for key, problem := range others.checked {
-		state.slot(key).Conflict = cmp.Or(state.slot(key).Conflict, problem)
+		if slot := state.slot(key); !slot.Conflict.Blocks() {
+			slot.Conflict = problem
+		}
 	}
 	view := newestView(snap)
 	state.addRoles(view.Layout.Roles)
@@ -189,10 +184,10 @@ func needsGates(action membership.Action) bool {
 // probe tests scheduling gates only if an action depends on them, so that a steady state writes nothing.
 func (m *Memory) probe(
 	ctx context.Context, env step.Env, snap observe.Snapshot, actions []membership.Action,
-) *gateprobe.Failure {
+) wait.Wait {
 	i, now := slices.IndexFunc(actions, needsGates), env.Clock.Now()
 	if i < 0 || now.Sub(m.probedAt) < gateprobe.MaxAge {
-		return nil
+		return wait.Wait{}
 	}
 	desired, _ := snap.Plan.Pool(actions[i].Pool)
 	pod := &desired.DaemonSet.Spec.Template.Spec
@@ -200,7 +195,7 @@ func (m *Memory) probe(
 		Client: env.Client, Live: env.Live, Version: env.Version,
 		Image: render.Image(*pod), HostPath: hostpath.OfPod(pod).HostPaths()[0], Metadata: desired.PodMetadata,
 	}.Run(ctx, snap.Cluster, now)
-	if failure == nil {
+	if !failure.Blocks() {
 		m.probedAt = now
 	}
 	return failure

@@ -18,13 +18,26 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // MaxAge is how long a successful probe stays valid, and how long the probe Pod may remain without a verdict.
 const MaxAge = 30 * time.Second
 
-// A Failure is a reason and message for the NodeLocalPoolsReady condition.
-type Failure struct{ Reason, Message string }
+var (
+	// GatePending waits for a probe Pod to show that scheduling gates work.
+	GatePending = wait.Gate{
+		Name: "SchedulingGateProbed", Patience: wait.Brief, Reason: v1beta2.ReasonSchedulingGateProbePending,
+	}
+	// gateInconclusive waits for the probe of scheduling gates to run without an error.
+	gateInconclusive = wait.Gate{
+		Name: "SchedulingGateTestable", Patience: wait.Brief, Reason: v1beta2.ReasonSchedulingGateCapabilityUnknown,
+	}
+	// gateAvailable waits for the user to enable Pod scheduling gates.
+	gateAvailable = wait.Gate{Name: "SchedulingGatesWork", Reason: v1beta2.ReasonSchedulingGatesUnavailable}
+	// gateVersion waits for an upgrade to a Kubernetes version that node-local pools support.
+	gateVersion = wait.Gate{Name: "KubernetesSupportsPools", Reason: v1beta2.ReasonUnsupportedKubernetesVersion}
+)
 
 // A Probe tests scheduling gates in the namespace of a GarageCluster.
 type Probe struct {
@@ -41,8 +54,8 @@ type Probe struct {
 	Metadata podspec.Metadata
 }
 
-// Run returns nil if scheduling gates work. It does not wait: call it again if the probe is pending.
-func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time.Time) *Failure {
+// Run returns the zero Wait if scheduling gates work. It does not wait: call it again if the probe is pending.
+func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time.Time) wait.Wait {
 	info, err := p.Version.ServerVersion()
 	if err != nil {
 		return inconclusive(err)
@@ -52,10 +65,8 @@ func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time
 		return inconclusive(err)
 	}
 	if !version.AtLeast(utilversion.MajorMinor(1, 27)) {
-		return &Failure{
-			v1beta2.ReasonUnsupportedKubernetesVersion,
-			"Node-local pools need Kubernetes 1.27 or later, but the API server runs " + info.GitVersion + ".",
-		}
+		return gateVersion.Closed("Node-local pools need Kubernetes 1.27 or later, but the API server runs " +
+			info.GitVersion).With(wait.Do("Upgrade Kubernetes, or remove the pools"))
 	}
 	pod := p.pod(cluster)
 	p.Metadata.AddTo(&pod.ObjectMeta)
@@ -74,7 +85,7 @@ func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time
 	return p.runPod(ctx, cluster, pod, now)
 }
 
-func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod, now time.Time) *Failure {
+func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod, now time.Time) wait.Wait {
 	err, expired := p.Client.Create(ctx, pod), false
 	if apierrors.IsAlreadyExists(err) {
 		err = p.Live.Get(ctx, client.ObjectKeyFromObject(pod), pod)
@@ -90,7 +101,7 @@ func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *
 	switch {
 	case expired:
 		failure = inconclusive(fmt.Errorf("no verdict on Pod %s within %s; check kube-scheduler", pod.Name, MaxAge))
-	case failure != nil && failure.Reason == v1beta2.ReasonSchedulingGateProbePending:
+	case failure.Gate == GatePending:
 		return failure
 	}
 	if err := p.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
@@ -99,7 +110,7 @@ func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *
 	return failure
 }
 
-func judge(pod *corev1.Pod) *Failure {
+func judge(pod *corev1.Pod) wait.Wait {
 	if len(pod.Spec.SchedulingGates) == 0 {
 		return unavailable("The scheduling gate was removed from the probe Pod")
 	}
@@ -107,25 +118,23 @@ func judge(pod *corev1.Pod) *Failure {
 		switch {
 		case c.Type != corev1.PodScheduled:
 		case c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonSchedulingGated:
-			return nil
+			return wait.Wait{}
 		default:
 			return unavailable("The scheduler ignored the scheduling gate of the probe Pod")
 		}
 	}
-	return &Failure{
-		v1beta2.ReasonSchedulingGateProbePending, "Waiting for Pod " + pod.Name + " to be reported as SchedulingGated.",
-	}
+	return GatePending.Closed("Waiting for Pod " + pod.Name + " to be reported as SchedulingGated").With(
+		wait.InspectPod(pod.Namespace, pod.Name))
 }
 
-func inconclusive(err error) *Failure {
-	return &Failure{v1beta2.ReasonSchedulingGateCapabilityUnknown, "Cannot test scheduling gates: " + err.Error()}
+func inconclusive(err error) wait.Wait {
+	return gateInconclusive.Closed("Cannot test scheduling gates: " + err.Error()).With(
+		wait.Do("Check that the namespace admits Pods with hostPath volumes"))
 }
 
-func unavailable(what string) *Failure {
-	return &Failure{
-		v1beta2.ReasonSchedulingGatesUnavailable,
-		what + ". Enable the PodSchedulingReadiness feature gate, and check mutating webhooks.",
-	}
+func unavailable(what string) wait.Wait {
+	return gateAvailable.Closed(what).With(
+		wait.Do("Enable the PodSchedulingReadiness feature gate, and check mutating webhooks"))
 }
 
 // pod returns a Pod that matches no Node, so it cannot run even if its gate is ignored.

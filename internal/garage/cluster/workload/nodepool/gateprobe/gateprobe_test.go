@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/version"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -77,7 +76,7 @@ func TestProbeFailsClosed(t *testing.T) {
 		c, cluster := s.client(), &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "g", UID: "u"}}
 		for i, want := range reasons {
 			failure := Probe{Client: c, Live: c, Version: s}.Run(t.Context(), cluster, start.Add(time.Duration(i)*MaxAge))
-			if ptr.Deref(failure, Failure{}).Reason != want {
+			if failure.Gate.Reason != want {
 				t.Errorf("%+v, call %d: got %v, want %q", s, i, failure, want)
 			}
 		}

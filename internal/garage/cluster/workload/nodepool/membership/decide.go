@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // MaxMembers is how many Nodes the pools of one cluster may select. Garage supports 256 storage roles, and the last one
@@ -23,16 +24,31 @@ var reasons = []string{
 	v1beta2.ReasonWaitingForMembers, v1beta2.ReasonWaitingForLayoutSync,
 }
 
-// maxFindings is how many findings a condition message spells out.
-const maxFindings = 3
-
-// A Plan lists the actions to take now, and gives the reason and message of NodeLocalPoolsReady.
+// A Plan lists the actions to take now, and what the pools wait for.
 type Plan struct {
-	Actions         []Action
-	Reason, Message string
+	Actions []Action
+	// Waits start with the one that gives NodeLocalPoolsReady its reason.
+	Waits []wait.Wait
+	// Selected is the number of selected Nodes.
+	Selected int
+	// Exists is true while anything of a pool remains.
+	Exists bool
 }
 
-type finding struct{ reason, text string }
+// Reason returns the reason of NodeLocalPoolsReady.
+func (p Plan) Reason() string {
+	if len(p.Waits) == 0 {
+		return v1beta2.ReasonConverged
+	}
+	return p.Waits[0].Gate.Reason
+}
+
+// Changes returns the waits to publish. It omits those that only repeat what another operation waits for.
+func (p Plan) Changes() []wait.Wait {
+	return slices.DeleteFunc(wait.Operation{Name: Operation}.Waits(p.Waits...), func(w wait.Wait) bool {
+		return w.Gate == gateReady || w.Gate == gateLayout
+	})
+}
 
 type decision struct {
 	Layout
@@ -42,9 +58,11 @@ type decision struct {
 	selected, room int
 	// noRoom is the set of slots that cannot join until another member has left.
 	noRoom map[*Slot]bool
+	// full is the gate at which they wait.
+	full wait.Gate
 
-	actions  []Action
-	findings []finding
+	actions []Action
+	waits   []wait.Wait
 }
 
 // Decide returns the next membership changes. It starts the drain of at most one member.
@@ -57,14 +75,17 @@ func Decide(in Input) Plan {
 		d.planObjects(pool)
 	}
 	d.planRetirement()
-	if len(d.findings) == 0 && d.Unsettled != "" {
-		d.report(v1beta2.ReasonWaitingForLayoutSync, "The layout has not settled: %s", d.Unsettled)
+	if len(d.waits) == 0 && d.Unsettled != "" {
+		d.report(gateLayout.Closedf("The layout has not settled: %s", d.Unsettled))
 	}
-	return d.plan()
+	slices.SortStableFunc(d.waits, func(a, b wait.Wait) int {
+		return slices.Index(reasons, a.Gate.Reason) - slices.Index(reasons, b.Gate.Reason)
+	})
+	return Plan{Actions: d.actions, Waits: d.waits, Selected: d.selected, Exists: true}
 }
 
 func newDecision(in Input) *decision {
-	d := &decision{Layout: in.Layout, room: MaxMembers - in.Layout.Roles, noRoom: map[*Slot]bool{}}
+	d := &decision{Layout: in.Layout, room: MaxMembers - in.Layout.Roles, noRoom: map[*Slot]bool{}, full: gateRoleLimit}
 	d.all, d.byNode = in.placements()
 	for _, placements := range d.byNode {
 		if slices.ContainsFunc(placements, placement.selected) {
@@ -72,40 +93,21 @@ func newDecision(in Input) *decision {
 		}
 	}
 	if d.selected > MaxMembers {
-		d.report(v1beta2.ReasonMemberLimitExceeded, "The pools select %d Nodes, but the limit is %d. "+
-			"Narrow the selectors", d.selected, MaxMembers)
+		d.report(gateMemberLimit.Closedf("The pools select %d Nodes, but the limit is %d", d.selected, MaxMembers),
+			wait.EditSpec("Narrow the selectors"))
 	}
 	if slices.ContainsFunc(d.all, func(p placement) bool { return !p.Selected && p.Member != nil && p.Member.HadRole }) {
-		d.room++
+		d.room, d.full = d.room+1, gateRoleFreed
 	}
 	return d
 }
 
-func (d *decision) report(reason, format string, args ...any) {
-	if found := (finding{reason, fmt.Sprintf(format, args...)}); !slices.Contains(d.findings, found) {
-		d.findings = append(d.findings, found)
-	}
+func (d *decision) report(w wait.Wait, remedies ...wait.Remedy) {
+	d.waits = append(d.waits, w.With(remedies...))
 }
 
 func (d *decision) do(p placement, kind Kind, id string) {
 	d.actions = append(d.actions, Action{Kind: kind, Pool: p.pool.Name, Node: p.Node, ID: id})
-}
-
-func (d *decision) plan() Plan {
-	if len(d.findings) == 0 {
-		return Plan{d.actions, v1beta2.ReasonConverged, fmt.Sprintf("All %d selected Nodes are in the layout.", d.selected)}
-	}
-	slices.SortStableFunc(d.findings, func(a, b finding) int {
-		return slices.Index(reasons, a.reason) - slices.Index(reasons, b.reason)
-	})
-	var texts []string
-	for _, found := range d.findings[:min(len(d.findings), maxFindings)] {
-		texts = append(texts, found.text)
-	}
-	if more := len(d.findings) - maxFindings; more > 0 {
-		texts = append(texts, fmt.Sprintf("%d more not shown", more))
-	}
-	return Plan{d.actions, d.findings[0].reason, strings.Join(texts, ". ") + "."}
 }
 
 // other returns another pool's slot on the same Node that satisfies the predicate.
@@ -120,8 +122,8 @@ func (d *decision) other(p placement, is func(placement) bool) (placement, bool)
 
 func (d *decision) planSlot(p placement) {
 	if o, found := d.other(p, placement.selected); found && p.Selected {
-		d.report(v1beta2.ReasonSelectorConflict, "Node %s matches pools %s and %s. Change its labels or the selectors",
-			p.Node, min(p.pool.Name, o.pool.Name), max(p.pool.Name, o.pool.Name))
+		d.report(gateSelectors.Closedf("Node %s matches pools %s and %s", p.Node, min(p.pool.Name, o.pool.Name),
+			max(p.pool.Name, o.pool.Name)), wait.EditSpec("Change its labels or the selectors"))
 		if !p.occupied() {
 			return
 		}
@@ -146,14 +148,14 @@ func (d *decision) mayHaveRole(p placement) bool {
 func (d *decision) planMember(p placement) {
 	m := p.Member
 	if m.SharesIDWith != "" {
-		d.report(v1beta2.ReasonIdentityCollision, "%s and %s have the same node key. Unselect the Node with the copied "+
-			"metadata directory, and empty that directory except for %s",
-			min(m.Name, m.SharesIDWith), max(m.Name, m.SharesIDWith), v1beta2.VolumeMarker)
+		d.report(gateIdentity.Closedf("%s and %s have the same node key", min(m.Name, m.SharesIDWith),
+			max(m.Name, m.SharesIDWith)).On(m.Name), wait.Do("Unselect the Node with the copied metadata directory, and "+
+			"empty that directory except for "+v1beta2.VolumeMarker).Discarding(loss.Whole("the copied", "metadata")))
 	}
 	switch {
 	case !p.NodeExists:
-		d.report(v1beta2.ReasonWaitingForMembers, "Node %s no longer exists. Restore it, or follow the status of "+
-			"GarageNode %s to remove it as lost", p.Node, m.Name)
+		d.report(gateNodes.Closedf("Node %s no longer exists", p.Node).On(m.Name),
+			wait.Do("Restore it, or follow the status of GarageNode "+m.Name+" to remove it as lost"))
 		return
 	case p.hasUnrecordedLoss():
 		d.do(p, Deactivate, "")
@@ -163,8 +165,8 @@ func (d *decision) planMember(p placement) {
 		}
 	}
 	if !m.Ready && !m.Retiring {
-		d.report(v1beta2.ReasonWaitingForMembers, "The member on Node %s is not ready: %s", p.Node,
-			cmp.Or(p.podProblem(), m.Problem))
+		d.report(gateReady.Closedf("The member on Node %s is not ready: %s", p.Node,
+			cmp.Or(p.podProblem(), m.Problem)))
 	}
 }
 
@@ -189,11 +191,12 @@ func (d *decision) ensureActive(p placement) (id string, active bool) {
 	ids := p.ids()
 	switch {
 	case len(ids) > 1:
-		d.report(v1beta2.ReasonIdentityCollision, "Node %s has several node IDs on record for pool %s: %.16s. "+
-			"Remove the obsolete layout role or the Node's node-id annotation", p.Node, p.pool.Name, ids)
+		d.report(gateIdentity.Closedf("Node %s has several node IDs on record for pool %s: %.16s", p.Node, p.pool.Name, ids),
+			wait.Do("Remove the obsolete layout role or the Node's node-id annotation"))
 		return "", false
-	case p.Conflict != "":
-		d.report(v1beta2.ReasonHostPathConflict, "Pool %s cannot use Node %s: %s", p.pool.Name, p.Node, p.Conflict)
+	case p.Conflict.Blocks():
+		d.report(p.Conflict.Gate.Closedf("Pool %s cannot use Node %s: %s", p.pool.Name, p.Node, p.Conflict.Cause),
+			p.Conflict.Remedies...)
 		return "", false
 	case p.pool.Disks == nil: // reported by planObjects
 		return "", false
@@ -205,7 +208,7 @@ func (d *decision) ensureActive(p placement) (id string, active bool) {
 	// Members that already have an identity start together, because the layout cannot settle without them.
 	if d.isVacant(p) && (id != "" || p.Active && p.Claim != nil || d.admitsNew(p)) {
 		d.do(p, Activate, id)
-		d.report(v1beta2.ReasonWaitingForMembers, "Node %s is being activated", p.Node)
+		d.report(gateJoined.Closedf("Node %s is being activated", p.Node))
 	}
 	return id, false
 }
@@ -220,12 +223,11 @@ func (d *decision) isVacant(p placement) bool {
 	switch {
 	case !found:
 	case o.Member != nil:
-		d.report(v1beta2.ReasonDirectNodeLocalPoolMoveBlocked, "Node %s cannot join pool %s while it is a member of "+
-			"pool %s. Unselect it from both, and wait until GarageNode %s is deleted",
-			p.Node, p.pool.Name, o.pool.Name, o.Member.Name)
+		d.report(gateMove.Closedf("Node %s cannot join pool %s while it is a member of pool %s", p.Node, p.pool.Name,
+			o.pool.Name), wait.Do("Unselect it from both, and wait until GarageNode "+o.Member.Name+" is deleted"))
 	default:
-		d.report(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod,
-			"Node %s joins pool %s once the Pod of pool %s is gone", p.Node, p.pool.Name, o.pool.Name)
+		d.report(gatePreviousPod.Closedf(
+			"Node %s joins pool %s once the Pod of pool %s is gone", p.Node, p.pool.Name, o.pool.Name))
 	}
 	return !found
 }
@@ -236,10 +238,10 @@ func (d *decision) admitsNew(p placement) bool {
 	case d.selected > MaxMembers, p.pool.Rejected != "": // reported once for all Nodes
 	case d.room <= 0:
 		d.noRoom[p.Slot] = true
-		d.report(v1beta2.ReasonGarageRoleLimitExceeded, "Node %s cannot join: Garage supports 256 storage nodes, "+
-			"and the last is reserved for replacements. Drain another node first", p.Node)
+		d.report(d.full.Closedf("Node %s cannot join: Garage supports 256 storage nodes, "+
+			"and the last is reserved for replacements", p.Node), wait.Do("Drain another node first"))
 	case d.Busy != "":
-		d.report(v1beta2.ReasonWaitingForLayoutSync, "Node %s is waiting to join: %s", p.Node, d.Busy)
+		d.report(gateLayout.Closedf("Node %s is waiting to join: %s", p.Node, d.Busy))
 	default:
 		d.room--
 		return true
@@ -252,7 +254,8 @@ func (d *decision) planEnrollment(p placement, id string) {
 	if slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Current && pod.Scheduled && !pod.Terminating }) {
 		d.do(p, Enroll, id)
 	}
-	d.report(v1beta2.ReasonWaitingForMembers, "%s", msgfmt.Because("Node "+p.Node+" is joining", p.podProblem()))
+	d.report(gateJoined.Closed(msgfmt.Because("Node "+p.Node+" is joining", p.podProblem())),
+		wait.Do("If this persists, check the pool's Pods and the Nodes' taints"))
 }
 
 func (p placement) podProblem() string {
@@ -272,46 +275,47 @@ func (d *decision) planCleanup(p placement) {
 	switch {
 	case p.Active:
 		d.do(p, Deactivate, "")
-		d.report(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod, "Node %s is being deactivated", p.Node)
+		d.report(gatePreviousPod.Closedf("Node %s is being deactivated", p.Node))
 	case len(p.Pods) > 0:
 		d.reportPreviousPod(p.Node, p.Pods[0])
 	case p.Claim != nil && p.Claim.Lost && slices.ContainsFunc(d.byNode[p.Node], placement.selected):
-		d.report(v1beta2.ReasonWaitingForMembers, "The member on Node %s was lost, and its old data would bring "+
-			"deleted objects back. Unselect the Node, empty %s except for %s, and select it again",
-			p.Node, msgfmt.Names(p.Claim.HostPaths), v1beta2.VolumeMarker)
+		d.report(gateRepaired.Closedf("The member on Node %s was lost, and its old data would bring deleted objects back",
+			p.Node), wait.Do(fmt.Sprintf("Unselect the Node, empty %s except for %s, and select it again",
+			msgfmt.Names(p.Claim.HostPaths), v1beta2.VolumeMarker)).Discarding(loss.Whole("the old data on", p.Node)))
 	case p.Claim != nil || p.PinnedID != "":
 		d.do(p, Release, "")
-		d.report(v1beta2.ReasonWaitingForMembers, "Node %s is being released", p.Node)
+		d.report(gateJoined.Closedf("Node %s is being released", p.Node))
 	case len(p.RoleIDs) > 0:
-		d.report(v1beta2.ReasonWaitingForMembers, "The layout has role %.16s for Node %s, which pool %s does not select. "+
-			"Select the Node, or follow condition StorageRecoveryReady if its disks are lost",
-			p.RoleIDs[0], p.Node, p.pool.Name)
+		d.report(gateNodes.Closedf("The layout has role %.16s for Node %s, which pool %s does not select",
+			p.RoleIDs[0], p.Node, p.pool.Name),
+			wait.Do("Select the Node, or follow condition StorageRecoveryReady if its disks are lost"))
 	}
 }
 
 func (d *decision) reportPreviousPod(node string, pod Pod) {
-	d.report(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod,
-		"Pod %s has not terminated. Force-delete it only if Node %s is powered off", pod.Name, node)
+	d.report(gatePreviousPod.Closedf("Pod %s has not terminated", pod.Name),
+		wait.Do("Force-delete it only if Node "+node+" is powered off"))
 }
 
 // planObjects publishes or deletes a pool's DaemonSet and ConfigMaps.
 func (d *decision) planObjects(pool *Pool) {
 	if pool.Rejected != "" {
-		d.report(v1beta2.ReasonHostPathConflict, "The disks of pool %s are rejected: %s. Resolve this, or remove the "+
-			"pool and wait until it is drained", pool.Name, pool.Rejected)
+		d.report(GateHostPaths.Closedf("The disks of pool %s are rejected: %s", pool.Name, pool.Rejected),
+			wait.EditSpec("Resolve this, or remove the pool and wait until it is drained"))
 	}
 	if pool.isEmpty() {
-		d.report(v1beta2.ReasonWaitingForMembers, "The selector of pool %s matches no Node", pool.Name)
+		d.report(gateNodes.Closedf("The selector of pool %s matches no Node", pool.Name),
+			wait.EditSpec("Label its Nodes, correct the selector, or remove the pool to drain it"))
 	}
 	switch {
 	case pool.isUnused():
 		if pool.HasObjects {
 			d.actions = append(d.actions, Action{Kind: DeletePool, Pool: pool.Name})
-			d.report(v1beta2.ReasonDraining, "The DaemonSet of pool %s is being deleted", pool.Name)
+			d.report(gateDrained.Closedf("The DaemonSet of pool %s is being deleted", pool.Name))
 		}
 	case pool.Disks == nil:
-		d.report(v1beta2.ReasonWaitingForMembers, "Pool %s has members but no DaemonSet. Restore its previous entry in "+
-			"spec.storage.nodeLocalPools", pool.Name)
+		d.report(gateRepaired.Closedf("Pool %s has members but no DaemonSet", pool.Name),
+			wait.EditSpec("Restore its previous entry in spec.storage.nodeLocalPools"))
 	case !pool.Published && (pool.HasDaemonSet || !d.awaitsRetiredPods(pool)):
 		d.actions = append(d.actions, Action{Kind: Publish, Pool: pool.Name})
 	}

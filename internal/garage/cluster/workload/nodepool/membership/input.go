@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Input is the state that the decisions evaluate. Only Decide uses the fields that come from Garage.
@@ -66,7 +67,7 @@ type Slot struct {
 	// Lost is true if PinnedID was declared permanently lost.
 	Lost bool
 	// Conflict explains why the pool's disks cannot be used on this Node, if they cannot.
-	Conflict string
+	Conflict wait.Wait
 	// Pods are the pool's Pods that run on the Node or are meant for it.
 	Pods []Pod
 	// Member is the GarageNode, or nil.

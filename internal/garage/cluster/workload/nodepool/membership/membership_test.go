@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var disks = hostpath.Disks{{Path: "/data/metadata", HostPath: "/m"}, {Path: "/data/data", HostPath: "/d"}}
@@ -92,7 +94,11 @@ func testDecide(t *testing.T, cases map[string]decideCase) {
 		if got := format(plan.Actions); got != c.actions {
 			t.Errorf("%s: actions %q, want %q", name, got, c.actions)
 		}
-		if got := plan.Reason + ": " + plan.Message; !strings.HasPrefix(got, c.condition) {
+		message := wait.Describe(plan.Waits...)
+		if message == "" {
+			message = fmt.Sprintf("All %d selected", plan.Selected)
+		}
+		if got := plan.Reason() + ": " + message; !strings.HasPrefix(got, c.condition) {
 			t.Errorf("%s: condition %q, want %q", name, got, c.condition)
 		}
 	}
@@ -155,7 +161,7 @@ func TestConflictsActivateNothing(t *testing.T) {
 		"previous pool's Pod": {
 			func(f *fixture) { f.add(&Slot{Node: "x", Pods: []Pod{{}}}); f.addPool("b", selected("x")) }, "", previousPod,
 		},
-		"host path":      {func(f *fixture) { f.add(selected("x")).Conflict = "c" }, "", "HostPathConflict"},
+		"host path":      {func(f *fixture) { f.add(selected("x")).Conflict = conflict }, "", "HostPathConflict"},
 		"rejected disks": {func(f *fixture) { f.add(selected("x")); f.a.Rejected = "r" }, "", "HostPathConflict"},
 		"cloned key":     {func(f *fixture) { f.n0.Member.SharesIDWith = "m-n1" }, "", "IdentityCollision"},
 		"IDs disagree":   {func(f *fixture) { f.n0.Active, f.n0.PinnedID = false, "other" }, "", "IdentityCollision"},
@@ -317,13 +323,16 @@ func TestCleanup(t *testing.T) {
 	})
 }
 
-func TestMessageIsBounded(t *testing.T) {
+var conflict = GateHostPaths.Closed("c")
+
+func TestJoiningNodesShareOnePatientWait(t *testing.T) {
 	f := newFixture()
-	for i, suffix := range []string{"x0 is joining.", "x1 is joining.", "x2 is joining.", "joining. 1 more not shown."} {
+	for i := range 200 {
 		f.add(gated(fmt.Sprint("x", i)))
-		if message := Decide(f.Input).Message; !strings.HasSuffix(message, suffix) {
-			t.Errorf("got %q, want suffix %q", message, suffix)
-		}
+	}
+	waits := wait.Publish(nil, nil, time.Unix(1, 0), Decide(f.Input).Changes(), nil)
+	if len(waits) != 1 || waits[0].NeedsUser || !strings.HasSuffix(waits[0].Cause, "x4 is joining; and 195 more") {
+		t.Errorf("got %+v", waits)
 	}
 }
 
@@ -340,7 +349,7 @@ func TestAdmitPods(t *testing.T) {
 		"inactive":        {func(_ *fixture, s *Slot) { s.Active = false }, ""},
 		"unclaimed":       {func(_ *fixture, s *Slot) { s.Claim = nil }, ""},
 		"partly claimed":  {func(_ *fixture, s *Slot) { s.Claim.HostPaths = []string{"/m"} }, ""},
-		"conflict":        {func(_ *fixture, s *Slot) { s.Conflict = "c" }, ""},
+		"conflict":        {func(_ *fixture, s *Slot) { s.Conflict = conflict }, ""},
 		"remapped": {
 			func(_ *fixture, s *Slot) { s.Pods[0].Disks = hostpath.Disks{{Path: "/data/data", HostPath: "/m"}} }, "",
 		},
@@ -366,7 +375,7 @@ func TestStartingExcludesNodesThatCannotJoin(t *testing.T) {
 	f.add(selected("new"))
 	f.add(gated("active"))
 	f.add(selected("contested"))
-	f.add(selected("conflict")).Conflict = "c"
+	f.add(selected("conflict")).Conflict = conflict
 	f.add(stop(gated("stopped")))
 	f.addPool("b", selected("contested"), selected("active"), &Slot{Node: "new"}, &Slot{Node: "unselected"})
 	got := Starting(f.Input)

@@ -31,7 +31,7 @@ func (p placement) isObsolete(pod Pod) bool {
 
 func (p placement) mayMount(pod Pod) bool {
 	wanted := p.Selected || p.Member != nil || p.PinnedID != ""
-	return wanted && p.Active && p.Conflict == "" && p.Claim.Covers(pod.Disks) &&
+	return wanted && p.Active && !p.Conflict.Blocks() && p.Claim.Covers(pod.Disks) &&
 		pod.Disks.CheckChange(p.pool.Disks) == nil
 }
 
@@ -49,7 +49,7 @@ func Starting(in Input) map[string][]*Slot {
 	all, byNode := in.placements()
 	for _, p := range all {
 		contested := slices.ContainsFunc(byNode[p.Node], func(o placement) bool { return o != p && o.Selected })
-		if p.Selected && p.Member == nil && !p.stopped() && (p.Active || p.Conflict == "" && !contested) {
+		if p.Selected && p.Member == nil && !p.stopped() && (p.Active || !p.Conflict.Blocks() && !contested) {
 			starting[p.pool.Name] = append(starting[p.pool.Name], p.Slot)
 		}
 	}

@@ -3,7 +3,7 @@ package membership
 import (
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // planRetirement requests or cancels the removal of members. Package drain carries it out.
@@ -36,12 +36,11 @@ func (d *decision) planLeaving(p placement) {
 	switch m := p.Member; {
 	case !m.Deleting && (p.Selected || m.HadRole && p.pool.isEmpty()):
 		d.do(p, Reinstate, "")
-		d.report(v1beta2.ReasonWaitingForMembers, "The drain of Node %s is being cancelled", p.Node)
+		d.report(gateReady.Closedf("The drain of Node %s is being cancelled", p.Node))
 	case m.Name == d.Draining || !m.HadRole:
-		d.report(v1beta2.ReasonDraining, "Node %s is leaving pool %s. See condition StorageDrainReady", p.Node, p.pool.Name)
+		d.report(gateDrained.Closedf("Node %s is leaving pool %s. See condition StorageDrainReady", p.Node, p.pool.Name))
 	default:
-		d.report(v1beta2.ReasonWaitingForDrainSafety,
-			"The drain of Node %s has not started. See condition StorageDrainReady", p.Node)
+		d.report(gateDrainStart.Closedf("The drain of Node %s has not started. See condition StorageDrainReady", p.Node))
 	}
 }
 
@@ -53,18 +52,17 @@ func (d *decision) mayRetire(p placement) bool {
 	switch {
 	case moved: // reported by isVacant
 	case p.pool.isEmpty():
-		d.report(v1beta2.ReasonWaitingForReplacement, "Pool %s keeps its members because it selects no Node. "+
-			"Select replacements, or remove the pool to drain it", p.pool.Name)
+		d.report(gateReplaced.Closedf("Pool %s keeps its members because it selects no Node", p.pool.Name))
 	case replacement >= 0:
-		d.report(v1beta2.ReasonWaitingForReplacement, "The unselected members of pool %s stay until Node %s is ready",
-			p.pool.Name, p.pool.Slots[replacement].Node)
+		d.report(gateReplaced.Closedf("The unselected members of pool %s stay until Node %s is ready",
+			p.pool.Name, p.pool.Slots[replacement].Node))
 	case joining >= 0:
-		d.report(v1beta2.ReasonWaitingForLayoutSync, "Unselected members stay until Node %s is ready", d.all[joining].Node)
+		d.report(gateLayout.Closedf("Unselected members stay until Node %s is ready", d.all[joining].Node))
 	case d.Unsettled != "":
-		d.report(v1beta2.ReasonWaitingForLayoutSync, "Unselected members stay until the layout settles: %s", d.Unsettled)
+		d.report(gateLayout.Closedf("Unselected members stay until the layout settles: %s", d.Unsettled))
 	case d.Survivors <= d.Factor:
-		d.report(v1beta2.ReasonReplicationUnsafe, "Draining Node %s would leave %d nodes, fewer than the replication "+
-			"factor of %d. Add a node, or select this one again", p.Node, d.Survivors-1, d.Factor)
+		d.report(gateSurvivors.Closedf("Draining Node %s would leave %d nodes, fewer than the replication factor of %d",
+			p.Node, d.Survivors-1, d.Factor), wait.Do("Add a node, or select this one again"))
 	default:
 		return true
 	}

@@ -1,0 +1,247 @@
+package status
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// The operations in status.waits that no step has.
+const (
+	operationHealth      = "Health"
+	operationScaling     = "Scaling"
+	operationMaintenance = "Maintenance"
+)
+
+var (
+	// gateResumed waits for the user to unset spec.maintenance.suspended of the GarageCluster.
+	gateResumed = wait.Gate{Name: "ClusterResumed", Reason: v1beta2.ReasonMaintenanceSuspended}
+	// gateScaleDown waits for the user to undo a scale-down that would leave fewer nodes than the replication factor.
+	gateScaleDown = wait.Gate{Name: "ScaleDownSafe", Reason: v1beta2.ReasonStorageScaleDownBlocked}
+	// gateAdded waits for a layout change, after which further nodes are created or a scale-down becomes safe.
+	gateAdded = wait.Gate{Name: "NodesAdded", Patience: wait.Unlimited, Reason: v1beta2.ReasonAddingMembers}
+	// gateNodes waits for a node that no operation restarts to run, prove its identity and connect to its peers.
+	gateNodes = wait.Gate{Name: "NodesReady", Patience: wait.Startup, Reason: v1beta2.ReasonNotAllReplicasReady}
+	// gateDisk waits for the user to make room on a volume that is full.
+	gateDisk = wait.Gate{Name: "DiskNotFull", Reason: v1beta2.ReasonLowDiskSpace}
+)
+
+// operationWaits returns the waits of the operations that this reconcile has evaluated, by operation.
+func (r Report) operationWaits() map[string][]wait.Wait {
+	found := map[string][]wait.Wait{}
+	if len(r.Failures) > 0 || !r.Retrying {
+		found[wait.Reconcile] = r.Failures
+	}
+	if r.Layout != nil {
+		found[layout.Operation] = r.layoutWaits()
+	}
+	if r.Rollout != nil {
+		found[rollout.Operation] = r.Rollout.Waits()
+	}
+	if r.Drain != nil {
+		found[drain.Operation], found[operationScaling] = r.drainWaits(), r.scalingWaits()
+	}
+	if r.Factor != nil {
+		found[factor.Operation] = r.Factor.Waits()
+	}
+	if r.Recovery != nil {
+		found[recovery.Operation] = r.Recovery.Waits()
+	}
+	if r.Cycles != nil {
+		found[cycle.Operation] = r.Cycles.Waits()
+	}
+	if r.Pools != nil {
+		found[membership.Operation] = r.Pools.Changes()
+	}
+	if r.Removal.Blocked != nil {
+		found[removal.Operation] = r.Removal.Waits(r.Cluster.Namespace)
+	}
+	return found
+}
+
+// publish returns status.waits. An operation that was not evaluated keeps its waits, unless they may be obsolete.
+func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
+	found, previous := r.operationWaits(), r.Cluster.Status.Waits
+	found[operationMaintenance] = r.maintenanceWaits()
+	if r.Expansion.Undersized != nil {
+		found[expansion.Operation] = r.Expansion.Waits
+	}
+	if waits := r.retirementWaits(); r.Retirement != nil || len(waits) > 0 {
+		found[retirement.Operation] = waits
+	}
+	if r.Processes != nil || len(problems) > 0 {
+		found[operationHealth] = problems
+	}
+	var waits []wait.Wait
+	for _, operation := range slices.Sorted(maps.Keys(found)) {
+		waits = append(waits, found[operation]...)
+	}
+	// In these states the other steps do not run for a long time, so nothing would end their waits.
+	halted := r.suspended() || r.Idle || wait.NeedsUser(wait.Publish(r.Cluster, previous, now, r.Failures, nil))
+	return wait.Publish(r.Cluster, previous, now, waits, func(operation string) bool {
+		_, evaluated := found[operation]
+		return !evaluated && !halted && r.mayStillWait(operation)
+	})
+}
+
+// mayStillWait is false after an edit, which may have been the remedy, and for what a migration keeps from running.
+func (r Report) mayStillWait(operation string) bool {
+	runs := !r.Cluster.Status.FactorMigration.Running() ||
+		slices.Contains([]string{factor.Operation, layout.Operation, wait.Reconcile}, operation)
+	return runs && r.Cluster.Status.ObservedGeneration == r.Cluster.Generation
+}
+
+// message returns the text of the operation's published waits, or "".
+func (r Report) message(operation string) string { return wait.Message(wait.Of(r.waits, operation)) }
+
+// failure returns why the reconcile stopped, or "".
+func (r Report) failure() string { return r.message(wait.Reconcile) }
+
+// finish sets the waits, the warnings and the conditions, of which Ready comes first.
+func (r Report) finish(next *v1beta2.GarageClusterStatus, now time.Time, conditions []metav1.Condition) {
+	next.Waits = r.waits
+	if ready := conditions[0]; len(r.waits) == 0 && ready.Status != metav1.ConditionTrue {
+		next.Waits = r.publish(now, wait.Operation{Name: operationHealth}.Waits(wait.GateProgress.Closed(ready.Message))...)
+	}
+	if r.Complete {
+		next.Warnings = r.warnings(conditions[0])
+	}
+	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
+		append(conditions, wait.Stalled(next.Waits)...)...))
+}
+
+func (r Report) warnings(ready metav1.Condition) (warnings []string) {
+	const maxWarnings, maxLength = 16, 2048
+	all := append([]string{r.stranded()}, r.Warnings...)
+	if ready.Status == metav1.ConditionTrue && len(r.Expansion.Waits) == 0 { // such as a PVC that is too large
+		all = append(all, msgfmt.Clauses(r.Expansion.Stuck))
+	}
+	for _, warning := range all {
+		if warning != "" && len(warnings) < maxWarnings {
+			warnings = append(warnings, msgfmt.Truncate(redact.Text(warning), maxLength))
+		}
+	}
+	return warnings
+}
+
+func (r Report) maintenanceWaits() []wait.Wait {
+	waits := []wait.Wait{gateResumed.If(r.suspended(), "spec.maintenance.suspended is true").With(
+		wait.Do("Resume the reconciliation",
+			wait.Kubectl("patch", r.Cluster, "--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`)...))}
+	for _, node := range r.nodes() {
+		waits = append(waits, layout.Advisor{Namespace: r.Cluster.Namespace}.Suspended(node.Name(), node.Suspended()))
+	}
+	return wait.Operation{Name: operationMaintenance}.Waits(waits...)
+}
+
+func (r Report) scalingWaits() []wait.Wait {
+	missing := slices.DeleteFunc(slices.Clone(r.Wanted), func(name string) bool {
+		_, exists := r.nodes().Get(name)
+		return exists
+	})
+	// The same edit may have added the nodes that make the scale-down safe.
+	gate, staying := gateScaleDown, r.Expected
+	for _, node := range r.snapshot().WithoutGateways().Nodes {
+		if !observe.IsSurplus(r.Cluster, node.GarageNode) {
+			staying++
+		}
+	}
+	if staying >= int(render.Factor(r.Cluster)) {
+		gate = gateAdded
+	}
+	return wait.Operation{Name: operationScaling}.Waits(
+		gate.If(r.ScaleDown != "", r.ScaleDown).With(restoreReplicas),
+		gateAdded.If(len(missing) > 0, msgfmt.Names(missing)+" will be added").On(missing...))
+}
+
+var restoreReplicas = wait.EditSpec("Restore spec.storage.replicas, or add nodes first")
+
+// ScaleDownMessage adds the remedy to the cause that blocks a scale-down. It returns "" without a cause.
+func ScaleDownMessage(cause string) string {
+	return wait.Describe(gateScaleDown.If(cause != "", cause).With(restoreReplicas))
+}
+
+// healthWaits returns the problems that none of the published operations accounts for.
+func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) []wait.Wait {
+	if r.Processes == nil {
+		return nil
+	}
+	var waits, down []wait.Wait
+	if len(r.historyLost()) > 0 {
+		waits = append(waits, disksettings.AwaitAcknowledgement(r.Cluster))
+	}
+	for _, node := range r.nodes() {
+		name := node.Name()
+		ready := meta.FindStatusCondition(nodes[name].Conditions, v1beta1.ConditionReady)
+		if full := r.fullDisk(node); full.Blocks() {
+			waits = append(waits, full)
+		} else if ready != nil && !next.FactorMigration.Running() && r.isUnexplained(node, *ready) {
+			down = append(down, gateNodes.Closed(name+": "+strings.TrimSuffix(ready.Message, ".")).On(name))
+		}
+	}
+	if len(down) == 0 {
+		return wait.Operation{Name: operationHealth}.Waits(append(waits, r.unhealthy(next))...)
+	}
+	// The step gives each node its own time while Kubernetes restarts one after another.
+	first, _ := r.nodes().Get(down[0].Members[0])
+	down[0] = down[0].With(first.Inspect())
+	return append(wait.Operation{Name: operationHealth}.Waits(waits...),
+		wait.Operation{Name: operationHealth, Step: first.Name()}.Waits(down...)...)
+}
+
+// isUnexplained reports whether the node is down or in conflict, and no wait that can become overdue says why.
+func (r Report) isUnexplained(node observe.Node, ready metav1.Condition) bool {
+	name := node.Name()
+	failing := ready.Reason == v1beta1.ReasonNodeDisconnected || r.Identity.Conflicts[name] != ""
+	if !failing || r.snapshot().IsLost(node) || node.GarageNode.DeletionTimestamp != nil {
+		return false
+	}
+	return !slices.ContainsFunc(r.waits, func(w common.Wait) bool {
+		lacksCause := w.Operation == layout.Operation && r.PodProblems[name] != ""
+		return w.Deadline != nil && slices.Contains(w.Members, name) && !lacksCause
+	})
+}
+
+// unhealthy returns the wait for members without a GarageNode, such as those of another site.
+func (r Report) unhealthy(next v1beta2.GarageClusterStatus) wait.Wait {
+	explained := next.FactorMigration.Running() || r.recovering() != "" ||
+		slices.ContainsFunc(r.waits, func(w common.Wait) bool { return w.Deadline != nil })
+	if explained || next.Health == nil || ptr.Deref(next.Health.StorageNodes, 0) == 0 {
+		return wait.Wait{}
+	}
+	w := health.GateHealthy.If(!ptr.Deref(next.Health.Healthy, false), notConnected)
+	if quorum := r.quorum(next.Health); quorum.Status == metav1.ConditionTrue {
+		w = health.GateHealthy.Closed(quorum.Message)
+	}
+	if len(r.Stranded) > 0 {
+		w = w.With(wait.EditSpec("If the layout still has the nodes of the unused PVCs, raise spec.storage.replicas"))
+	}
+	return layout.NewAdvisor(r.snapshot()).Inspect(w)
+}

@@ -1,0 +1,147 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// store saves the statuses at the given time, as a reconcile does, and reports whether the cluster's has changed.
+func (r Report) store(at time.Time) bool {
+	nodes := map[string]v1beta1.GarageNodeStatus{}
+	for _, node := range r.nodes() {
+		node.GarageNode.Status = r.Node(node, at)
+		nodes[node.Name()] = node.GarageNode.Status
+	}
+	before := r.Cluster.Status
+	r.Cluster.Status = r.Build(nodes, at)
+	return !equality.Semantic.DeepEqual(before, r.Cluster.Status)
+}
+
+// expectWaits takes "Operation/Gate" for each wait, followed by "!" if it needs the user.
+func (r Report) expectWaits(t *testing.T, want string) {
+	t.Helper()
+	var got []string
+	for _, w := range r.Cluster.Status.Waits {
+		got = append(got, w.Operation+"/"+w.Gate+map[bool]string{true: "!"}[w.NeedsUser])
+	}
+	stalled := meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, common.ConditionStalled)
+	if strings.Join(got, " ") != want || stalled != strings.Contains(want, "!") {
+		t.Fatalf("got %q and Stalled=%t, want %q", got, stalled, want)
+	}
+}
+
+func (r Report) expectEdit(t *testing.T) {
+	t.Helper()
+	got := formatCondition(r.Cluster.Status.Conditions, common.ConditionStalled)
+	if !strings.HasSuffix(got, "kubectl edit garagecluster g -n ns") {
+		t.Errorf("Stalled is %q", got)
+	}
+}
+
+func TestRefusedScaleDownIsStalled(t *testing.T) {
+	r := healthyReport()
+	r.store(now)
+	r.expectWaits(t, "")
+	for _, node := range r.nodes() {
+		node.GarageNode.OwnerReferences = []metav1.OwnerReference{{Controller: new(true)}}
+	}
+	r.Cluster.Spec.Storage.Replicas, r.Wanted = new(int32(2)), r.Wanted[:2]
+	r.ScaleDown, r.Drain = drain.ScaleDownBlocker(r.snapshot()), &Drain{}
+	r.store(now)
+	r.expectWaits(t, "Scaling/ScaleDownSafe!")
+	r.expectEdit(t)
+
+	r.Expected = 1 // a pool takes over
+	r.store(now)
+	r.expectWaits(t, "Scaling/NodesAdded")
+}
+
+func TestTooFewNodesAreStalledAtOnce(t *testing.T) {
+	r := healthyReport()
+	*r.Nodes, r.Wanted = (*r.Nodes)[:2], r.Wanted[:2]
+	in := layout.Input{Factor: 3}
+	for i := range 2 {
+		editProcess(r, i, func(p *observe.Process) { p.Layout, p.History = adminapi.Layout{}, adminapi.LayoutHistory{} })
+		in.Nodes = append(in.Nodes, layout.Node{
+			Name: name(i), ID: id(i), View: fact.Known(layout.View{}), Role: adminapi.Role{Capacity: adminapi.Bytes(1 << 30)},
+		})
+	}
+	r.Layout = new(layout.Decide(in))
+	r.store(now)
+	r.expectWaits(t, "LayoutChange/EnoughNodes!")
+	r.expectEdit(t)
+}
+
+func TestNodeThatStaysDownCausesOneMoreWrite(t *testing.T) {
+	r := healthyReport()
+	r.store(now)
+	makeUnreachable(r, 1)
+	r.Identity.Current[name(1)] = false
+	r.store(now)
+	r.expectWaits(t, "Health/NodesReady")
+	for minute := range 30 {
+		if changed := r.store(now.Add(time.Duration(minute) * time.Minute)); changed != (minute == 10) {
+			t.Errorf("changed in minute %d: %t", minute, changed)
+		}
+	}
+	r.expectWaits(t, "Health/NodesReady!")
+}
+
+func TestSkippedOperationKeepsItsWaitUntilItMayBeObsolete(t *testing.T) {
+	for want, change := range map[string]func(*Report){
+		"RollingRestart/PodsReady!":   func(*Report) {},
+		"Health/NextStep":             func(r *Report) { r.Cluster.Generation++ },
+		"Reconcile/SpecValid!":        func(r *Report) { r.Failures = step.Invalid("invalid").Waits },
+		"Maintenance/ClusterResumed!": func(r *Report) { r.Cluster.Spec.Maintenance.Suspended = new(true) },
+	} {
+		r := healthyReport()
+		r.Identity.Current[name(1)] = false // the rollout accounts for it
+		r.Rollout = &rollout.Plan{Behind: r.Wanted, Gates: wait.Closed(rollout.GatePods.Closed("down").On(name(1)))}
+		r.store(now)
+		r.expectWaits(t, "RollingRestart/PodsReady")
+		r.Rollout, r.Processes = nil, nil
+		change(&r)
+		r.store(now.Add(time.Hour))
+		r.expectWaits(t, want)
+	}
+}
+
+func TestWarningsSurviveAnEarlyStop(t *testing.T) {
+	r := healthyReport()
+	r.Complete, r.Warnings, r.Stranded = true, []string{"no effect"}, []string{"data-3"}
+	r.store(now)
+	r.Warnings, r.Stranded = nil, nil
+	for i, want := range []int{2, 0} {
+		r.Complete = i == 1
+		if r.store(now); len(r.Cluster.Status.Warnings) != want {
+			t.Errorf("complete %t: got %q", r.Complete, r.Cluster.Status.Warnings)
+		}
+	}
+}
+
+func TestNodeJoinsOnlyUntilItsFirstRole(t *testing.T) {
+	var before v1beta1.GarageNodeStatus
+	for i, inLayout := range []bool{false, false, true, false} {
+		next := v1beta1.GarageNodeStatus{EverInLayout: new(true), InLayout: &inLayout}
+		if next.Joining = joining(before, next); (next.Joining != nil) != (i < 2) {
+			t.Errorf("status %d: joining is %v", i, next.Joining)
+		}
+		before = next
+	}
+}
