@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -254,4 +255,17 @@ func TestAScheduleWaitsOnlyForItsLastBackup(t *testing.T) {
 	set(v1alpha1.ConditionLastBackupSucceeded, metav1.ConditionTrue)
 	schedule.Spec.Suspend = true
 	g.Expect(wait.Names(scheduleWaits(schedule, false))).To(gomega.ConsistOf(gatePrune.Name, gateSuspended.Name))
+}
+
+func TestAnAdoptionIsOfferedOnlyForTheRunsThatWereSeen(t *testing.T) {
+	g, schedule, last := gomega.NewWithT(t), &v1alpha1.HoldfastBackupSchedule{}, v1alpha1.HoldfastBackup{}
+	schedule.UID, schedule.Spec.Retention.KeepLast = "own", 1
+	schedule.Status.Conditions = []metav1.Condition{
+		{Type: v1alpha1.ConditionPruned, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonOtherRunsKept},
+	}
+	last.Status.Runs = slices.Repeat([]v1alpha1.Run{{Name: "old", ScheduleUID: "other"}}, v1alpha1.MaxRuns)
+	schedule.Status.Runs = last.Status.Runs
+	g.Expect(wait.Describe(scheduleWaits(schedule, false, last)...)).To(gomega.ContainSubstring("any backup before old"))
+	schedule.Spec.Destination.Prefix = "elsewhere"
+	g.Expect(scheduleWaits(schedule, false, last)).To(gomega.BeEmpty())
 }

@@ -41,8 +41,7 @@ func (r *restore) summary() string {
 	return fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
 }
 
-// isSuperseded looks for a later restore that has completed. If this one may have written something, that restore must
-// have the same targets.
+// isSuperseded looks for a later restore of the same targets that has completed.
 func (r *restore) isSuperseded(ctx context.Context) bool {
 	var list v1alpha1.HoldfastRestoreList
 	_ = r.Client.List(ctx, &list, client.InNamespace(r.object.Namespace)) // without it, the failure stays reported
@@ -50,7 +49,7 @@ func (r *restore) isSuperseded(ctx context.Context) bool {
 		return digest.Of([]any{spec.ScheduleName, spec.Path, spec.NATS, spec.Garage})
 	}
 	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastRestore) bool {
-		covers := r.Status.Run == "" || targets(other.Spec) == targets(r.object.Spec)
+		covers := targets(other.Spec) == targets(r.object.Spec)
 		return covers && other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun &&
 			!other.Status.StartedAt.Before(r.Status.FinishedAt)
 	})

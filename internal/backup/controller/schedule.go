@@ -67,7 +67,7 @@ func (s *scheduler) sync(ctx context.Context) error {
 	if overdue.After(s.Clock.Now()) {
 		s.RequeueAfter(overdue.Sub(s.Clock.Now()))
 	}
-	s.AddWaits(scheduleWaits(s.object, !overdue.IsZero() && !overdue.After(s.Clock.Now()))...)
+	s.AddWaits(scheduleWaits(s.object, !overdue.IsZero() && !overdue.After(s.Clock.Now()), backups...)...)
 	s.gauges.record(client.ObjectKeyFromObject(s.object), status.LastVerified, overdue)
 	if err := cmp.Or(invalid, err, s.trimHistory(ctx, backups), s.check(ctx)); err != nil {
 		return err

@@ -58,14 +58,16 @@ func nothingSelected(schedule *v1alpha1.HoldfastBackupSchedule) error {
 }
 
 // scheduleWaits returns what follows from the schedule's earlier backups. None of it keeps the next one from running.
-func scheduleWaits(schedule *v1alpha1.HoldfastBackupSchedule, isOverdue bool) []wait.Wait {
+func scheduleWaits(
+	schedule *v1alpha1.HoldfastBackupSchedule, isOverdue bool, backups ...v1alpha1.HoldfastBackup,
+) []wait.Wait {
 	failed := func(gate wait.Gate, conditionType string) wait.Wait {
 		c := meta.FindStatusCondition(schedule.Status.Conditions, conditionType)
 		switch {
 		case c == nil || c.Status != metav1.ConditionFalse:
 			return wait.Wait{}
 		case c.Reason == v1alpha1.ReasonOtherRunsKept:
-			return checkOtherRuns(schedule, jobs.Retention(schedule), schedule.Status.Runs)
+			return checkOtherRuns(schedule, jobs.Retention(schedule), runsAt(schedule.Spec.Destination, backups))
 		}
 		return gate.Closed(c.Message).With(wait.Do(advice[c.Reason]), wait.Do("When the cause is fixed, back up again",
 			"kubectl", "holdfast", "backup", schedule.Name, "-n", schedule.Namespace))
@@ -80,6 +82,16 @@ func scheduleWaits(schedule *v1alpha1.HoldfastBackupSchedule, isOverdue bool) []
 	suspended := gateSuspended.If(schedule.Spec.Suspend, "Scheduled backups are suspended").
 		With(wait.EditSpec("Remove spec.suspend. To back up only on demand, also remove spec.schedule"))
 	return wait.Operation{Name: string(task.Backup)}.Waits(append(waits, suspended)...)
+}
+
+// runsAt returns the runs that were last seen at a destination. A consent must not name those of an earlier one.
+func runsAt(destination v1alpha1.Destination, backups []v1alpha1.HoldfastBackup) []v1alpha1.Run {
+	for _, backup := range slices.Backward(backups) {
+		if backup.Status.Destination == destination && len(backup.Status.Runs) > 0 {
+			return backup.Status.Runs
+		}
+	}
+	return nil
 }
 
 // checkOtherRuns asks for consent to prune the runs that the policy does not cover.
@@ -98,6 +110,9 @@ func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Reten
 		"spec.retention (runs: %d, newest: %s, schedule objects: %d)", len(adoption.Loss), newest, len(writers))
 	if consent.Value(schedule, adoption.Key) != "" && policy.AdoptUntil == "" {
 		cause += ". The present annotation is ignored: it names no run, or is for another object or destination"
+	}
+	if len(runs) == v1alpha1.MaxRuns { // a status lists no more, and the consent covers all earlier ones
+		adoption.Loss = slices.Insert(adoption.Loss, 0, loss.Whole("any backup before", runs[0].Name))
 	}
 	adoption.Token = jobs.Adoption(schedule, newest)
 	adopt := adoption.Remedy("If those schedules are all gone, let the next backups prune the runs")
