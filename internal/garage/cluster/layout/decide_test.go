@@ -717,7 +717,8 @@ func TestAtMost256StorageNodes(t *testing.T) {
 			t.Errorf("%d storage nodes: %+v, %v", n, plan.Action, plan.Gates)
 		}
 		if !allowed && (len(plan.Gates) != 1 ||
-			describeGates(plan.Gates)[0] != "RoomForRoles: the layout would have 257 storage nodes, but Garage supports at most 256") {
+			describeGates(plan.Gates)[0] !=
+				"RoomForRoles: the layout would have 257 storage nodes, but Garage supports at most 256") {
 			t.Errorf("gates %v", plan.Gates)
 		}
 	}
@@ -727,7 +728,8 @@ func TestAtMost256StorageNodes(t *testing.T) {
 func TestPendingResyncBlocksChanges(t *testing.T) {
 	b := settled(3)
 	b.PendingResync = GateBlocks.Closed("g-storage-0 still checks blocks")
-	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() || plan.PendingResync.Cause != b.PendingResync.Cause {
+	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() ||
+		plan.PendingResync.Cause != b.PendingResync.Cause {
 		t.Errorf("without a change: %+v", plan)
 	}
 	b.node(1).Role.Zone = "z2"

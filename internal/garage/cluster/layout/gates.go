@@ -288,7 +288,8 @@ func (v view) syncWaits() []wait.Wait {
 		return nil
 	}
 	dead := slices.Sorted(maps.Values(v.dead()))
-	down := v.Inspect(GateSyncing.If(len(dead) > 0, "the sync waits for "+msgfmt.Names(dead)+", which is down").On(dead...))
+	down := v.Inspect(GateSyncing.If(len(dead) > 0, "the sync waits for "+msgfmt.Names(dead)+", which is down").
+		On(dead...))
 	if v.Drained != "" { // the drain reports the sync
 		return wait.Closed(down)
 	}
@@ -300,7 +301,8 @@ func syncing(v view) wait.Wait {
 	var found Findings
 	for _, node := range v.members() {
 		if seen, known := node.View.Get(); known && !Settled(seen.History) {
-			found.Add(node.Name, fmt.Sprintf("%s reports that version %d is still syncing", node.Name, seen.History.CurrentVersion))
+			found.Add(node.Name, fmt.Sprintf("%s reports that version %d is still syncing",
+				node.Name, seen.History.CurrentVersion))
 		}
 	}
 	return found.At(GateSettled)

@@ -14,7 +14,8 @@ func TestMinHealthyBlocksOnlyChanges(t *testing.T) {
 		t.Errorf("an unchanged layout is not settled: %+v", plan)
 	}
 	b.node(0).Role.Zone = "z2"
-	if plan := Decide(b.input()); plan.Action != nil || !slices.Equal(wait.Names(plan.Gates), []string{GateMinHealthy.Name}) {
+	if plan := Decide(b.input()); plan.Action != nil ||
+		!slices.Equal(wait.Names(plan.Gates), []string{GateMinHealthy.Name}) {
 		t.Errorf("below the minimum: %+v", plan)
 	}
 	b.MinHealthy = 3

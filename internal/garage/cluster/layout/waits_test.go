@@ -35,11 +35,15 @@ func TestPublishedWaits(t *testing.T) {
 		"too few nodes":              {fresh(2), tooFew, "[EnoughNodes] true true"},
 		"too few nodes are starting": {fresh(2), func(b *fixture) { tooFew(b); starting(b) }, "[EnoughNodes] true true"},
 		"enough nodes are starting":  {fresh(3), starting, "[NodesIdentified] false true"},
-		"more nodes may be created":  {fresh(2), func(b *fixture) { tooFew(b); b.OpenEnded = true }, "[NodesIdentified] false true"},
-		"long sync":                  {settled(3), syncs(id(1)), "[LayoutSettled] false false"},
-		"sync with a dead node":      {settled(3), syncs(id(9)), "[LayoutSettled SyncingNodesUp] false true"},
-		"foreign staging":            {settled(3), staged, "[StagingOwn] true true"},
-		"staging of another site":    {settled(3), func(b *fixture) { staged(b); b.Shared = true }, "[SharedStagingOwn] false true"},
+		"more nodes may be created": {
+			fresh(2), func(b *fixture) { tooFew(b); b.OpenEnded = true }, "[NodesIdentified] false true",
+		},
+		"long sync":             {settled(3), syncs(id(1)), "[LayoutSettled] false false"},
+		"sync with a dead node": {settled(3), syncs(id(9)), "[LayoutSettled SyncingNodesUp] false true"},
+		"foreign staging":       {settled(3), staged, "[StagingOwn] true true"},
+		"staging of another site": {
+			settled(3), func(b *fixture) { staged(b); b.Shared = true }, "[SharedStagingOwn] false true",
+		},
 	} {
 		c.change(c.fixture)
 		waits, now := Decide(c.fixture.input()).Waits(), time.Unix(1e9, 0)

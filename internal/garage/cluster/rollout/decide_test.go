@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -136,25 +135,25 @@ func TestDecide(t *testing.T) {
 		},
 		"scaled to zero with missing PVC": {func(in *Input) {
 			in.fail("b")
-			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").PVCProblem = nil, false, GatePVCs.Closed("gone")
+			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").PVCProblem = nil, false, pvcGone
 		}, "", ""},
 		"workload missing": {
 			func(in *Input) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", "",
 		},
 		"no workload or Pod": {func(in *Input) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
 
-		"pending layout change":  {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, layout.GateSettled.Name, ""},
-		"foreign staged changes": {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, layout.GateSettled.Name, ""},
-		"own PVC at risk":        {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = GatePVCs.Closed("gone") }, GatePVCs.Name, ""},
+		"pending layout change":  {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, "LayoutSettled", ""},
+		"foreign staged changes": {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, "LayoutSettled", ""},
+		"own PVC at risk":        {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = pvcGone }, GatePVCs.Name, ""},
 		"peer PVC at risk": {
-			func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = GatePVCs.Closed("gone") }, "Replace b", "pod-b",
+			func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = pvcGone }, "Replace b", "pod-b",
 		},
 		"peer identity conflict": {
-			func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, layout.GateIdentified.Name, "",
+			func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, "NodesIdentified", "",
 		},
-		"peer ID unconfirmed": {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, layout.GateIdentified.Name, ""},
-		"own ID unconfirmed":  {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, layout.GateIdentified.Name, ""},
-		"peer Pod missing":    {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, GatePods.Name, ""},
+		"peer ID unconfirmed": {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, "NodesIdentified", ""},
+		"own ID unconfirmed":  {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, "NodesIdentified", ""},
+		"peer Pod missing":    {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, "PodsReady", ""},
 		"ignored new node without Pod": {
 			func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true}) }, "Replace b", "pod-b",
 		},
@@ -166,14 +165,14 @@ func TestDecide(t *testing.T) {
 			func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b",
 		},
 		"scheduled new node blocks": {
-			func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, layout.GateIdentified.Name + " " + GatePods.Name, "",
+			func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, "NodesIdentified PodsReady", "",
 		},
 		"no layout, known node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
 			in.arbitrate(layoutPending)
 			in.fail("a")
-		}, layout.GateSettled.Name + " " + layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, ""},
+		}, "LayoutSettled NodesIdentified PodsReady ClusterHealthy", ""},
 		"no layout, new node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
@@ -185,29 +184,29 @@ func TestDecide(t *testing.T) {
 			func(in *Input) {
 				in.outdate("b")
 				in.clearLayout("a", "b", "c")
-				in.node("b").PVCProblem = GatePVCs.Closed("gone")
+				in.node("b").PVCProblem = pvcGone
 			}, GatePVCs.Name, "",
 		},
-		"peer Pod terminating": {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, GatePods.Name, ""},
-		"peer Pod unready":     {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods.Name, ""},
+		"peer Pod terminating": {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, "PodsReady", ""},
+		"peer Pod unready":     {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, "PodsReady", ""},
 		"peer health unknown": {
 			func(in *Input) { in.outdate("b"); in.Members[2].Report = fact.Unknown[health.Report]("no answer") },
-			health.GateHealthy.Name, "",
+			"ClusterHealthy", "",
 		},
 		"node ready but unresponsive": {
-			func(in *Input) { in.outdate("b"); in.hang("b") }, layout.GateIdentified.Name + " " + health.GateHealthy.Name, "",
+			func(in *Input) { in.outdate("b"); in.hang("b") }, "NodesIdentified ClusterHealthy", "",
 		},
 		"own health unknown": {
 			func(in *Input) { in.outdate("b"); in.Members[1].Report = fact.Unknown[health.Report]("no answer") },
-			health.GateHealthy.Name, "",
+			"ClusterHealthy", "",
 		},
-		"one healthy observation": {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, health.GateHealthy.Name, ""},
+		"one healthy observation": {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, "ClusterHealthy", ""},
 		"healthy too briefly": {
 			func(in *Input) { in.outdate("b"); in.HealthySince = now.Add(time.Millisecond - health.StablePeriod) },
-			health.GateHealthy.Name, "",
+			"ClusterHealthy", "",
 		},
 		"up-to-date peer down": {
-			func(in *Input) { in.outdate("b"); in.fail("c") }, layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "",
+			func(in *Input) { in.outdate("b"); in.fail("c") }, "NodesIdentified PodsReady ClusterHealthy", "",
 		},
 
 		"down node first": {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c") }, "Replace c", "pod-c"},
@@ -216,26 +215,26 @@ func TestDecide(t *testing.T) {
 			"Replace b", "pod-b",
 		},
 		"down node with PVC at risk": {
-			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = GatePVCs.Closed("gone") }, GatePVCs.Name, "",
+			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = pvcGone }, GatePVCs.Name, "",
 		},
 		"node seen by peer is not down": {
 			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Seen = true; in.arbitrate(layoutPending) },
-			layout.GateSettled.Name, "",
+			"LayoutSettled", "",
 		},
 		"reachable node is not down": {func(in *Input) {
 			in.outdate("c")
 			in.fail("c")
 			in.node("c").Reachable = true
 			in.arbitrate(layoutPending)
-		}, layout.GateSettled.Name, ""},
+		}, "LayoutSettled", ""},
 		"ready node is not down": {
 			func(in *Input) { in.outdate("a", "c"); in.fail("c"); in.node("c").Pod.Ready = true },
-			layout.GateIdentified.Name + " " + health.GateHealthy.Name, "",
+			"NodesIdentified ClusterHealthy", "",
 		},
 		"down node replaced during drain": {
 			func(in *Input) { in.outdate("a", "b", "c"); in.fail("c"); in.arbitrate(drainRunning) }, "Replace c", "pod-c",
 		},
-		"drain blocks serving node": {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, layout.GateSettled.Name, ""},
+		"drain blocks serving node": {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, "LayoutSettled", ""},
 		"node without Pod is down": {
 			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Pod = nil }, "Replace c", NoPod,
 		},
@@ -251,31 +250,31 @@ func TestDecide(t *testing.T) {
 		},
 		"unready node waits for peers": {
 			func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.fail("b") },
-			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "",
+			"NodesIdentified PodsReady ClusterHealthy", "",
 		},
 		"new node first": {func(in *Input) {
 			in.outdate("a", "b", "c")
 			in.fail("a")
 			in.fail("b")
 			in.node("b").ID = ""
-			in.node("b").PVCProblem = GatePVCs.Closed("gone")
+			in.node("b").PVCProblem = pvcGone
 		}, "Replace b", ""},
 		"new node without Pod": {
 			func(in *Input) { in.outdate("b"); in.fail("b"); in.node("b").ID = ""; in.node("b").Pod = nil }, "Correct b", "",
 		},
 		"reachable node without ID": {
-			func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, layout.GateIdentified.Name, "",
+			func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, "NodesIdentified", "",
 		},
 
-		"suspended node":         {func(in *Input) { in.outdate("b"); in.suspend("b") }, layout.GateSuspended.Name, ""},
+		"suspended node":         {func(in *Input) { in.outdate("b"); in.suspend("b") }, "NotSuspended", ""},
 		"suspended peer skipped": {func(in *Input) { in.outdate("a", "b"); in.suspend("a") }, "Replace b", "pod-b"},
 		"suspended peer down": {
 			func(in *Input) { in.outdate("a", "b"); in.suspend("a"); in.fail("a") },
-			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "",
+			"NodesIdentified PodsReady ClusterHealthy", "",
 		},
-		"suspended and down": {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, layout.GateSuspended.Name, ""},
+		"suspended and down": {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, "NotSuspended", ""},
 		"suspended new node": {
-			func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, layout.GateSuspended.Name, "",
+			func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, "NotSuspended", "",
 		},
 		"suspended with drift": {func(in *Input) { in.node("b").Workload.Rendered = false; in.suspend("b") }, "", ""},
 		"suspended before Pod deletion": {
@@ -286,7 +285,7 @@ func TestDecide(t *testing.T) {
 		},
 		"suspended after replacement": {func(in *Input) { in.replaced("b"); in.suspend("b") }, "Release b over", "pod-b"},
 		"suspended with outdated new Pod": {
-			func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, layout.GateSuspended.Name, "pod-b",
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, "NotSuspended", "pod-b",
 		},
 		"suspended, no Pod, old template": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil; in.suspend("b") }, "suspended", "pod-b",
@@ -303,13 +302,13 @@ func TestDecide(t *testing.T) {
 		"journalled step resumes": {func(in *Input) { in.outdate("a", "b"); in.begun("b") }, "Replace b", "pod-b"},
 		"resumed step checks gates": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.fail("c") },
-			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "pod-b",
+			"NodesIdentified PodsReady ClusterHealthy", "pod-b",
 		},
 		"layout change waits for step": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(layoutPending) }, "Replace b", "pod-b",
 		},
 		"foreign staging blocks step": {
-			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, layout.GateSettled.Name, "pod-b",
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, "LayoutSettled", "pod-b",
 		},
 		"old Pod terminating": {
 			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod.Terminating = true },
@@ -400,12 +399,12 @@ func TestDecide(t *testing.T) {
 		"new peer without PVC stays stopped during step": {func(in *Input) {
 			in.replaced("b")
 			in.scaleToZero("a")
-			in.node("a").ID, in.node("a").PVCProblem = "", GatePVCs.Closed("gone")
+			in.node("a").ID, in.node("a").PVCProblem = "", pvcGone
 		}, "a did not report", "pod-b"},
 		"stopping peer without PVC stays stopped during step": {func(in *Input) {
 			in.replaced("b")
 			in.fail("a")
-			in.node("a").Pod.Terminating, in.node("a").Workload.Rendered, in.node("a").PVCProblem = true, false, GatePVCs.Closed("gone")
+			in.node("a").Pod.Terminating, in.node("a").Workload.Rendered, in.node("a").PVCProblem = true, false, pvcGone
 		}, "a did not report", "pod-b"},
 		"outdated peer keeps its template during step": {
 			func(in *Input) { in.replaced("b"); in.fail("b"); in.outdate("c"); in.node("c").Ephemeral = true },
@@ -415,7 +414,7 @@ func TestDecide(t *testing.T) {
 			in.outdate("b")
 			in.begun("b")
 			in.node("a").Workload, in.HealthySince = in.node("b").Workload, time.Time{}
-		}, health.GateHealthy.Name, "pod-b"},
+		}, "ClusterHealthy", "pod-b"},
 		"template reverted during step": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.node("b").Pod.Revision = after }, "Correct b", "pod-b",
 		},
@@ -425,7 +424,7 @@ func TestDecide(t *testing.T) {
 		"corrected spec, node up": {func(in *Input) { in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
 		"corrected spec, peer down": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("a") },
-			layout.GateIdentified.Name + " " + GatePods.Name + " " + health.GateHealthy.Name, "pod-b",
+			"NodesIdentified PodsReady ClusterHealthy", "pod-b",
 		},
 		"corrected spec, layout pending": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.arbitrate(layoutPending) }, "Replace b", "new",
@@ -438,7 +437,7 @@ func TestDecide(t *testing.T) {
 		},
 		"node and peer unresponsive": {
 			func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b"); in.hang("c") },
-			layout.GateIdentified.Name + " " + health.GateHealthy.Name, "pod-b",
+			"NodesIdentified ClusterHealthy", "pod-b",
 		},
 		"blocked step yields": {
 			func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a") }, "Release b over", "pod-b",
@@ -707,3 +706,5 @@ func checkWaits(t *testing.T, plan Plan) {
 		}
 	}
 }
+
+var pvcGone = GatePVCs.Closed("gone")

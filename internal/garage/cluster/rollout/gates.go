@@ -160,7 +160,8 @@ func healthyTwice(v view) wait.Wait {
 		return health.Wait(v.Advisor, why, v.Syncing)
 	}
 	if v.without == "" && (v.HealthySince.IsZero() || v.now.Sub(v.HealthySince) < health.StablePeriod) {
-		return v.Inspect(health.GateHealthy.Closedf("the cluster is healthy and must stay healthy for %s", health.StablePeriod))
+		return v.Inspect(health.GateHealthy.Closedf("the cluster is healthy and must stay healthy for %s",
+			health.StablePeriod))
 	}
 	return wait.Wait{}
 }

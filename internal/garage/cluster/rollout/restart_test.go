@@ -28,7 +28,10 @@ func TestRestartsPassTheGates(t *testing.T) {
 		"Replace c":             func(in *Input) { in.outdate("a"); in.node("c").Disconnect = true },
 		"Correct a":             func(in *Input) { in.outdate("a"); in.node("a").Ephemeral = true },
 		health.GateHealthy.Name: func(in *Input) { in.node("b").RestartRequested, in.HealthySince = true, now },
-		GateLimits.Name:         func(in *Input) { in.outdate("a"); in.node("a").LimitProblem = GateLimits.Closed("too large") },
+		GateLimits.Name: func(in *Input) {
+			in.outdate("a")
+			in.node("a").LimitProblem = GateLimits.Closed("too large")
+		},
 	} {
 		in := three()
 		change(in)

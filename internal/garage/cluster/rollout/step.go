@@ -175,7 +175,9 @@ func annotatedRevision(annotations map[string]string) Revision {
 
 func pvcTerminating(name string) wait.Wait {
 	return GatePVCs.Closedf("PVC %s is being deleted, so replacing the Pod would lose its data", name).With(
-		wait.Do("Keep the Pod running, revert the change that restarts it, and then drain or cycle the node"))
+		wait.EditSpec("Revert the change that restarts the Pod"),
+		wait.Do("To keep the data, set the reclaim policy of the PersistentVolume to Retain before the Pod stops, "+
+			"and then bind a new PVC with the same name to it"))
 }
 
 // PVCProblem blocks if one of the node's volumes may not survive its Pod.

@@ -166,8 +166,8 @@ func (p *proof) awaitFormerOwners() []wait.Wait {
 	for _, m := range p.formerOwners() {
 		if _, known := m.State.Get(); !known {
 			p.j.SettledAt = time.Time{}
-			return wait.Closed(p.Inspect(GateOwnersUp.Closedf("%s must be up to hand over its blocks (%s)", m.Name, m.State.Why()).
-				On(m.Name)).With(p.declareLost(m)))
+			closed := GateOwnersUp.Closedf("%s must be up to hand over its blocks (%s)", m.Name, m.State.Why())
+			return wait.Closed(p.Inspect(closed.On(m.Name)).With(p.declareLost(m)))
 		}
 	}
 	return nil

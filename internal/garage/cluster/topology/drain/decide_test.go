@@ -244,7 +244,9 @@ func TestPreflightBlocks(t *testing.T) {
 		"gateway source": {func(w *Input) {
 			editAll(w, func(s *MemberState) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
 		}, []wait.Gate{GateSurvivors}},
-		"no record of directories": {func(w *Input) { w.Directories = fact.Known[[]string](nil) }, []wait.Gate{GateDirectories}},
+		"no record of directories": {
+			func(w *Input) { w.Directories = fact.Known[[]string](nil) }, []wait.Gate{GateDirectories},
+		},
 		"foreign staging": {func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
 		}, []wait.Gate{layout.GateStaging}},
@@ -275,7 +277,9 @@ func TestPreflightBlocks(t *testing.T) {
 		"no worker": {
 			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []wait.Gate{layout.GateErrors},
 		},
-		"cluster unhealthy": {func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []wait.Gate{health.GateHealthy}},
+		"cluster unhealthy": {
+			func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []wait.Gate{health.GateHealthy},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
@@ -472,7 +476,8 @@ func TestPhasesBlock(t *testing.T) {
 			editState(&d.w, source, empty)
 		}, "", GateShown},
 		"something is staged": {
-			PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", layout.GateStaging,
+			PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) },
+			"", layout.GateStaging,
 		},
 		"an older version is in use": {
 			PhaseMovingMetadata, PhaseSettlingLayout, func(d *driver) { editState(&d.w, 1, draining) }, "", GateOneVersion,
@@ -550,7 +555,9 @@ func TestPhasesBlock(t *testing.T) {
 		"cluster unhealthy at the end": {
 			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", health.GateHealthy,
 		},
-		"health unknown": {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", health.GateHealthy},
+		"health unknown": {
+			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", health.GateHealthy,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
@@ -768,7 +775,8 @@ func TestCancel(t *testing.T) {
 			})
 		}, RestoreRole, nil, true},
 		"foreign change staged after the removal": {
-			PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []wait.Gate{layout.GateStaging}, true,
+			PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) },
+			"", []wait.Gate{layout.GateStaging}, true,
 		},
 		"role restored": {PhaseFlushingSource, func(d *driver) {
 			d.w.Request = nil

@@ -28,7 +28,9 @@ func TestSourceIsGone(t *testing.T) {
 			PhaseFlushingSource, func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") },
 			[]Kind{Abandon}, wait.Gate{},
 		},
-		"while cancelling": {PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, wait.Gate{}},
+		"while cancelling": {
+			PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, wait.Gate{},
+		},
 		"with its removal staged": {PhaseRemovingRole, func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 		}, []Kind{Withdraw, Abandon}, wait.Gate{}},

@@ -60,7 +60,8 @@ func checkBusy(p *proof) wait.Wait {
 func checkDirectories(p *proof) wait.Wait {
 	directories, known := p.Directories.Get()
 	missing := !known || len(directories) == 0
-	return GateDirectories.If(missing && !p.sourceIsExternal(), cmp.Or(p.Directories.Why(), "no data directory is recorded")).
+	return GateDirectories.If(missing && !p.sourceIsExternal(),
+		cmp.Or(p.Directories.Why(), "no data directory is recorded")).
 		On(p.j.Name).With(wait.Do("Allow the disk-scan Pod to run and to mount every data volume that the node has used"))
 }
 
@@ -78,8 +79,10 @@ func (p *proof) preflight() []wait.Wait {
 	closed := wait.Check(p, preflightChecks...)
 	if len(closed) == 1 && closed[0].Gate == GateFreeSpace && len(p.Retiring) == 0 {
 		closed[0] = closed[0].With(
-			p.Garage("If the estimate is too high, stage the removal yourself", p.j.Name, "layout", "remove", fmt.Sprintf("%.16s", p.j.ID)),
-			p.Garage("Then apply it, and the drain continues", p.j.Name, "layout", "apply", "--version", fmt.Sprint(p.latest.Version+1)))
+			p.Garage("If the estimate is too high, stage the removal yourself", p.j.Name,
+				"layout", "remove", fmt.Sprintf("%.16s", p.j.ID)),
+			p.Garage("Then apply it, and the drain continues", p.j.Name,
+				"layout", "apply", "--version", fmt.Sprint(p.latest.Version+1)))
 	}
 	return closed
 }
@@ -170,7 +173,8 @@ func (p *proof) unreachable(closed wait.Wait) wait.Wait {
 
 func checkMode(p *proof) wait.Wait {
 	cause := fmt.Sprintf(`the consistency mode is %q, but a drain can only be verified in mode "consistent"`, p.Mode)
-	return GateMode.If(p.Mode != "consistent", cause).With(wait.EditSpec("Set spec.replication.consistencyMode to consistent"))
+	return GateMode.If(p.Mode != "consistent", cause).
+		With(wait.EditSpec("Set spec.replication.consistencyMode to consistent"))
 }
 
 // checkPeers blocks while the layout includes a node that the operator cannot query, unless AssumeConsistent is set.
@@ -262,7 +266,8 @@ func checkSurvivors(p *proof) wait.Wait {
 		return GateSurvivors.Closed(p.j.Name + " has no storage capacity in the layout").
 			With(wait.Do("Give the GarageNode a valid zone and capacity"))
 	case p.latest.Version > 0 && p.j.Role.Zone == "":
-		return GateSurvivors.Closed(p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown").
+		return GateSurvivors.Closed(p.j.Name +
+			" has no role in the layout, and the role to restore on cancellation is unknown").
 			With(wait.Do("Give the GarageNode a valid zone and capacity"))
 	}
 	cause := fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor)

@@ -36,7 +36,8 @@ func (p Plan) Waits() []wait.Wait {
 	// The other checks say little while another operation changes the members, or while one does not answer.
 	for _, cause := range []wait.Gate{GateBusy, layout.GateAnswers} {
 		if wait.Has(waits, cause) {
-			waits = layout.Only(waits, cause, GateMode, GatePeers, GateRefused, GateOwnersUp, layout.GateWritable, layout.GateSuspended)
+			waits = layout.Only(waits, cause,
+				GateMode, GatePeers, GateRefused, GateOwnersUp, layout.GateWritable, layout.GateSuspended)
 		}
 	}
 	waits = layout.Explained(waits, layout.GateSettled, health.GateHealthy)
@@ -127,7 +128,8 @@ func CancelRemedy(cluster *v1beta2.GarageCluster, node observe.Node) wait.Remedy
 		request.On = cluster
 		return request.Withdraw(cancel + "remove the drain annotation from the GarageCluster")
 	case node.GarageNode.InPool() && observe.IsSurplus(cluster, node.GarageNode):
-		return wait.Do(cancel + fmt.Sprintf("select Node %s for pool %s again", spec.KubernetesNodeName, spec.NodeLocalPoolName))
+		return wait.Do(cancel + fmt.Sprintf("select Node %s for pool %s again",
+			spec.KubernetesNodeName, spec.NodeLocalPoolName))
 	case node.CycleRequested():
 		remedy := request.Withdraw(cancel + "remove the cycle and drain annotations")
 		remedy.Command = append(remedy.Command, v1beta2.AnnotationCycle+"-")

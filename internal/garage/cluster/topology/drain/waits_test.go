@@ -82,7 +82,8 @@ func TestStuckDrainNeedsTheUser(t *testing.T) {
 			PhaseCopyingBlocks, stateOf(1, failRepairs), 2*time.Hour + time.Minute, layout.GateErrors, "during its repair",
 		},
 		"every scan fails": {
-			PhaseVerifyingSourceEmpty, scanReports(ScanResult{Failed: "denied"}), 30 * time.Minute, GateListed, "describe pod g-3-listing-",
+			PhaseVerifyingSourceEmpty, scanReports(ScanResult{Failed: "denied"}),
+			30 * time.Minute, GateListed, "describe pod g-3-listing-",
 		},
 		"the scan never starts": {PhaseVerifyingSourceEmpty, func(*driver) {}, 30 * time.Minute, GateListed, "disk scan"},
 		"a volume is missing": {

@@ -385,7 +385,8 @@ func (d *decision) unverified() wait.Wait {
 		switch {
 		case d.PVCProblems[node.Name()].Blocks():
 			why += " (" + d.PVCProblems[node.Name()].Cause + ")"
-		case restart.Text == "" && d.mayServe(node) && d.needsNewPod(node) && node.Suspended() == "" && d.othersAvailable(node):
+		case restart.Text == "" && d.mayServe(node) && d.needsNewPod(node) &&
+			node.Suspended() == "" && d.othersAvailable(node):
 			restart = wait.Do("Restart "+node.Name()+" with the current spec, which interrupts its clients",
 				"kubectl", "delete", "statefulset", node.Name(), "-n", d.Cluster.Namespace)
 		}

@@ -228,7 +228,9 @@ func TestPhasesAdvanceOnlyOnEvidence(t *testing.T) {
 		edit     change
 		actions  string
 	}{
-		"no snapshots":   {"Validating", "Validating", func(in *Input) { in.Snapshots = fact.Known(GateSnapshots.Closed("writing")) }, ""},
+		"no snapshots": {
+			"Validating", "Validating", func(in *Input) { in.Snapshots = fact.Known(GateSnapshots.Closed("writing")) }, "",
+		},
 		"reverted":       {"Validating", "", specFactor(1), ""},
 		"running":        {"ScalingDown", "ScalingDown", all(), "Stop a;Stop b;Stop c;"},
 		"terminating":    {"ScalingDown", "ScalingDown", all(probed, terminating), ""},
@@ -448,7 +450,8 @@ func TestOnlyKnownEmptyQueuesPass(t *testing.T) {
 	} {
 		memory := Memory{Resync: &resync.Memory{}}
 		blocks, rows := memory.failedBlocks(t.Context(), api, c.in), queuedRows(t.Context(), api, c.in)
-		if !blocks.Blocks() != c.blocksPass || !rows.Blocks() != c.rowsPass || strings.Contains(blocks.Cause, "did not report") {
+		if !blocks.Blocks() != c.blocksPass || !rows.Blocks() != c.rowsPass ||
+			strings.Contains(blocks.Cause, "did not report") {
 			t.Errorf("%s: got %v and %v", name, blocks, rows)
 		}
 	}

@@ -77,7 +77,8 @@ func (in Input) unhealthy() wait.Wait {
 }
 
 func (in Input) rejected() wait.Wait {
-	return GateAdmitted.If(in.Rejected != "", in.Rejected).With(wait.Do("Allow the Pod in the admission policy"), restoreFactor)
+	return GateAdmitted.If(in.Rejected != "", in.Rejected).
+		With(wait.Do("Allow the Pod in the admission policy"), restoreFactor)
 }
 
 // confirmation is the consent to the desired factor. With forceSuffix, it also overrides some checks.
@@ -107,7 +108,8 @@ func (in Input) unconfirmed() wait.Wait {
 		return GateConfirmed.Closed("the annotation "+abort.Key+" is set").
 			With(restoreFactor, abort.Withdraw("Or remove the annotation"))
 	}
-	return GateConfirmed.If(!in.confirmation("").Given() && !in.forced(), "the migration stops all nodes, and is not confirmed").
+	return GateConfirmed.If(!in.confirmation("").Given() && !in.forced(),
+		"the migration stops all nodes, and is not confirmed").
 		With(restoreFactor, in.confirmation("").Remedy("Or accept the downtime"))
 }
 
@@ -130,7 +132,8 @@ func (in Input) unsupported() wait.Wait {
 func (in Input) cannotRestart(node observe.Node) wait.Wait {
 	switch set := in.Rendered[node.Name()].StatefulSet; {
 	case set == nil:
-		return GateSupported.Closed(node.Name()+" is not run by a StatefulSet").With(restoreFactor, wait.Do("Or drain the node first"))
+		return GateSupported.Closed(node.Name()+" is not run by a StatefulSet").
+			With(restoreFactor, wait.Do("Or drain the node first"))
 	case !node.Gateway() && render.Ephemeral(set.Spec.Template.Spec) != "":
 		return GateSupported.Closed(node.Name() + " would lose the data on its EmptyDir").With(restoreFactor)
 	case node.Suspended() != "":
@@ -157,7 +160,8 @@ func (in Input) tooFewNodes() wait.Wait {
 			With(wait.EditSpec("Add nodes, or restore spec.replication.factor"))
 	}
 	return gate.If(len(zones) < int(in.Cluster.Spec.Replication.ZoneRedundancyMinZones),
-		fmt.Sprintf("the storage nodes are in %d zones", len(zones))).With(wait.EditSpec("Lower zoneRedundancyMinZones or add nodes"))
+		fmt.Sprintf("the storage nodes are in %d zones", len(zones))).
+		With(wait.EditSpec("Lower zoneRedundancyMinZones or add nodes"))
 }
 
 func (in Input) busy() wait.Wait {

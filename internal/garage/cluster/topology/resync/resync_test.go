@@ -100,7 +100,8 @@ func TestDecide(t *testing.T) {
 	} {
 		progress := Progress{}
 		for _, l := range observations {
-			got := Decide(layout.Advisor{}, []Member{{Name: "a", Incarnation: l.incarnation, State: fact.Known(l.state)}}, progress, at(l.at)).Cause
+			got := Decide(layout.Advisor{}, []Member{{Name: "a", Incarnation: l.incarnation, State: fact.Known(l.state)}},
+				progress, at(l.at)).Cause
 			if !strings.HasPrefix(got, l.want) || l.want == "" && got != "" {
 				t.Errorf("%s, after %d s: %q, want %q", name, l.at, got, l.want)
 			}
@@ -150,7 +151,8 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 		{silent, silent, "a did not report whether it has blocks to move: no answer"}, // b was done
 		{done, silent, ""},
 	} {
-		if got := Decide(layout.Advisor{}, []Member{{Name: "a", State: c.a}, {Name: "b", State: c.b}}, progress, at(60*i)).Cause; got != c.want {
+		if got := Decide(layout.Advisor{}, []Member{{Name: "a", State: c.a}, {Name: "b", State: c.b}},
+			progress, at(60*i)).Cause; got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
@@ -158,7 +160,8 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 
 func TestFinishedMemberDoesNotHideOthers(t *testing.T) {
 	quiet := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
-	got := Decide(layout.Advisor{}, []Member{{Name: "a", State: quiet}, {Name: "b", State: quiet}}, Progress{"a": {done: true}}, at(0)).Cause
+	got := Decide(layout.Advisor{}, []Member{{Name: "a", State: quiet}, {Name: "b", State: quiet}},
+		Progress{"a": {done: true}}, at(0)).Cause
 	if want := "b is offloading metadata or has just started"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
