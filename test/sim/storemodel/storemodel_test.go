@@ -55,15 +55,16 @@ func TestClusterConvergesUnderFaults(t *testing.T) {
 	for _, what := range slices.Sorted(maps.Keys(seen)) {
 		t.Logf("%5d  %s", seen[what], what)
 	}
-	for _, what := range []string{
-		"Pods replaced", "layout versions", "second leaders", "duels", "late calls", "stale caches",
-		"crashes", "lost replies",
-	} {
+	covered := []string{"Pods replaced", "layout versions", "second leaders", "stale caches", "crashes"}
+	if seen["histories"] >= fullRun { // these are too rare to expect in a quick run
+		covered = append(covered, "duels", "late calls", "lost replies")
+	}
+	for _, what := range covered {
 		if seen[what] < max(min(seen["histories"], fullRun)/4, 1) {
 			t.Errorf("%s: %d in %d histories", what, seen[what], seen["histories"])
 		}
 	}
-	if dropped := seen["manual reverts"]; dropped > seen["histories"]/4 {
+	if dropped := seen["manual reverts"]; dropped > max(seen["histories"]/4, 1) {
 		t.Errorf("%d of %d histories needed a manual revert of changes staged by two leaders", dropped, seen["histories"])
 	}
 }

@@ -147,7 +147,7 @@ func TestDecide(t *testing.T) {
 			given: func() *fixture { b := fresh(3); b.node(0).Leaving = true; return b },
 			want: expected{
 				gates: []string{
-					"NodesIdentified: 2 nodes are fewer than the replication factor of 3; add a node, or keep g-storage-0",
+					"EnoughNodes: 2 nodes are fewer than the replication factor of 3",
 				},
 			},
 		},
@@ -180,8 +180,7 @@ func TestDecide(t *testing.T) {
 		},
 		"the first layout must meet the replication factor": {
 			given: func() *fixture { b := fresh(2); b.Factor = 3; return b },
-			want: expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; " +
-				"add nodes or lower spec.replication.factor"}},
+			want:  expected{gates: []string{"EnoughNodes: 2 nodes are fewer than the replication factor of 3"}},
 		},
 		"no identified node": {
 			given: func() *fixture {
@@ -602,7 +601,7 @@ func TestDecide(t *testing.T) {
 				b.Mixed = "g-storage-0 runs 2.3"
 				return b
 			},
-			want: expected{gates: []string{"OneMinorVersion: g-storage-0 runs 2.3"}},
+			want: expected{gates: []string{"VersionsAgree: g-storage-0 runs 2.3"}},
 		},
 		"an external node has no view": {
 			given: func() *fixture {

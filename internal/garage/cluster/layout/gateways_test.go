@@ -103,7 +103,7 @@ func TestGatewayRoleAssignment(t *testing.T) {
 		"not connected":         wantAfter("[]", noRole("a"), nodeDown("a")),
 		"deleted":               wantAfter("[]", noRole("a"), nodeDeleted("a")),
 		"storage joins first":   wantAfter("[node t with 1073741824 bytes in zone z]", noRole("a", "t")),
-		"not a replica":         wantAfter("[NodesIdentified]", noRole("a", "b", "s", "t"), noGarageNode("t")),
+		"not a replica":         wantAfter("[EnoughNodes]", noRole("a", "b", "s", "t"), noGarageNode("t")),
 		"its ID stores data":    wantAfter("[]", func(_ *Input, v *View) { v.Layout.Roles[0].Role = role("z", gib) }),
 		"site is unreachable":   wantAfter("[SitesAgree]", noRole("a"), func(in *Input, _ *View) { in.SiteProblem = "x" }),
 	})

@@ -90,7 +90,7 @@ func evaluateRevert(v view) Verdict {
 		return Verdict{Refused: "the staged changes match the spec and would be staged again"}
 	}
 	if closed := wait.Check(v, withdrawChecks...); len(closed) > 0 {
-		return v.Request.refuseIfNew(wait.Describe(closed[0]))
+		return v.Request.refuseIfNew(closed[0].Cause)
 	}
 	return v.Request.bindTo(Hash(staged),
 		"the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
@@ -107,7 +107,7 @@ func evaluateForce(v view) Verdict {
 	forced := v
 	forced.Request = &Request{Kind: RequestForce, Hash: hash}
 	if closed := wait.Check(forced, checks...); len(closed) > 0 {
-		return v.Request.refuseIfNew(wait.Describe(closed[0]))
+		return v.Request.refuseIfNew(closed[0].Cause)
 	}
 	if j := v.Journal; j != nil && j.Version == v.at.Version+1 && j.Hash == hash && j.Refused != "" {
 		return Verdict{Refused: j.Refused}

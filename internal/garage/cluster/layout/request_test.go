@@ -115,8 +115,7 @@ func TestEvaluate(t *testing.T) {
 		"force below the replication factor": {
 			given: func() *fixture { b := fresh(3); b.node(1).Blocked = "identity conflict"; return b },
 			order: Request{Kind: RequestForce},
-			want: "2 nodes are fewer than the replication factor of 3; " +
-				"add nodes or lower spec.replication.factor", later: "waits",
+			want:  "2 nodes are fewer than the replication factor of 3", later: "waits",
 		},
 		"force with foreign changes": {
 			given: func() *fixture {
