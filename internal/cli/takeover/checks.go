@@ -77,8 +77,22 @@ func query(ctx context.Context, name string, api *adminapi.Client) memberState {
 	return memberState{health.Member{Name: name, ID: info.Node, Report: fact.Known(report)}, info.Value.Version}
 }
 
-// CheckGitOps returns a blocker if Flux or Argo CD would undo a change to the object, and "" otherwise.
-func CheckGitOps(ctx context.Context, c client.Client, object client.Object) (string, error) {
+// CheckGitOps blocks once for each Flux or Argo CD object that would undo a change to one of the objects.
+func (p *Plan) CheckGitOps(ctx context.Context, c client.Client, changed ...client.Object) error {
+	for _, object := range changed {
+		tool, remedy, err := findGitOps(ctx, c, object)
+		if err != nil {
+			return err
+		}
+		if tool != "" && !slices.Contains(p.gitOpsRemedies, remedy) {
+			p.gitOpsRemedies = append(p.gitOpsRemedies, remedy)
+			p.Block("%s would restore %s. %s", tool, object.GetName(), remedy)
+		}
+	}
+	return nil
+}
+
+func findGitOps(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, _ error) {
 	for _, flux := range [][3]string{
 		{"helm.toolkit.fluxcd.io", "HelmRelease", "helmrelease"},
 		{"kustomize.toolkit.fluxcd.io", "Kustomization", "kustomization"},
@@ -86,19 +100,19 @@ func CheckGitOps(ctx context.Context, c client.Client, object client.Object) (st
 		name, namespace := object.GetLabels()[flux[0]+"/name"], object.GetLabels()[flux[0]+"/namespace"]
 		owners, err := findOwners(ctx, c, schema.GroupKind{Group: flux[0], Kind: flux[1]}, namespace, name)
 		if err != nil {
-			return "", err
+			return "", "", err
 		}
 		for _, owner := range owners {
 			if suspended, _, _ := unstructured.NestedBool(owner.Object, "spec", "suspend"); !suspended {
-				return fmt.Sprintf("Flux would restore %s. Suspend its %s, also in Git: flux suspend %s %s -n %s",
-					object.GetName(), flux[1], flux[2], name, namespace), nil
+				return "Flux", fmt.Sprintf("Suspend its %s, also in Git: flux suspend %s %s -n %s",
+					flux[1], flux[2], name, namespace), nil
 			}
 		}
 	}
-	return checkArgo(ctx, c, object)
+	return findArgo(ctx, c, object)
 }
 
-func checkArgo(ctx context.Context, c client.Client, object client.Object) (string, error) {
+func findArgo(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, _ error) {
 	name, _, _ := strings.Cut(object.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
 	name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"],
 		object.GetLabels()["app.kubernetes.io/instance"])
@@ -107,11 +121,11 @@ func checkArgo(ctx context.Context, c client.Client, object client.Object) (stri
 	for _, owner := range owners {
 		automated, found, _ := unstructured.NestedMap(owner.Object, "spec", "syncPolicy", "automated")
 		if found && automated["enabled"] != false {
-			return fmt.Sprintf("Argo CD would restore %s. Turn off automated sync for Application %s/%s, also in Git",
-				object.GetName(), owner.GetNamespace(), name), nil
+			return "Argo CD", fmt.Sprintf("Turn off automated sync for Application %s/%s, also in Git",
+				owner.GetNamespace(), name), nil
 		}
 	}
-	return "", err
+	return "", "", err
 }
 
 // findOwners returns the objects with the name, if their kind is installed.

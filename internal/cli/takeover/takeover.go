@@ -52,6 +52,9 @@ type Plan struct {
 	NoReturn string `json:"noReturn,omitempty"`
 	// Back are the steps of the rollback. There are none before the takeover has begun.
 	Back []Step `json:"-"`
+
+	// gitOpsRemedies are those that CheckGitOps has reported.
+	gitOpsRemedies []string
 }
 
 // Block adds a blocker.

@@ -61,7 +61,7 @@ func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) (err err
 			pinned = append(pinned, resource)
 		}
 	}
-	return s.checkGitOps(ctx, plan, pinned)
+	return plan.CheckGitOps(ctx, s.Client, pinned...)
 }
 
 // checkIdle blocks on operations in progress, whose journals Holdfast cannot continue.

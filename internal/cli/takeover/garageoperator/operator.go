@@ -47,22 +47,8 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 	for _, crd := range crds {
 		s.checkCRD(plan, crd)
 	}
-	return cmp.Or(s.checkUninstall(ctx, plan), s.checkExtraObjects(ctx, plan), s.checkGitOps(ctx, plan, s.operator.all()))
-}
-
-// checkGitOps blocks once for each Flux or Argo CD object that would undo a change to one of the objects.
-func (s *Source) checkGitOps(ctx context.Context, plan *takeover.Plan, changed []client.Object) error {
-	for _, one := range changed {
-		blocker, err := takeover.CheckGitOps(ctx, s.Client, one)
-		if err != nil {
-			return err
-		}
-		_, remedy, found := strings.Cut(blocker, ". ")
-		if found && !slices.ContainsFunc(plan.Blockers, func(b string) bool { return strings.HasSuffix(b, remedy) }) {
-			plan.Block("%s", blocker)
-		}
-	}
-	return nil
+	return cmp.Or(s.checkUninstall(ctx, plan), s.checkExtraObjects(ctx, plan),
+		plan.CheckGitOps(ctx, s.Client, s.operator.all()...))
 }
 
 func (s *Source) checkUninstall(ctx context.Context, plan *takeover.Plan) error {

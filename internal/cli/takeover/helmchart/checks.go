@@ -61,10 +61,7 @@ func (c *conversion) checkRelease() {
 
 // checkSurroundings checks what could undo the takeover, or leave the Pods without a controller.
 func (r *run) checkSurroundings(ctx context.Context, plan *takeover.Plan) error {
-	gitOps, err := takeover.CheckGitOps(ctx, r.Session, r.set)
-	if gitOps != "" {
-		plan.Block("%s", gitOps)
-	}
+	err := plan.CheckGitOps(ctx, r.Session, r.set)
 	operators, operatorsErr := r.Session.Operators(ctx)
 	if operator, _ := kube.FindOperator(operators, controller.Owner, r.namespace); !operator.Available {
 		plan.Block("No Holdfast Garage operator is running for namespace %s. Install the chart holdfast-garage", r.namespace)
