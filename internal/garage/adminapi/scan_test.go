@@ -3,6 +3,7 @@ package adminapi
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -61,5 +62,31 @@ func TestDecodingStopsAtTheFirstInvalidEntry(t *testing.T) {
 	err = decode([]byte(text), func(o *object) { trackers = readTrackers(o) })
 	if err == nil || len(trackers) > 1 {
 		t.Errorf("decoded %d trackers, with error %v", len(trackers), err)
+	}
+}
+
+// BenchmarkDecodeStatusOf255Members decodes the cluster status from every member, as one reconcile does.
+func BenchmarkDecodeStatusOf255Members(b *testing.B) {
+	var nodes []any
+	space := map[string]int64{"available": 1 << 39, "total": 1 << 40}
+	for i := range 255 {
+		name := fmt.Sprint("garage-storage-", i)
+		nodes = append(nodes, map[string]any{
+			"id": fmt.Sprintf("%064x", i+1), "garageVersion": "v2.3.0", "addr": "10.0.0.1:3901", "hostname": name,
+			"isUp": true, "lastSeenSecsAgo": 3, "draining": false, "dataPartition": space, "metadataPartition": space,
+			"role": map[string]any{"zone": "a", "capacity": space["total"], "tags": []string{name, "tier:storage"}},
+		})
+	}
+	reply, _ := json.MarshalIndent(map[string]any{"nodes": nodes}, "", "  ")
+	for b.Loop() {
+		entries := &sharedEntries{values: map[entryKey]any{}}
+		for range nodes {
+			if err := decode(reply, func(o *object) {
+				o.shared = entries
+				listOf(o, "nodes", readNodeStatus)
+			}); err != nil {
+				b.Fatal(err)
+			}
+		}
 	}
 }
