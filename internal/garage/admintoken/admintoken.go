@@ -26,6 +26,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Setup registers the reconciler with the manager.
@@ -95,12 +97,12 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 	reportUse(s, neededBy(clusters))
 	name := managed.Locate(token, token.Spec.ClusterRef)
 	if name.Namespace != token.Namespace {
-		return resource.Stalled(v1beta1.ReasonInvalidSpec,
-			"spec.clusterRef must be in the same namespace. Create the GarageAdminToken in namespace %s.", name.Namespace)
+		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.clusterRef must be in the same namespace.").
+			With(wait.Do("Create the GarageAdminToken in namespace " + name.Namespace))
 	}
 	target, err := connect.Resolve(ctx, s.Client, name)
 	if err != nil {
-		return managed.ClusterNotReady(err)
+		return managed.ClusterNotReady(name, err)
 	}
 	if err := s.AddFinalizer(ctx); err != nil {
 		return err
@@ -109,13 +111,14 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 		return err
 	}
 	if ref := secretRef(token); !usesToken(target.Cluster, token) {
-		return resource.Waiting(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token. "+
-			"Set its adminTokenSecretRef to {name: %s, key: %s}.", target.Cluster.Name, ref.Name, ref.Key)
+		return resource.Waiting(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token.", target.Cluster.Name).
+			With(wait.Do(fmt.Sprintf("Set its adminTokenSecretRef to {name: %s, key: %s}", ref.Name, ref.Key)))
 	}
 	if target.Cluster.Spec.ConnectTo != nil &&
 		!meta.IsStatusConditionTrue(target.Cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady) {
-		return resource.Waiting(v1beta1.ReasonClusterNotReady, "The servers of GarageCluster %s do not accept the token, or "+
-			"do not answer. Copy it from Secret %s to their admin_token.", target.Cluster.Name, secretRef(token).Name).
+		return resource.Waiting(v1beta1.ReasonClusterNotReady,
+			"The servers of GarageCluster %s do not accept the token, or do not answer.", target.Cluster.Name).
+			With(wait.Do("Copy it from Secret " + secretRef(token).Name + " to their admin_token")).
 			After(10 * time.Second)
 	}
 	return nil
@@ -178,8 +181,8 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 	if user := neededBy(clusters); user != "" {
 		reportUse(s, user)
 		return cmp.Or[error](cancelDeletion(ctx, s, token), resource.Waiting(v1beta1.ReasonTokenInUse,
-			"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef. To cancel the deletion, "+
-				"apply the manifest again.", user))
+			"GarageCluster %s still uses the token.", user).
+			With(wait.Do("Change or remove its adminTokenSecretRef"), undelete.Remedy))
 	}
 	// The token of a cluster with Pods stops working with them.
 	for _, cluster := range clusters {

@@ -14,7 +14,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+// gateReleased waits for another GarageBucket to give up a bucket or its name.
+var gateReleased = wait.Gate{Name: "BucketReleased", Patience: resource.Patience, Reason: v1beta1.ReasonBucketConflict}
 
 const (
 	// aliasPoll is the retry interval while another GarageBucket is giving up the alias.
@@ -84,18 +88,23 @@ func (s *syncer) explainAlias(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, adminapi.ErrInvalidBucketName),
 		errors.Is(err, adminapi.ErrInvalidRequest) && strings.Contains(err.Error(), "Invalid bucket name"):
-		return resource.Stalled(v1beta1.ReasonInvalidSpec,
-			"Garage does not accept the bucket name %s. Choose another spec.globalAlias.", s.alias())
+		return s.invalidAlias()
 	case errors.Is(err, adminapi.ErrBucketExists), errors.Is(err, adminapi.ErrInvalidRequest):
 		return cmp.Or(s.checkAliasIsFree(ctx), err)
 	}
 	return err
 }
 
+func (s *syncer) invalidAlias() error {
+	return resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage does not accept the bucket name %s.", s.alias()).
+		With(wait.EditSpec("Choose another spec.globalAlias"))
+}
+
 func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 	if other := s.leaving(ctx, s.alias()); other != nil {
-		return resource.Waiting(v1beta1.ReasonBucketConflict, "Waiting for GarageBucket %s to give up the name %s.",
-			client.ObjectKeyFromObject(other), s.alias()).After(aliasPoll)
+		key := client.ObjectKeyFromObject(other)
+		return resource.Blocked(gateReleased.Closedf("Waiting for GarageBucket %s to give up the name %s.", key, s.alias())).
+			With(resource.Inspect("Check its Ready condition", v1beta1.KindGarageBucket, key)).After(aliasPoll)
 	}
 	other, err := s.readNamed(ctx)
 	if err != nil {
@@ -114,5 +123,5 @@ func nameTaken(alias, id string, mayAdopt bool) error {
 	if mayAdopt {
 		remedy += ", or adopt that bucket by setting spec.bucketId to " + id
 	}
-	return resource.Stalled(v1beta1.ReasonBucketConflict, "Another bucket is named %s. %s.", alias, remedy)
+	return resource.Stalled(v1beta1.ReasonBucketConflict, "Another bucket is named %s.", alias).With(wait.EditSpec(remedy))
 }

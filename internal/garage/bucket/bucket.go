@@ -27,8 +27,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/website"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Survey returns the drift check of all buckets.
@@ -110,8 +113,8 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	}
 	s.fillStatus()
 	if err == nil && s.observed.Website.Enabled && bucket.Spec.Website != nil && !s.Target.ServesWebsites() {
-		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served. "+
-			"Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website.")
+		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served.").
+			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website"))
 	}
 	return cmp.Or(s.reportPermissions(ctx), err)
 }
@@ -225,7 +228,8 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 		return err
 	}
 	s.fillStatus()
-	return resource.Waiting(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty (objects: %d, size: %s). "+
-		"Delete its contents, or set spec.deletionPolicy to Retain. To cancel the deletion, apply the manifest again.",
-		s.observed.Objects, s.bucket.Status.Size)
+	return resource.Stalled(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty (objects: %d, size: %s).",
+		s.observed.Objects, s.bucket.Status.Size).After(s.RetryPeriod).With(
+		wait.EditSpec("To keep it, set spec.deletionPolicy to Retain"), undelete.Remedy,
+		wait.Do("Delete its contents").Discarding(loss.Whole("the objects of bucket", s.alias())))
 }

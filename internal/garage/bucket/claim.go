@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -16,8 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+// gateHandover waits for the user's consent to take a bucket from an installation with another owner ID.
+var gateHandover = wait.Gate{Name: "BucketHandover", Reason: v1beta1.ReasonBucketConflict}
 
 // ensureBucket reads, takes back, adopts or creates the bucket.
 func (s *syncer) ensureBucket(ctx context.Context) error {
@@ -163,9 +167,9 @@ func (s *syncer) replaceMissing(ctx context.Context, id string) error {
 		return s.hold(ctx)
 	}
 	if !policy.RecreatesBucket(s.bucket) {
-		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage. "+
-			"Restore it from a backup. For a new, empty bucket, delete this GarageBucket and create it again without "+
-			"spec.bucketId.", id)
+		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage.", id).
+			With(wait.Do("Restore it from a backup"),
+				wait.Do("For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId"))
 	}
 	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
 	if err := s.SaveStatus(ctx); err != nil {
@@ -206,8 +210,8 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 
 func (s *syncer) adoptReplacement(ctx context.Context, id string) error {
 	if found, err := s.findReplacement(ctx); !found {
-		return cmp.Or[error](err, resource.Stalled(v1beta1.ReasonBucketMissing,
-			"Garage has no bucket with ID %s. Correct spec.bucketId, or restore the bucket from a backup.", id))
+		return cmp.Or[error](err, resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s.", id).
+			With(wait.Do("Correct spec.bucketId, or restore the bucket from a backup")))
 	}
 	return s.hold(ctx)
 }
@@ -221,26 +225,26 @@ func (s *syncer) checkUnmanaged(ctx context.Context) error {
 	marked := marker.OfBucket(s.observed)
 	for _, other := range others.Items {
 		if marker.Holder(&other) == marked.Holder || s.InCluster(ctx, &other, other.Spec.ClusterRef) {
-			return resource.Waiting(v1beta1.ReasonBucketConflict,
-				"GarageBucket %s already manages this bucket. Delete it with deletionPolicy Retain first.",
-				client.ObjectKeyFromObject(&other))
+			return resource.Blocked(gateReleased.Closedf("GarageBucket %s already manages this bucket.",
+				client.ObjectKeyFromObject(&other))).With(wait.Do("Delete it with deletionPolicy Retain first"))
 		}
 	}
 	if marked.Holder != "" && !marked.IsFrom(s.OwnerID) {
-		return s.CheckHandover(v1beta1.ReasonBucketConflict, "bucket "+s.observed.ID, marked.Holder)
+		return s.CheckHandover(gateHandover, "bucket "+s.observed.ID, marked.Holder)
 	}
 	return nil
 }
 
 // recheckRejectedAlias keeps a GarageBucket whose name Garage has rejected from sending a write on every retry.
 func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
-	reported := func(reason string) string {
-		return kitstatus.CurrentMessage(s.bucket.Status.Conditions, s.bucket.Generation, v1beta1.ConditionReady, reason)
+	ready := meta.FindStatusCondition(s.bucket.Status.Conditions, v1beta1.ConditionReady)
+	if ready == nil || ready.ObservedGeneration != s.bucket.Generation {
+		return nil
 	}
-	if message := reported(v1beta1.ReasonInvalidSpec); message != "" {
-		return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", message)
+	if ready.Reason == v1beta1.ReasonInvalidSpec {
+		return s.invalidAlias()
 	}
-	if reported(v1beta1.ReasonBucketConflict) != "" {
+	if ready.Reason == v1beta1.ReasonBucketConflict {
 		if err := s.checkAliasIsFree(ctx); resource.ReasonOf(err) != "" {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const updateCause = "the spec declares other settings"
@@ -50,8 +51,9 @@ func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error
 	if len(lost) == 0 {
 		return nil
 	}
-	return resource.Stalled(v1beta1.ReasonAdoptionBlocked, "Adopting the bucket would discard %s. Make the spec match "+
-		"the bucket, or remove those fields. You can change them once the GarageBucket is Ready.", lost)
+	return resource.Stalled(v1beta1.ReasonAdoptionBlocked, "Adopting the bucket would discard %s.", lost).
+		With(wait.EditSpec("Make the spec match the bucket, or remove those fields. You can change them once the " +
+			"GarageBucket is Ready"))
 }
 
 // allowedSettings returns the declared settings that may be applied, and a Problem for the others. It unblocks the
@@ -70,9 +72,10 @@ func allowedSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (al
 	if bucket.Status.BlockedSettings = remaining; len(remaining) == 0 {
 		return allowed, nil
 	}
-	return allowed, resource.Stalled(v1beta1.ReasonAdoptionBlocked, "The bucket was taken back without applying %s, "+
-		"which would discard %s. Make the spec match the bucket. Any later edit of a listed field is applied.",
-		msgfmt.Names(fields), withoutCounts(lost))
+	return allowed, resource.Stalled(v1beta1.ReasonAdoptionBlocked,
+		"The bucket was taken back without applying %s, which would discard %s.", msgfmt.Names(fields),
+		withoutCounts(lost)).
+		With(wait.EditSpec("Make the spec match the bucket. Any later edit of a listed field is applied"))
 }
 
 // A Reader reads buckets from Garage.

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // configure journals the bucket's ID and what the spec declares, and then applies it.
@@ -48,11 +49,11 @@ func (s *syncer) configure(ctx context.Context) error {
 	}
 	switch ignored := s.pendingUpdate(); {
 	case ignored.Lifecycle != nil:
-		return resource.Stalled(v1beta1.ReasonLifecycleUnsupported,
-			"Garage did not store the lifecycle rules. Upgrade to Garage 2.3 or later, or remove spec.lifecycle.")
+		return resource.Stalled(v1beta1.ReasonLifecycleUnsupported, "Garage did not store the lifecycle rules.").
+			With(wait.Do("Upgrade to Garage 2.3 or later, or remove spec.lifecycle"))
 	case ignored.CORS != nil:
-		return resource.Stalled(v1beta1.ReasonCORSUnsupported,
-			"Garage did not store the CORS rules. Upgrade to Garage 2.3 or later, or remove spec.cors.")
+		return resource.Stalled(v1beta1.ReasonCORSUnsupported, "Garage did not store the CORS rules.").
+			With(wait.Do("Upgrade to Garage 2.3 or later, or remove spec.cors"))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // fillStatus copies the observation to the status. Keys wait for createdAt, so quotas apply before the first upload.
@@ -105,8 +106,8 @@ func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declare
 		applied.Add(s.observed.ID, v1beta1.Permissions{}, reported.LocalAliases...)
 	}
 	if len(declared.Without(applied)) > 0 {
-		return resource.Waiting(v1beta1.ReasonKeyNotReady,
-			"GarageKey %s does not have its access yet. Check that it exists, uses the same cluster and is Ready.", name)
+		return resource.Waiting(v1beta1.ReasonKeyNotReady, "GarageKey %s does not have its access yet.", name).
+			With(wait.Do("Check that it exists, uses the same cluster and is Ready"))
 	}
 	return nil
 }

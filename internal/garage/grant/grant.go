@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Setup registers the reconciler with the manager.
@@ -66,7 +67,8 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 			message = "The grant is valid. Its entries for GarageAdminToken have no effect: a token cannot cross namespaces."
 		}
 		if _, err := metav1.LabelSelectorAsSelector(from.NamespaceSelector); err != nil {
-			return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.from[%d].namespaceSelector allows nothing: %v", i, err)
+			return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.from[%d].namespaceSelector allows nothing: %v", i, err).
+				With(wait.EditSpec("Correct the spec"))
 		}
 	}
 	s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonGrantReady, message)

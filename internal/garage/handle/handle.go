@@ -172,7 +172,7 @@ func (r reconciler) copyToken(ctx context.Context, cluster *v1beta2.GarageCluste
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	if err == nil && !r.isCopy(secret, cluster.Name) {
+	if err == nil && !isCopy(secret, cluster.Name) {
 		return &apply.ForeignError{Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
 	}
 	fill := func(next *corev1.Secret) {
@@ -198,10 +198,11 @@ func (r reconciler) copyToken(ctx context.Context, cluster *v1beta2.GarageCluste
 }
 
 // isCopy reports whether the Secret is the token copy of the named GarageCluster in its namespace.
-func (r reconciler) isCopy(secret *corev1.Secret, name string) bool {
+func isCopy(secret *corev1.Secret, name string) bool {
+	marked, _ := owner.Parse(secret.Annotations[owner.Annotation])
 	cluster := &metav1.ObjectMeta{Namespace: secret.Namespace, Name: name}
-	return controllerutil.ContainsFinalizer(secret, finalizer) ||
-		r.OwnerID.Of(v1beta2.KindGarageCluster, cluster).Relation(cluster, secret) != owner.Unrelated
+	// The owner ID may have changed since the copy was made, and nothing else would remove its finalizer.
+	return marked.ID.Of(v1beta2.KindGarageCluster, cluster).Relation(cluster, secret) != owner.Unrelated
 }
 
 func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) error {
@@ -210,15 +211,11 @@ func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) er
 	if r.IsNamespaced && apierrors.IsForbidden(err) { // the copy is deleted with its namespace
 		return nil
 	}
-	if err != nil || !r.isCopy(secret, cluster.Name) {
+	if err != nil || !isCopy(secret, cluster.Name) {
 		return client.IgnoreNotFound(err)
 	}
-	// The finalizer identifies the copies of earlier versions, so it is removed last.
-	if err = r.Applier.Delete(ctx, secret, apply.At(secret)); err == nil {
-		err = r.Live.Get(ctx, name, secret)
-	}
-	if err == nil {
-		err = r.edit(ctx, secret, controllerutil.RemoveFinalizer)
+	if err = r.edit(ctx, secret, controllerutil.RemoveFinalizer); err == nil {
+		err = r.Applier.Delete(ctx, secret, apply.At(secret))
 	}
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("deleting the copy of the admin token: %w", err)

@@ -13,7 +13,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// gateOverlap waits for the overlap of the previous rotation to end.
+	gateOverlap = wait.Gate{Name: v1beta1.ReasonRotationPending, Patience: wait.Unlimited}
+	// gateReleased waits for another GarageKey to give up a key.
+	gateReleased = wait.Gate{Name: "KeyReleased", Patience: resource.Patience, Reason: v1beta1.ReasonKeyConflict}
+	// gateHandover waits for the user's consent to take a key from an installation with another owner ID.
+	gateHandover = wait.Gate{Name: "KeyHandover", Reason: v1beta1.ReasonKeyConflict}
 )
 
 // Garage before 2.3 accepts only credentials in these formats.
@@ -37,8 +48,9 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		status.AccessKeyID = cmp.Or(s.observed.ID, newAccessKeyID())
 	case len(replaced) == 0 && !policy.IsHalfDeleted(s.key, s.observed):
 	case status.PreviousKey != nil:
-		s.declared.note(resource.Waiting(v1beta1.ReasonRotationPending, "The rotation is waiting for the overlap of "+
-			"key %s to end. To end it now, set spec.rotation.overlapSeconds to 0.", status.PreviousKey.AccessKeyID))
+		s.declared.note(resource.Blocked(gateOverlap.Closedf("The rotation is waiting for the overlap of key %s to end.",
+			status.PreviousKey.AccessKeyID)).With(wait.EditSpec("To end it now, set spec.rotation.overlapSeconds to 0").
+			Discarding(loss.Whole("key", status.PreviousKey.AccessKeyID))))
 	default:
 		if s.Events.Discard(s.key, nil, rotationCause, replaced); len(replaced) == 0 {
 			s.Events.Warning(s.key, nil, "KeyReplaced", "Replace",
@@ -99,8 +111,8 @@ func (s *syncer) importKey(ctx context.Context) error {
 		return err
 	}
 	if s.observed.ID == "" {
-		return resource.Stalled(v1beta1.ReasonKeyConflict,
-			"Key %s was deleted, and Garage never accepts its ID again. Import a different key.", id)
+		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s was deleted, and Garage never accepts its ID again.", id).
+			With(wait.Do("Import a different key"))
 	}
 	s.key.Status.AccessKeyID = id
 	return nil
@@ -112,11 +124,9 @@ func (s *syncer) restoreKey(ctx context.Context) error {
 	if secret == "" {
 		return nil
 	}
-	err := s.claimKey(ctx, id, secret)
-	if problem, ok := errors.AsType[*resource.Problem](err); ok {
-		problem.Message += " To replace the credentials in Secret " + s.secret.Name + " instead, delete it."
-	}
-	return err
+	replace := wait.Do("To replace the credentials in Secret "+s.secret.Name+" instead, delete it",
+		wait.Kubectl("delete", s.secret)...).Discarding(loss.Whole("Secret", s.secret.Name))
+	return resource.WithRemedies(s.claimKey(ctx, id, secret), replace)
 }
 
 var (
@@ -193,20 +203,22 @@ func (s *syncer) authorizeExisting(ctx context.Context, secret string) error {
 		}
 	}
 	if s.observed.Secret != secret {
-		return resource.Stalled(v1beta1.ReasonKeyConflict,
-			"Key %s already exists with a different secret key. Correct the credentials to import.", id)
+		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s already exists with a different secret key.", id).
+			With(wait.Do("Correct the credentials to import"))
 	}
 	if marked.Holder != "" && marked.Identity.ID != s.Identity().ID {
-		return s.CheckHandover(v1beta1.ReasonKeyConflict, "key "+id, marked.Holder)
+		return s.CheckHandover(gateHandover, "key "+id, marked.Holder)
 	}
 	return nil
 }
 
 func (e editor) rejectCredentials(cause string) error {
 	if spec := e.key.Spec.ImportKey; spec != nil && spec.SecretRef == nil {
-		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.importKey is invalid: %s. Recreate the GarageKey.", cause)
+		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.importKey is invalid: %s.", cause).
+			With(wait.Do("Recreate the GarageKey"))
 	}
-	return resource.Waiting(v1beta1.ReasonSecretNotReady, "The credentials are invalid: %s. Correct the Secret.", cause)
+	return resource.Waiting(v1beta1.ReasonSecretNotReady, "The credentials are invalid: %s.", cause).
+		With(wait.Do("Correct the Secret"))
 }
 
 func (e editor) checkUnmanaged(ctx context.Context, id string) error {
@@ -216,8 +228,8 @@ func (e editor) checkUnmanaged(ctx context.Context, id string) error {
 	}
 	for _, other := range others.Items {
 		if other.UID != e.key.UID && e.InCluster(ctx, &other, other.Spec.ClusterRef) {
-			return resource.Waiting(v1beta1.ReasonKeyConflict,
-				"Another GarageKey already manages key %s. Import a different key.", id)
+			return resource.Blocked(gateReleased.Closedf("Another GarageKey already manages key %s.", id)).
+				With(wait.Do("Import a different key"))
 		}
 	}
 	return nil
@@ -230,7 +242,8 @@ func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
 	}
 	if managed.Locate(e.key, *spec.SecretRef).Namespace != e.key.Namespace {
 		return "", "", resource.Stalled(v1beta1.ReasonInvalidSpec,
-			"spec.importKey.secretRef must be in the GarageKey's namespace. Copy the Secret and recreate the GarageKey.")
+			"spec.importKey.secretRef must be in the GarageKey's namespace.").
+			With(wait.Do("Copy the Secret and recreate the GarageKey"))
 	}
 	source, err := e.ReadSecret(ctx, spec.SecretRef.Name)
 	if err != nil {
@@ -240,7 +253,8 @@ func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
 	id, secret = strings.TrimSpace(string(source.Data[idKey])), strings.TrimSpace(string(source.Data[secretKey]))
 	if id == "" || secret == "" || id == secret { // the ID is published in the status
 		return "", "", resource.Waiting(v1beta1.ReasonSecretNotReady,
-			"Waiting for Secret %s with different values in the keys %s and %s.", source.Name, idKey, secretKey)
+			"Waiting for Secret %s with different values in the keys %s and %s.", source.Name, idKey, secretKey).
+			With(wait.Do("Create or correct the Secret"))
 	}
 	return id, secret, nil
 }

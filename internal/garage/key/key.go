@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Survey returns the drift check of all keys.
@@ -165,8 +166,9 @@ func (s *syncer) checkImportSource() error {
 	if spec == nil || spec.SecretRef == nil || spec.SecretRef.Name != s.secret.Name || s.key.Status.AccessKeyID != "" {
 		return nil
 	}
-	return resource.Stalled(v1beta1.ReasonInvalidSpec, "The GarageKey would overwrite Secret %s, from which it imports "+
-		"the key. Set spec.secretTemplate.name to another name.", s.secret.Name)
+	return resource.Stalled(v1beta1.ReasonInvalidSpec,
+		"The GarageKey would overwrite Secret %s, from which it imports the key.", s.secret.Name).
+		With(wait.EditSpec("Set spec.secretTemplate.name to another name"))
 }
 
 // pendingUpdate returns the settings and the marker that differ from Garage's.
@@ -211,8 +213,8 @@ func (s *syncer) updateKey(ctx context.Context) error {
 
 func (s *syncer) checkExpiry() error {
 	if at := s.observed.Expiration; !at.IsZero() && !at.After(s.Clock.Now()) {
-		return resource.Stalled(v1beta1.ReasonKeyExpired,
-			"The key expired at %s. Set a later spec.expiresAt, or spec.neverExpires.", at.UTC().Format(time.RFC3339))
+		return resource.Stalled(v1beta1.ReasonKeyExpired, "The key expired at %s.", at.UTC().Format(time.RFC3339)).
+			With(wait.EditSpec("Set a later spec.expiresAt, or spec.neverExpires"))
 	}
 	return nil
 }

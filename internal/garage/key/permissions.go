@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // resolveAccess computes the declared access, and revokes what the revocations could not decide.
@@ -42,12 +43,12 @@ func (s *syncer) grant(ctx context.Context) error {
 		switch err := s.add(ctx, entry); {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
 			if slices.Contains(s.declared.required, entry.BucketID) {
-				s.declared.note(resource.Waiting(v1beta1.ReasonBucketNotReady,
-					"Bucket %s no longer exists in Garage.", entry.BucketID))
+				s.declared.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "Bucket %s no longer exists in Garage.",
+					entry.BucketID).With(wait.Do("Restore the bucket, or remove it from spec.bucketPermissions")))
 			}
 		case isRejected(err):
-			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec,
-				"Garage rejected a local alias. Correct the GarageBucket: %v", err))
+			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage rejected a local alias: %v.", err).
+				With(wait.Do("Correct the GarageBucket")))
 		case err != nil:
 			return err
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// hasOwnStatus reports whether the status names a key and was not restored from another incarnation. A status without a
-// holder predates markers.
+// hasOwnStatus reports whether the status names a key and was not restored from another incarnation. A takeover from
+// garage-operator leaves a status without a holder.
 func hasOwnStatus(key *v1beta1.GarageKey) bool {
 	return key.Status.AccessKeyID != "" && (key.Status.Holder == "" || key.Status.Holder == marker.Holder(key))
 }
@@ -41,7 +41,7 @@ func (e editor) name() string {
 // verdict decides about a key that the status names, and returns a Problem if another resource holds it.
 func (e editor) verdict(key adminapi.Key) (owner.Verdict, error) {
 	marked := marker.OfKey(key)
-	if marked.Holder == "" || key.Name == e.label() { // before markers, spec.name was the whole name
+	if marked.Holder == "" || key.Name == e.label() { // after a takeover, spec.name is the whole name
 		return owner.Unmarked, nil
 	}
 	verdict := e.Verdict(marked.Identity.Digest(), marked.Holder, e.key.Status.Holder)

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A declaration is the access that a key should have. It omits references that are denied or lead nowhere, which
@@ -94,8 +95,8 @@ func (r *resolver) declare(ctx context.Context) declaration {
 	}
 	r.note(r.addFromBuckets(ctx))
 	if r.key.Spec.SecretTemplate.IncludeBucketName && r.bucketName == "" {
-		r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket. "+
-			"Add one to spec.bucketPermissions, or unset spec.secretTemplate.includeBucketName."))
+		r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket.").
+			With(wait.EditSpec("Add one to spec.bucketPermissions, or unset spec.secretTemplate.includeBucketName")))
 	}
 	if err := r.addAllBuckets(ctx); err != nil {
 		r.note(err)
@@ -192,8 +193,8 @@ func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermis
 		isCreated(found[0]) {
 		return found[0].Status.BucketID, found[0].Status.GlobalAlias, err
 	}
-	return "", "", cmp.Or[error](err, resource.Waiting(v1beta1.ReasonBucketNotReady,
-		"Waiting for GarageBucket %s. Check that it exists, uses the same cluster and is Ready.", target))
+	return "", "", cmp.Or[error](err, resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for GarageBucket %s.",
+		target).With(wait.Do("Check that it exists, uses the same cluster and is Ready")))
 }
 
 func isDenied(err error) bool { return resource.ReasonOf(err) == v1beta1.ReasonReferenceNotPermitted }
@@ -216,7 +217,8 @@ func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (
 	}
 	found, err := get(ctx, wanted)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		err = resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for bucket %s, which does not exist in Garage.", wanted)
+		err = resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for bucket %s, which does not exist in Garage.",
+			wanted).With(wait.Do("Create it, or correct spec.bucketPermissions"))
 	}
 	return found.ID, cmp.Or(found.GlobalAliases...), err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -42,11 +43,13 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 	t, data := s.key.Spec.SecretTemplate, map[string][]byte{}
 	if kind := corev1.SecretType(t.Type); kind == corev1.SecretTypeServiceAccountToken ||
 		kind == corev1.SecretTypeBootstrapToken {
-		return nil, resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate.type must not be a Kubernetes token.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate.type must not be a Kubernetes token.").
+			With(wait.EditSpec("Correct the spec"))
 	}
 	put := func(key, value string) {
 		if _, taken := data[key]; taken {
-			err = resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate uses the data key %s twice.", key)
+			err = resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate uses the data key %s twice.", key).
+				With(wait.EditSpec("Correct the spec"))
 		}
 		data[key] = []byte(value)
 	}
@@ -121,7 +124,8 @@ func (s *syncer) claimSecret(ctx context.Context) error {
 		return err
 	}
 	return cmp.Or[error](s.deleteRenamedSecret(ctx), resource.Waiting(v1beta1.ReasonSecretNotReady,
-		"Waiting for GarageKey %s to give up Secret %s.", other.Name, s.secret.Name).After(3*time.Second))
+		"Waiting for GarageKey %s to give up Secret %s.", other.Name, s.secret.Name).
+		With(wait.Do("Check the Ready condition of that GarageKey")).After(3*time.Second))
 }
 
 // checkEndpoint finds the region for the Secret, and reports whether an external endpoint answers. That does not affect

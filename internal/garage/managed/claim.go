@@ -3,13 +3,12 @@ package managed
 import (
 	"context"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Identity returns the object's durable identity.
@@ -23,39 +22,36 @@ func (s *Session) Holder() string { return marker.Holder(s.object) }
 func (s *Session) Verdict(identity, holder, statusHolder string) owner.Verdict {
 	return owner.Claim{
 		Identity: s.Identity().Digest(), Holder: s.Holder(), MarkedIdentity: identity, MarkedHolder: holder,
-		HasHeld: statusHolder == s.Holder(), Reclaim: s.object.GetAnnotations()[owner.AnnotationReclaim],
+		HasHeld: statusHolder == s.Holder(), Reclaim: consent.Value(s.object, owner.AnnotationReclaim),
 	}.Verdict()
 }
 
 // CheckVerdict returns a Problem if another resource holds what the object's status names, such as "key GK1".
 func (s *Session) CheckVerdict(verdict owner.Verdict, what, holder string) error {
 	if verdict == owner.Displaced {
-		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity().DisplacedMessage(what, holder))
+		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity().DisplacedCause(what)).
+			With(owner.Reclaim(s.object, holder).Remedy("To take it back, run"))
 	}
 	if verdict == owner.Foreign {
 		return resource.Stalled(v1beta1.ReasonDisplaced, "Another resource, or an installation with another owner ID, "+
-			"manages %s, so this %s changes and deletes nothing. Delete it, and create it again if you need it.", what, s.kind)
+			"manages %s, so this %s changes and deletes nothing.", what, s.kind).
+			With(wait.Do("Delete it, and create it again if you need it"))
 	}
 	return nil
 }
 
 // CheckHandover returns a Problem unless the user has confirmed that the object takes a bucket or key from an
 // installation with another owner ID. The spec is not enough, because both may be deployed from one repository.
-func (s *Session) CheckHandover(reason, what, holder string) error {
-	if s.object.GetAnnotations()[owner.AnnotationReclaim] == holder {
+func (s *Session) CheckHandover(gate wait.Gate, what, holder string) error {
+	reclaim := owner.Reclaim(s.object, holder)
+	if reclaim.Given() {
 		return nil
 	}
-	return resource.Stalled(reason, "An installation with another owner ID manages %s. To take it from there, run: "+
-		"kubectl annotate %s %s -n %s --overwrite %s=%s",
-		what, s.kind, s.object.GetName(), s.object.GetNamespace(), owner.AnnotationReclaim, holder)
+	return resource.Blocked(gate.Closedf("An installation with another owner ID manages %s.", what)).
+		With(reclaim.Remedy("To take it from there, run"))
 }
 
 // ClearReclaim removes the user's request to take something over. Two copies that both kept one would take turns.
 func (s *Session) ClearReclaim(ctx context.Context) error {
-	if _, requested := s.object.GetAnnotations()[owner.AnnotationReclaim]; !requested {
-		return nil
-	}
-	return apply.Edit[client.Object](ctx, s.Client, s.object, func(next client.Object) {
-		delete(next.GetAnnotations(), owner.AnnotationReclaim)
-	})
+	return owner.Reclaim(s.object, "").Spend(ctx, s.Client, s.Events)
 }

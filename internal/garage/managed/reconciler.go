@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Env has the dependencies of the reconcilers.
@@ -141,8 +142,9 @@ func (k Kind[T]) takeTurn(
 
 // explain reports every failed request to Garage. The loop would take a timeout for a brief API server outage.
 func explain(err error) error {
-	if _, failed := errors.AsType[*adminapi.Error](err); failed {
-		return resource.Waiting(v1beta1.ReasonReconcileFailed, "%v", err).Because(err)
+	if _, failed := errors.AsType[*adminapi.Error](err); failed && resource.ReasonOf(err) == "" {
+		return resource.Waiting(v1beta1.ReasonReconcileFailed, "%v", err).
+			With(wait.Do("Check the status of the GarageCluster and the logs of its Pods")).Because(err)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Reference returns the reference from an object of the given kind to another object.
@@ -52,8 +53,8 @@ func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
 		}
 	}
 	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
-		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.",
-		ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName)
+		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.", ref.ToNamespace, ref.FromKind,
+		ref.FromNamespace, ref.ToKind, ref.ToName).With(wait.Do("Create the grant, or remove the reference"))
 }
 
 // Allows reports whether one grant allows the reference. It reads each namespace at most once per reconcile.

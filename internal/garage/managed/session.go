@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,13 +12,18 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+// gateCluster waits for an operation of the GarageCluster, such as its creation, that does not need the user.
+var gateCluster = wait.Gate{Name: "ClusterOperation", Patience: wait.Unlimited, Reason: v1beta1.ReasonClusterNotReady}
 
 // clusterPoll is the retry interval while a cluster is not ready. Such a retry sends no request to Garage.
 const clusterPoll = 2 * time.Second
@@ -40,8 +44,9 @@ type Session struct {
 }
 
 // ClusterNotReady returns the problem of an object whose GarageCluster cannot be used.
-func ClusterNotReady(cause error) error {
-	return resource.Waiting(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", cause).After(clusterPoll)
+func ClusterNotReady(cluster client.ObjectKey, cause error) error {
+	return resource.Waiting(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", cause).
+		With(resource.Inspect("Check the GarageCluster", v1beta2.KindGarageCluster, cluster)).After(clusterPoll)
 }
 
 // Locate returns the namespace and name that a reference in the given object points to.
@@ -63,13 +68,17 @@ func (s *Session) connect(
 	ctx context.Context, cluster v1beta1.ObjectReference,
 	resolve func(context.Context, client.Reader, client.ObjectKey) (connect.Target, error),
 ) (err error) {
-	if s.Target, err = resolve(ctx, s.Client, Locate(s.object, cluster)); err == nil {
-		s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster)
+	name := Locate(s.object, cluster)
+	if s.Target, err = resolve(ctx, s.Client, name); err != nil {
+		return ClusterNotReady(name, err)
 	}
-	if err != nil {
-		return ClusterNotReady(err)
+	if s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster); err == nil {
+		return nil
 	}
-	return nil
+	if waits := s.Target.Cluster.Status.Waits; len(waits) > 0 && !wait.NeedsUser(waits) {
+		return resource.Blocked(gateCluster.Closedf("Waiting for the cluster: %v.", err)).After(clusterPoll)
+	}
+	return ClusterNotReady(name, err)
 }
 
 // ClusterGone returns an error if the GarageCluster will not become usable again, so that a deletion must not wait.
@@ -96,13 +105,7 @@ func (s *Session) CheckCurrent(ctx context.Context) error {
 
 // Skippable adds the way out to an error that blocks a deletion.
 func Skippable(err error) error {
-	const advice = "To skip the cleanup, set spec.deletionPolicy to Retain"
-	if problem, ok := errors.AsType[*resource.Problem](err); ok {
-		problem.Message += " " + advice + "."
-	} else if err != nil {
-		return fmt.Errorf("%w. %s", err, advice)
-	}
-	return err
+	return resource.WithRemedies(explain(err), wait.EditSpec("To skip the cleanup, set spec.deletionPolicy to Retain"))
 }
 
 // RecordUnrevoked reports a credential of the object that stays valid. Call it before the finalizer is removed. With a

@@ -24,6 +24,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// gateWritten waits for the API server to accept a website's Ingress or HTTPRoute.
+	gateWritten = wait.Gate{
+		Name: "WebsiteRouteWritten", Patience: resource.Patience, Reason: v1beta2.ReasonExposureFailed,
+	}
+	// gateAccepted waits for the Gateway to accept a website's HTTPRoute.
+	gateAccepted = wait.Gate{
+		Name: "WebsiteRouteAccepted", Patience: resource.Patience, Reason: v1beta2.ReasonRouteNotAccepted,
+	}
 )
 
 // routePoll is the retry interval while a route is not in place. Routes are not watched.
@@ -78,8 +90,14 @@ func (s *site) expose(ctx context.Context) (message string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	if refused == nil && reason != v1beta2.ReasonExposed {
-		refused = resource.Waiting(reason, "%s", message).After(routePoll)
+	switch {
+	case refused != nil:
+	case reason == v1beta2.ReasonRouteNotAccepted:
+		refused = resource.Blocked(gateAccepted.Closed(message)).After(routePoll).With(
+			resource.Inspect("Check the route", kind, client.ObjectKey{Namespace: s.bucket.Namespace, Name: s.writer.Name}))
+	case reason != v1beta2.ReasonExposed:
+		refused = resource.Blocked(gateWritten.Closed(message)).After(routePoll).
+			With(wait.EditSpec("Correct or remove spec.websiteExposure"))
 	}
 	return message, refused
 }
@@ -196,38 +214,40 @@ func (s *site) aliasOf(host string) string { return strings.TrimSuffix(host, s.t
 func (s *site) checkWebsite() error {
 	switch status := s.bucket.Status; {
 	case !ptr.Deref(status.WebsiteEnabled, false):
-		return resource.Waiting(v1beta1.ReasonWebsiteNotServed,
-			"The bucket is not a website. Set spec.website.enabled to true, or remove spec.websiteExposure.")
+		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is not a website.").
+			With(wait.EditSpec("Set spec.website.enabled to true, or remove spec.websiteExposure"))
 	case !s.target.ServesWebsites():
-		return resource.Waiting(v1beta1.ReasonWebsiteNotServed,
-			"The website is not served. Set spec.webApi.enabled of the GarageCluster to true.")
+		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The website is not served.").
+			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true"))
 	case status.GlobalAlias == "":
-		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "Waiting for the bucket to get its global alias.")
+		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "Waiting for the bucket to get its global alias.").
+			With(wait.EditSpec("Check spec.globalAlias"))
 	}
 	return nil
 }
 
 func (s *site) checkBackend() error {
 	spec, namespace := s.bucket.Spec.WebsiteExposure, s.bucket.Namespace
-	var problem string
+	var cause, advice string
 	switch {
 	case len(s.writer.Name) > validation.DNS1123SubdomainMaxLength:
-		problem = "The GarageBucket's name is too long for that of a route. Use at most 245 characters."
+		cause, advice = "The GarageBucket's name is too long for that of a route.", "Use at most 245 characters"
 	case spec.Ingress != nil && (s.isTenant() || cmp.Or(spec.BackendRef.Namespace, namespace) != namespace):
-		problem = "An Ingress cannot reach a Service in another namespace. Use spec.websiteExposure.gateway."
+		cause, advice = "An Ingress cannot reach a Service in another namespace.", "Use spec.websiteExposure.gateway"
 	case spec.BackendRef.Name == "" && s.target.IsExternal():
-		problem = "A management handle has no Service. Set spec.websiteExposure.backendRef."
+		cause, advice = "A management handle has no Service.", "Set spec.websiteExposure.backendRef"
 	default:
 		return nil
 	}
-	return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", problem)
+	return resource.Stalled(v1beta1.ReasonInvalidSpec, "%s", cause).With(wait.Do(advice))
 }
 
 func (s *site) checkHost(ctx context.Context, host string) error {
 	alias := s.bucket.Status.GlobalAlias
 	if s.bucket.Spec.WebsiteExposure.Ingress != nil && s.aliasOf(host) != alias {
-		return resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage would not find the bucket under the host %s, and an "+
-			"Ingress cannot rewrite it. Set spec.globalAlias to that host, or use spec.websiteExposure.gateway.", host)
+		return resource.Stalled(v1beta1.ReasonInvalidSpec,
+			"Garage would not find the bucket under the host %s, and an Ingress cannot rewrite it.", host).
+			With(wait.EditSpec("Set spec.globalAlias to that host, or use spec.websiteExposure.gateway"))
 	}
 	if err := s.authorizeHost(ctx, host); err != nil {
 		return err
@@ -253,8 +273,8 @@ func (s *site) authorizeHost(ctx context.Context, host string) error {
 			}
 		}
 	}
-	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The hostname %s is not permitted. Add it to "+
-		"spec.websiteHostnames of the GarageReferenceGrant in namespace %s.", host, ref.ToNamespace)
+	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The hostname %s is not permitted.", host).
+		With(wait.Do("Add it to spec.websiteHostnames of the GarageReferenceGrant in namespace " + ref.ToNamespace))
 }
 
 // checkUnused returns a Problem if the host belongs to the S3 endpoint or another bucket. The GarageBucket that routes
@@ -278,7 +298,7 @@ func (s *site) checkUnused(ctx context.Context, host string) error {
 	}
 	if isTaken || policy.CoversHost(s.s3Hostnames(), host) {
 		return resource.Waiting(v1beta1.ReasonHostnameConflict,
-			"The hostname %s belongs to another bucket or to the S3 endpoint. Choose another.", host)
+			"The hostname %s belongs to another bucket or to the S3 endpoint.", host).With(wait.Do("Choose another"))
 	}
 	return nil
 }

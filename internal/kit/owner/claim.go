@@ -1,6 +1,12 @@
 package owner
 
-import "fmt"
+import (
+	"fmt"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+)
 
 // A Claim compares a resource with the marker on a server object, such as a stream or a bucket. A marker has two parts:
 // the identity, and the holder, which tells the incarnations and copies of that identity apart.
@@ -52,10 +58,18 @@ func (c Claim) Verdict() Verdict {
 	return Reclaimable
 }
 
-// DisplacedMessage returns the condition message of a displaced resource. what names the server object, such as
-// "stream ORDERS".
-func (i Identity) DisplacedMessage(what, holder string) string {
+// DisplacedCause describes a displaced resource. what names the server object, such as "stream ORDERS".
+func (i Identity) DisplacedCause(what string) string {
 	return fmt.Sprintf("A copy of this %s in another Kubernetes cluster with owner ID %s has taken over %s, so this one "+
-		"changes and deletes nothing. To take it back, run: kubectl annotate %s %s -n %s --overwrite %s=%s",
-		i.Kind, i.ID, what, i.Kind, i.Name, i.Namespace, AnnotationReclaim, holder)
+		"changes and deletes nothing.", i.Kind, i.ID, what)
+}
+
+// Reclaim returns the consent that lets a resource take its server object from the holder.
+func Reclaim(resource client.Object, holder string) consent.Consent {
+	return consent.Consent{On: resource, Key: AnnotationReclaim, Token: holder}
+}
+
+// Adoption returns the consent that lets the resource adopt Kubernetes objects. Use it with RemedyFor.
+func (i Identity) Adoption() consent.Consent {
+	return consent.Consent{Key: AnnotationAdopt, Token: i.Kind + "/" + i.Name}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
 // A Relation is how a Kubernetes object relates to a resource.
@@ -37,7 +39,7 @@ func (i Identity) Relation(resource, object metav1.Object) Relation {
 		return Orphaned
 	case object.GetNamespace() != i.Namespace:
 		return Unrelated
-	case object.GetAnnotations()[AnnotationAdopt] == i.Kind+"/"+i.Name, controller != nil && !marked:
+	case consent.Value(object, AnnotationAdopt) == i.Adoption().Token, controller != nil && !marked:
 		return Orphaned
 	}
 	return Unrelated

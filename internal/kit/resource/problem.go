@@ -3,7 +3,10 @@ package resource
 import (
 	"cmp"
 	"errors"
+	"strings"
 	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -74,6 +77,27 @@ func ReasonOf(err error) string {
 		return p.Reason
 	}
 	return ""
+}
+
+// WaitOf returns the wait of the Problem in err. For another error, the result has only a cause.
+func WaitOf(err error) wait.Wait {
+	if p, found := errors.AsType[*Problem](err); found {
+		return p.Wait
+	}
+	return wait.Wait{Cause: err.Error()}
+}
+
+// WithRemedies returns the Problem in err with more remedies, or err if it has none.
+func WithRemedies(err error, remedies ...wait.Remedy) error {
+	if p, found := errors.AsType[*Problem](err); found {
+		return p.With(remedies...)
+	}
+	return err
+}
+
+// Inspect returns the remedy of finding out what is wrong with another resource.
+func Inspect(text, kind string, key client.ObjectKey) wait.Remedy {
+	return wait.Do(text, "kubectl", "describe", strings.ToLower(kind), key.Name, "-n", key.Namespace)
 }
 
 // IgnoreProblem returns nil if err is a Problem without a cause, and err otherwise. What remains is a failed request,

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	clientevents "k8s.io/client-go/tools/events"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -20,13 +20,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// A PodDisruptionBudget has the status fields that the loop needs.
-type object = policyv1.PodDisruptionBudget
+type object = v1beta1.NatsConnection
 
 var key = client.ObjectKey{Namespace: "ns", Name: "a"}
 
@@ -43,8 +44,12 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	stored := &object{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Generation: 3}}
+	scheme := runtime.NewScheme()
+	if err := v1beta1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
 	f := &fixture{
-		T: t, api: fake.NewClientBuilder().WithObjects(stored).WithStatusSubresource(stored).Build(),
+		T: t, api: fake.NewClientBuilder().WithScheme(scheme).WithObjects(stored).WithStatusSubresource(stored).Build(),
 		clock: clocktesting.NewFakeClock(time.Unix(1000, 0)), sent: clientevents.NewFakeRecorder(10),
 	}
 	f.loop = resource.NewReconciler(resource.Env{
@@ -86,6 +91,47 @@ func (f *fixture) conditions() string {
 		list = append(list, fmt.Sprintf("%s=%s/%s", c.Type, c.Status, c.Reason))
 	}
 	return strings.Join(list, " ")
+}
+
+func TestAlternatingProblemsBecomeStalled(t *testing.T) {
+	f, missing, down := newFixture(t), resource.Waiting("Missing", "m"), resource.Waiting("Down", "m")
+	expect := func(after time.Duration, err error, want string) {
+		t.Helper()
+		f.clock.Step(after)
+		if _, _ = f.reconcile(err); f.conditions() != want {
+			t.Fatalf("got %q, want %q", f.conditions(), want)
+		}
+	}
+	expect(0, resource.Blocked(wait.Gate{Name: "Copying", Patience: wait.Unlimited}.Closed("m")), "Ready=False/Copying")
+	expect(time.Hour, missing, "Ready=False/Missing")
+	expect(resource.Patience/2, down, "Ready=False/Down")
+	expect(resource.Patience/2, missing, "Ready=False/Missing Stalled=True/Missing")
+	edited := f.get()
+	edited.Generation++
+	if err := f.api.Update(t.Context(), edited); err != nil {
+		t.Fatal(err)
+	}
+	expect(0, down, "Ready=False/Down")
+	expect(0, nil, "Ready=True/Synced")
+}
+
+func TestAddedWaitStallsAReadyResourceWithOneWrite(t *testing.T) {
+	f := newFixture(t)
+	f.run = func(_ context.Context, s *resource.Session) error {
+		s.AddWaits(wait.Gate{Name: "Behind", Patience: 100 * time.Second}.Closed("m"))
+		return nil
+	}
+	versions := map[string]string{}
+	for range 6 {
+		_, _ = f.again()
+		versions[f.get().ResourceVersion] = f.conditions()
+	}
+	if len(versions) != 2 || f.conditions() != "Ready=True/Synced Stalled=True/Behind" {
+		t.Errorf("wrote %v", versions)
+	}
+	if _, _ = f.reconcile(nil); f.conditions() != "Ready=True/Synced" || len(f.get().Status.Waits) > 0 {
+		t.Errorf("the wait outlived its cause: %+v", f.get().Status)
+	}
 }
 
 func TestErrorBecomesConditionsEventAndRequeue(t *testing.T) {

@@ -22,7 +22,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+// Remedy tells the user how to cancel a deletion that waits.
+var Remedy = wait.Do("To cancel the deletion, apply the manifest again")
 
 // unapplied is appended to the last-applied-configuration annotation, where it is insignificant white space. Applying
 // an unchanged manifest then becomes a visible write: kubectl rewrites the annotation, and Flux removes it.

@@ -17,6 +17,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const (
@@ -207,14 +208,15 @@ func dialError(err error, wasConnected bool) error {
 		err = errors.New("the host name of a server cannot be resolved: " + lookup.Err)
 	}
 	if wasConnected {
-		return resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was lost. Cannot reconnect: %v.", err)
+		return resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was lost. Cannot reconnect: %v.", err).
+			With(wait.Do("Check the servers and the credentials"))
 	}
 	if strings.Contains(err.Error(), "attempted to connect to leaf node port") {
 		return resource.Waiting(natsv1beta1.ReasonLeafnodePort,
 			"The URL is a leaf node port, which only leafRemotes can use. Other resources need the client port.")
 	}
-	return resource.Waiting(natsv1beta1.ReasonConnectFailed,
-		"Cannot connect: %v. Check the servers, the TLS settings and the credentials.", err)
+	return resource.Waiting(natsv1beta1.ReasonConnectFailed, "Cannot connect: %v.", err).
+		With(wait.Do("Check the servers, the TLS settings and the credentials"))
 }
 
 func (p *Pool) notify(key types.NamespacedName) {

@@ -25,6 +25,7 @@ import (
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
@@ -94,7 +95,8 @@ func (r *reader) read(ctx context.Context, name, key string, validate func([]byt
 	if r.secrets[name] == nil {
 		r.secrets[name] = &corev1.Secret{}
 		if err := r.client.Get(ctx, id, r.secrets[name]); apierrors.IsNotFound(err) {
-			r.err = resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", id)
+			r.err = resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", id).
+				With(wait.Do("Create it"))
 			return nil
 		} else if err != nil {
 			r.err = fmt.Errorf("read Secret %s: %w", id, err)
@@ -103,9 +105,11 @@ func (r *reader) read(ctx context.Context, name, key string, validate func([]byt
 	}
 	value, found := r.secrets[name].Data[key]
 	if !found {
-		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Secret %s has no key %s.", id, key)
+		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Secret %s has no key %s.", id, key).
+			With(wait.Do("Add the key"))
 	} else if err := validate(value); err != nil {
-		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Key %s of Secret %s: %v.", key, id, err)
+		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Key %s of Secret %s: %v.", key, id, err).
+			With(wait.Do("Correct the Secret"))
 	}
 	return value
 }
@@ -146,16 +150,16 @@ func checkCertificates(bundle []byte) error {
 // errors of nats.go quote the URL, or the part of a password that it took for the host and port.
 func checkURLs(servers []string) error {
 	if i := slices.IndexFunc(servers, func(server string) bool { return strings.Contains(server, "@") }); i >= 0 {
-		return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] contains credentials. Put them in a "+
-			"Secret, and set spec.password or spec.token.", i)
+		return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] contains credentials.", i).
+			With(wait.Do("Put them in a Secret, and set spec.password or spec.token"))
 	}
 	for i, server := range servers {
 		if !strings.Contains(server, "://") {
 			server = "nats://" + server
 		}
 		if u, err := url.Parse(server); err != nil || strings.Contains(server, ",") || !isWellFormed(u) {
-			return resource.Stalled(natsv1beta1.ReasonInvalidURL,
-				"spec.servers[%d] is not a valid URL. Use the form nats://host:port.", i)
+			return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] is not a valid URL.", i).
+				With(wait.EditSpec("Use the form nats://host:port"))
 		}
 	}
 	return nil

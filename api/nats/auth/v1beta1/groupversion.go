@@ -33,6 +33,7 @@ const (
 	// AnnotationAcknowledgeHistoryLost is set by a user, to the value in the message of HistoryLost, and clears it.
 	AnnotationAcknowledgeHistoryLost = "auth.nats.mikluko.io/acknowledge-history-lost"
 	// AnnotationForceDelete allows the deletion of a NatsAccount that may have streams. The streams stay on the servers.
+	// Its value is the NatsAccount's name.
 	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"
 	// AnnotationDeletionPending is the UID of a NatsAccount whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "auth.nats.mikluko.io/deletion-pending"

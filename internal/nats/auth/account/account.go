@@ -4,6 +4,7 @@ package account
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -99,8 +101,9 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 		return nil, err
 	}
 	if s.marker().Set(wanted); revocation.Capacity(wanted, s.MaxSize) < max(len(s.Revocations(set.Signers.Public())), 1) {
-		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes. Remove exports or imports, "+
-			"rotate the signing key to clear the revocations, or raise the servers' maxPayload.", s.MaxSize)
+		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes.", s.MaxSize).
+			With(wait.EditSpec("Remove exports or imports, rotate the signing key to clear the revocations, or raise the " +
+				"servers' maxPayload"))
 	}
 	return wanted, err
 }
@@ -110,8 +113,8 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []string, err error) {
 	if silent && s.Current == nil && len(s.Status.Revocations) == 0 && s.Status.Distribution != nil {
 		return nil, resource.Waiting(v1beta1.ReasonRecoveringRevocations,
-			"The status lost its JWT and revocations, and not every server responds. "+
-				"The account is signed when they do. Check the servers and the system connection.")
+			"The status lost its JWT and revocations, and not every server responds. The account is signed when they do.").
+			With(wait.Do("Check the servers and the system connection"))
 	}
 	if s.Status.DroppedClaims = nil; len(s.Others) > 0 {
 		dropped = claims.Dropped(s.Others[len(s.Others)-1], wanted)
@@ -121,9 +124,10 @@ func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []strin
 	}
 	s.Status.DroppedClaims = bounded(dropped, 256, 512)
 	return nil, resource.Stalled(v1beta1.ReasonTakeoverDropsClaims,
-		"The servers have %d claims for this account that the spec lacks: %s. "+
-			"Add status.droppedClaims to the spec, or set spec.takeover.droppedClaims to Accept.",
-		len(dropped), msgfmt.Within(s.Status.DroppedClaims, 512))
+		"The servers have %d claims for this account that the spec lacks: %s.",
+		len(dropped), msgfmt.Within(s.Status.DroppedClaims, 512)).With(wait.EditSpec("Add status.droppedClaims to the spec"),
+		wait.EditSpec("To drop them, set spec.takeover.droppedClaims to Accept").
+			Discarding(loss.Whole("the claims in", "status.droppedClaims")))
 }
 
 // RemovesAccess reports whether a revocation is pending, or wanted lacks a role or an import that a server may have.
@@ -173,8 +177,8 @@ func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (k
 	signer := signers.Choose(issuer, accepted)
 	if signer.Public != issuer && !slices.Contains(accepted, signer.Public) && slices.Contains(listed, issuer) {
 		return signer, resource.Waiting(v1beta1.ReasonKeysPending,
-			"The seed of signing key %s is gone, and not every server trusts its replacement yet. "+
-				"Wait for the servers to restart, or add the key to %s again as retiring.", issuer, s.Operator())
+			"The seed of signing key %s is gone, and not every server trusts its replacement yet.", issuer).
+			With(wait.Do(fmt.Sprintf("Wait for the servers to restart, or add the key to %s again as retiring", s.Operator())))
 	}
 	return signer, nil
 }
@@ -210,8 +214,8 @@ func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool,
 		return "", claims.ErrSameSecond
 	}
 	return "", resource.Waiting(v1beta1.ReasonPending,
-		"The newest JWT of this account was issued in the future, at %s. Signing resumes then. Check the clocks.",
-		time.Unix(newest, 0).UTC().Format(time.RFC3339))
+		"The newest JWT of this account was issued in the future, at %s. Signing resumes then.",
+		time.Unix(newest, 0).UTC().Format(time.RFC3339)).With(wait.Do("Check the clocks"))
 }
 
 // wasDeleted reports whether the servers had the current JWT and no longer have any, for example after a deletion that
@@ -225,7 +229,8 @@ func (s *State) wasDeleted() bool {
 func lifetime(spec string, current jwt.ClaimsData, mayExtend bool) (time.Duration, error) {
 	ttl, err := time.ParseDuration(cmp.Or(spec, "0s"))
 	if err != nil {
-		return 0, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
+		return 0, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err).
+			With(wait.EditSpec("Correct the spec"))
 	}
 	ttl, previous := ttl.Truncate(time.Second), time.Duration(current.Expires-current.IssuedAt)*time.Second
 	if !mayExtend && current.Expires != 0 && (ttl == 0 || ttl > previous+time.Second) {

@@ -1,15 +1,15 @@
 package account
 
 import (
-	"strings"
-
 	"github.com/nats-io/jwt/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 )
 
@@ -51,9 +51,8 @@ func (s *State) CheckTenant(key, recorded string) error {
 	}
 	for _, namespace := range []string{recorded, claims.MarkerOf(s.foreignJWT()).Namespace} {
 		if namespace != "" && namespace != own {
-			return resource.Waiting(v1beta1.ReasonPublicKeyInUse,
-				"The key %s belongs to an account of namespace %s. Use another key, or supply its identity seed.",
-				key, namespace)
+			return resource.Waiting(v1beta1.ReasonPublicKeyInUse, "The key %s belongs to an account of namespace %s.", key,
+				namespace).With(wait.Do("Use another key, or supply its identity seed"))
 		}
 	}
 	return nil
@@ -66,20 +65,19 @@ func (s *State) CheckHolder() error {
 	if holder.UID != s.uid() {
 		*holder = v1beta1.Holder{} // restored with the status
 	}
-	reclaim, identity := s.Object.GetAnnotations()[owner.AnnotationReclaim], s.OwnerID.Of(s.ID().Kind, s.Object)
 	if s.observed {
-		s.decideHolder(reclaim)
+		s.decideHolder(consent.Value(s.Object, owner.AnnotationReclaim))
 	}
-	switch by := holder.DisplacedBy; {
+	switch reclaim := owner.Reclaim(s.Object, holder.DisplacedBy); {
 	case !s.IsDisplaced():
 		return nil
 	case holder.Since == nil:
 		return resource.Stalled(v1beta1.ReasonDisplaced,
 			"An installation with another owner ID manages this account on the servers, so this one changes and deletes "+
-				"nothing. To take it over, run: kubectl annotate %s %s -n %s --overwrite %s=%s",
-			strings.ToLower(identity.Kind), identity.Name, identity.Namespace, owner.AnnotationReclaim, by)
+				"nothing.").With(reclaim.Remedy("To take it over, run"))
 	default:
-		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", identity.DisplacedMessage("its account", by))
+		cause := s.OwnerID.Of(s.ID().Kind, s.Object).DisplacedCause("its account")
+		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", cause).With(reclaim.Remedy("To take it back, run"))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -48,12 +49,13 @@ func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 	for _, spec := range s.Spec.Imports {
 		if name, err := s.resolveImport(&result, spec, exporters); err != nil {
 			result.Denied = result.Denied || refs.IsDenied(err)
-			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(err.Error(), ".")))
+			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(resource.WaitOf(err).Cause, ".")))
 		}
 	}
 	if len(problems) > 0 {
 		result.Omitted = resource.Waiting(v1beta1.ReasonImportsUnresolved,
-			"Some imports are omitted. %s.", msgfmt.Reasons(problems))
+			"Some imports are omitted. %s.", msgfmt.Reasons(problems)).
+			With(wait.EditSpec("Correct spec.imports, or create the accounts, exports and grants that it needs"))
 	}
 	return result
 }

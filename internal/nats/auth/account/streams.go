@@ -3,6 +3,7 @@ package account
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -11,8 +12,10 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -27,23 +30,22 @@ const loadTime = 30 * time.Second
 // checkComplete returns a problem unless a list of streams that ended with err is complete. It may not be if the
 // streams could not be listed before, and the JWT was pushed only recently.
 func (s *State) checkComplete(err error, now time.Time) error {
-	pushed, wait := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{}).LastPushTime, loadTime
+	pushed, delay := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{}).LastPushTime, loadTime
 	if signed := s.Current; signed != nil && signed.Expires != 0 { // renewals must not extend the wait forever
-		wait = min(wait, time.Duration(signed.Expires-signed.IssuedAt)*time.Second/4)
+		delay = min(delay, time.Duration(signed.Expires-signed.IssuedAt)*time.Second/4)
 	}
-	if err == nil && pushed != nil && now.Sub(pushed.Time) < wait &&
+	if err == nil && pushed != nil && now.Sub(pushed.Time) < delay &&
 		s.Condition(v1beta1.ConditionReady).Reason == v1beta1.ReasonObservationFailed {
 		err = errors.New("a server may still be loading them")
 	}
 	if err == nil {
 		return nil
 	}
-	return resource.Waiting(v1beta1.ReasonObservationFailed,
-		"The account's streams cannot be listed (%v). Check the servers' logs and the Distributed condition", err)
+	return resource.Waiting(v1beta1.ReasonObservationFailed, "The account's streams cannot be listed (%v).", err).
+		With(wait.Do("Check the servers' logs and the Distributed condition"))
 }
 
 // CheckEmpty returns a problem if the account may have streams. signed is its latest JWT, or nil if that is unknown.
-// The message lacks its last clause.
 //
 // When a server loses an account or the account's JetStream limits, it discards the memory streams. It also fails its
 // startup probe after the next restart, because it cannot load the other streams.
@@ -60,7 +62,8 @@ func (s *State) CheckEmpty(signed *jwt.AccountClaims, list Lister, now time.Time
 		return s.checkComplete(err, now)
 	}
 	return resource.Waiting(v1beta1.ReasonJetStreamDataRemains,
-		"The account has streams (%s). Delete them", msgfmt.Names(sets.List(names)))
+		"The account has streams (%s).", msgfmt.Names(sets.List(names))).
+		With(wait.Do("Delete the streams").Discarding(loss.Whole("the streams of account", s.Object.GetName())))
 }
 
 // RetainJetStream keeps the previous JetStream limits in wanted, and returns a problem, if the new ones may reject a
@@ -80,15 +83,18 @@ func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time
 		err = s.checkComplete(incomplete, now)
 		if rejected := claims.RejectedStreams(previous, wanted, streams); len(rejected) > 0 {
 			err = resource.Waiting(v1beta1.ReasonJetStreamDataRemains,
-				"The new limits reject existing objects (%s). Change or delete them", msgfmt.Reasons(rejected))
+				"The new limits reject existing objects (%s).", msgfmt.Reasons(rejected)).
+				With(wait.Do("Change or delete those objects").Discarding(loss.Whole("messages of account", s.Object.GetName())))
 		}
 	}
 	if err == nil {
 		return nil
 	}
 	claims.CopyJetStreamLimits(wanted, previous)
-	return resource.Waiting(resource.ReasonOf(err),
-		"%v, or revert spec.limits.jetstream; the previous limits apply until then", err)
+	blocked := resource.WaitOf(err)
+	blocked.Cause += " The previous JetStream limits apply."
+	blocked.Remedies = slices.Insert(blocked.Remedies, 0, wait.EditSpec("To keep them, revert spec.limits.jetstream"))
+	return resource.Blocked(blocked)
 }
 
 // OwnsServerAccount reports whether the account on the servers may have come from this object. An adoption that never
@@ -127,8 +133,8 @@ func (s *State) CheckQuota(key string, siblings []refs.Account, removals []v1bet
 		return nil
 	}
 	return resource.Waiting(v1beta1.ReasonTooManyAccounts,
-		"This namespace has %d accounts, including those in status.deletedAccounts of %s. "+
-			"Wait until those entries expire, or use another namespace.", maxPerNamespace, s.Operator())
+		"This namespace has %d accounts, including those in status.deletedAccounts of %s.", maxPerNamespace, s.Operator()).
+		With(wait.Do("Wait until those entries expire, or use another namespace"))
 }
 
 // Removal returns the entry that makes the NatsOperator delete an account that is known to be empty, and disable any

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -70,9 +71,9 @@ func decide(previous, wanted, others, total storage) (refused bool, problem erro
 			state = "The previous JetStream limits apply."
 		}
 		problem = kitresource.Waiting(v1beta1.ReasonLimitsExceedServer,
-			"The account's %s is %s, but the standalone server has %s, of which other accounts leave %s. %s "+
-				"Lower or remove limits, or give the server more storage.",
-			field, size(wanted[i]), size(total[i]), size(free), state)
+			"The account's %s is %s, but the standalone server has %s, of which other accounts leave %s. %s", field,
+			size(wanted[i]), size(total[i]), size(free), state).
+			With(wait.Do("Lower or remove limits, or give the server more storage"))
 	}
 	return refused, problem
 }
@@ -111,8 +112,9 @@ func (c *Checker) Reserve(
 		if refused = raises; !refused {
 			return release, nil
 		}
-		problem = kitresource.Waiting(v1beta1.ReasonObservationFailed, "The higher JetStream limits apply when the "+
-			"servers confirm that they have the storage (%v). Check the Distributed condition.", problem)
+		problem = kitresource.Waiting(v1beta1.ReasonObservationFailed,
+			"The higher JetStream limits apply when the servers confirm that they have the storage (%v).", problem).
+			With(wait.Do("Check the Distributed condition"))
 	}
 	if refused {
 		claims.CopyJetStreamLimits(wanted, previous)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	kitresource "github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
@@ -39,15 +40,16 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 	for _, export := range spec.Exports {
 		for _, expanded := range expand(export) {
 			if names.Has(expanded.Name) {
-				return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The export name %s is not unique.", expanded.Name)
+				return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The export name %s is not unique.", expanded.Name).
+					With(wait.EditSpec("Correct the spec"))
 			}
 			names.Insert(expanded.Name)
 			claims.Exports.Add(expanded)
 		}
 	}
 	if Size(claims) > maxSize {
-		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT,
-			"The JWT would be too large. Remove exports, imports or roles.")
+		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
+			With(wait.EditSpec("Remove exports, imports or roles"))
 	}
 	return claims, Validate(claims)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
@@ -47,7 +48,8 @@ func Validate(claims jwt.Claims) error {
 		return nil
 	}
 	slices.Sort(problems)
-	return resource.Stalled(v1beta1.ReasonInvalidJWT, "The spec is invalid: %s.", msgfmt.Reasons(problems))
+	return resource.Stalled(v1beta1.ReasonInvalidJWT, "The spec is invalid: %s.", msgfmt.Reasons(problems)).
+		With(wait.EditSpec("Correct the spec"))
 }
 
 // Sign returns a JWT for wanted. It returns current if that JWT has the same issuer and content, ignoring the times of
@@ -90,9 +92,10 @@ func DecodeOfflineOperator(token string, now time.Time) (*jwt.OperatorClaims, er
 	claims, err := jwt.DecodeOperatorClaims(token)
 	switch {
 	case err != nil || claims.Issuer != claims.Subject:
-		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt is not a self-signed NATS operator JWT.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt is not a self-signed NATS operator JWT.").
+			With(wait.EditSpec("Correct the spec"))
 	case claims.Expires != 0 && claims.Expires <= now.Unix():
-		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt has expired. Sign a new JWT.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt has expired.").With(wait.Do("Sign a new JWT"))
 	}
 	return claims, Validate(claims)
 }
@@ -101,12 +104,13 @@ func DecodeOfflineOperator(token string, now time.Time) (*jwt.OperatorClaims, er
 func CheckOfflineOperator(claims *jwt.OperatorClaims, systemAccount string, signingKeys []string) error {
 	if claims.SystemAccount != "" && claims.SystemAccount != systemAccount {
 		return resource.Stalled(v1beta1.ReasonInvalidJWT,
-			"spec.jwt has the system account %s, but spec.systemAccountRef has the key %s.", claims.SystemAccount, systemAccount)
+			"spec.jwt has the system account %s, but spec.systemAccountRef has the key %s.", claims.SystemAccount,
+			systemAccount).With(wait.EditSpec("Correct the spec"))
 	}
 	for _, key := range signingKeys {
 		if !claims.SigningKeys.Contains(key) {
-			return resource.Stalled(v1beta1.ReasonInvalidJWT,
-				"spec.jwt does not list the signing key %s. Add the key and sign the JWT again.", key)
+			return resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwt does not list the signing key %s.", key).
+				With(wait.Do("Add the key and sign the JWT again"))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
@@ -27,13 +28,14 @@ func buildRoles(specs []v1beta1.Role) (Roles, error) {
 		setAccess(&user, spec.Permissions, spec.ConnectionTypes)
 		for _, subject := range slices.Concat(user.Pub.Allow, user.Pub.Deny, user.Sub.Allow, user.Sub.Deny) {
 			if strings.Contains(placeholder.ReplaceAllString(subject, "x"), "{{") {
-				return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has an unknown template in %q. Use name(), "+
-					"subject(), account-name(), account-subject() or tag(namespace).", spec.Name, subject)
+				return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has an unknown template in %q.", spec.Name,
+					subject).With(wait.EditSpec("Use name(), subject(), account-name(), account-subject() or tag(namespace)"))
 			}
 		}
 		if slices.ContainsFunc([]jwt.StringList{user.Sub.Allow, user.Sub.Deny}, mixesTemplateAndQueue) {
-			return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Role %s has a template and a queue group in one "+
-				"list, which servers cannot apply. Remove the templates or the queue groups from that list.", spec.Name)
+			return nil, resource.Stalled(v1beta1.ReasonInvalidJWT,
+				"Role %s has a template and a queue group in one list, which servers cannot apply.", spec.Name).
+				With(wait.EditSpec("Remove the templates or the queue groups from that list"))
 		}
 		if err := Validate(&user); err != nil {
 			return nil, err

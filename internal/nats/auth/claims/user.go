@@ -11,10 +11,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// presetSubjects lists the subjects that each preset can publish to. Move one that is no longer used to
-// formerSubjects.
+// presetSubjects lists the subjects that each preset can publish to. Removing one revokes the preset's users.
 var presetSubjects = map[v1beta1.UserPreset][]string{
 	v1beta1.PresetClusterController: {
 		"$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.GATEWAYZ",
@@ -38,18 +38,6 @@ var presetSubjects = map[v1beta1.UserPreset][]string{
 	},
 }
 
-// formerSubjects lists the subjects that a preset had in earlier versions.
-var formerSubjects = map[v1beta1.UserPreset][]string{
-	v1beta1.PresetClusterController: {"$SYS.REQ.SERVER.PING.STATSZ"},
-}
-
-// Tolerated adds the former subjects of a preset to its claims, so that an upgrade does not revoke credentials that
-// were copied to other Kubernetes clusters.
-func Tolerated(wanted *jwt.UserClaims, preset v1beta1.UserPreset) *jwt.UserClaims {
-	wanted.Pub.Allow.Add(formerSubjects[preset]...)
-	return wanted
-}
-
 // Subjects returns the subjects that a preset can publish and subscribe to.
 func Subjects(preset v1beta1.UserPreset) (publish []string, subscribe string) {
 	return presetSubjects[preset], inbox(preset) + ".>"
@@ -62,7 +50,8 @@ func inbox(preset v1beta1.UserPreset) string { return "_INBOX." + string(preset)
 // claims together with the error.
 func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.UserClaims, error) {
 	if !nkeys.IsValidPublicUserKey(publicKey) {
-		return nil, resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.")
+		return nil, resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.").
+			With(wait.EditSpec("Correct the spec"))
 	}
 	claims := jwt.NewUserClaims(publicKey)
 	claims.Name, claims.IssuerAccount = name, account
@@ -73,7 +62,8 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 	case spec.Preset == v1beta1.PresetLeafnode:
 		claims.AllowedConnectionTypes.Add(jwt.ConnectionTypeLeafnode)
 	case spec.Preset != "":
-		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Preset %s is unknown. Upgrade the controller.", spec.Preset)
+		return nil, resource.Stalled(v1beta1.ReasonInvalidJWT, "Preset %s is unknown.", spec.Preset).
+			With(wait.Do("Upgrade the controller"))
 	default:
 		setAccess(claims, spec.Permissions, spec.ConnectionTypes)
 	}
@@ -84,12 +74,14 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 	}
 	ttl, err := time.ParseDuration(cmp.Or(spec.JWTTTL, "0s"))
 	if err != nil {
-		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err)
+		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err).
+			With(wait.EditSpec("Correct the spec"))
 	} else if ttl > 0 {
 		claims.Tags.Add(fmt.Sprint(lifetimeTag, int64(ttl/time.Second)))
 	}
 	if Size(claims) > maxSize {
-		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large. Remove permissions.")
+		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
+			With(wait.EditSpec("Remove permissions"))
 	}
 	return claims, Validate(claims)
 }

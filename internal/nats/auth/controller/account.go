@@ -5,11 +5,14 @@ import (
 	"context"
 
 	"github.com/nats-io/jwt/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
@@ -18,6 +21,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+var (
+	// gateReferenced waits for a NatsOperator to select this NatsSystemAccount, which may stay unused.
+	gateReferenced = wait.Gate{Name: v1beta1.ReasonNotReferenced, Patience: wait.Unlimited}
+	// gateDistributed waits for every server to have the account's current JWT.
+	gateDistributed = wait.Gate{Name: "AccountDistributed", Patience: resource.Patience}
 )
 
 // An accountRun is one reconcile of a NatsAccount or a NatsSystemAccount.
@@ -62,8 +72,27 @@ func (a *accountRun) sync(ctx context.Context, disable bool) error {
 		// Users can be deleted in the meantime. They must stay revoked if the account is signed again.
 		a.Status.Revocations, _ = revocation.Compact(a.Revocations(nil), revocation.Limit, a.Clock.Now())
 	}
+	a.AddWaits(wait.Operation{Name: "Distribution"}.Waits(a.checkDistributed(ctx))...)
 	unsaved := a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey)
 	return cmp.Or(resource.IgnoreProblem(err), resource.IgnoreProblem(unsaved), err, unsaved)
+}
+
+// checkDistributed accepts an account that no system connection has ever reached if servers can preload its JWT, as
+// they do for the system account and from a NatsAccountTrust.
+func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
+	condition := a.Condition(v1beta1.ConditionDistributed)
+	missing := gateDistributed.If(condition.Status == metav1.ConditionFalse, condition.Message)
+	if !a.LacksSystemConnection() {
+		return missing.With(wait.Do("Check that every server is running and trusts the NatsOperator"),
+			resource.Inspect("Check the system connection", natsv1beta1.KindNatsConnection, a.systemConnection))
+	}
+	var trusts natsv1beta1.NatsAccountTrustList
+	_ = a.Client.List(ctx, &trusts, refs.To(a.ID())) // the wait stands if this fails
+	if mayPreload := a.IsSystem || len(trusts.Items) > 0; mayPreload && a.Status.Distribution == nil {
+		return wait.Wait{}
+	}
+	return missing.With(wait.Do("Create a NatsConnection for a user with the preset auth-controller, and name it in " +
+		"the chart value auth.systemConnection"))
 }
 
 // listUsers also finds the keys that the users have journalled, and those that they should have. A tenant can keep the
@@ -103,7 +132,7 @@ func (a *accountRun) resolveOperator(ctx context.Context) error {
 		return nil
 	case refs.SystemAccountOf(&a.operator) != a.ID():
 		a.clearJWT()
-		return resource.Waiting(v1beta1.ReasonNotReferenced, "%s uses %s.", id, refs.SystemAccountOf(&a.operator))
+		return resource.Blocked(gateReferenced.Closedf("%s uses %s.", id, refs.SystemAccountOf(&a.operator)))
 	}
 	a.Account = a.In(&a.operator)
 	a.Current = claims.DecodeAccount(a.JWT, cmp.Or(a.Status.PublicKey, a.operator.Status.SystemAccount.PublicKey))

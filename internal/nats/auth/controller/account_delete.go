@@ -13,7 +13,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -52,9 +55,13 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	} else if err != nil {
 		log.FromContext(ctx).Error(err, "Cannot check whether the namespace is being deleted")
 	}
-	disable, state := isDeleting(namespace) || a.JWT != "" && len(a.Status.SigningKeys) == 0, remains.Error()+", or"
+	wasDisabled := a.JWT != "" && len(a.Status.SigningKeys) == 0
+	disable, blocked := isDeleting(namespace) || wasDisabled, resource.WaitOf(remains)
 	if disable {
-		state = "The account may have streams, and allows no connections because its namespace is being deleted. To continue,"
+		blocked = blocked.Gate.Closed(
+			"The account may have streams, and allows no connections because its namespace is being deleted.")
+	} else {
+		blocked.Remedies = slices.Insert(blocked.Remedies, 0, undelete.Remedy)
 	}
 	if err := a.sync(ctx, disable); resource.IgnoreProblem(err) != nil {
 		return err
@@ -62,10 +69,14 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	if err := a.cancelDeletion(ctx, namespace); err != nil {
 		return err
 	}
-	return resource.Waiting(resource.ReasonOf(remains),
-		"%s leave the streams in a disabled account: kubectl annotate natsaccount %s -n %s %s=true. To cancel the "+
-			"deletion, apply the manifest again.",
-		state, id.Name, id.Namespace, v1beta1.AnnotationForceDelete)
+	return resource.Blocked(blocked).With(a.forceDelete().Remedy("To continue, leave the streams in a disabled account"))
+}
+
+func (a *accountRun) forceDelete() consent.Consent {
+	return consent.Consent{
+		On: a.Object, Key: v1beta1.AnnotationForceDelete, Token: a.Object.GetName(),
+		Loss: loss.Loss{loss.Whole("access to the streams of account", a.Object.GetName())},
+	}
 }
 
 // cancelDeletion creates a waiting account again once its manifest is applied, and then returns a Skip. It runs after
@@ -80,8 +91,7 @@ func (a *accountRun) cancelDeletion(ctx context.Context, namespace *corev1.Names
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
 // without its NatsOperator or grant cannot stay in service, so it does not wait. Neither does a displaced one.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
-	_, forced := a.Object.GetAnnotations()[v1beta1.AnnotationForceDelete]
-	if forced || a.Status.Distribution == nil {
+	if a.forceDelete().Given() || a.Status.Distribution == nil {
 		return false, nil
 	}
 	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil || a.removalIndex() >= 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
@@ -22,6 +23,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 )
+
+// gateSystemAccount waits for a problem of the NatsOperator's NatsSystemAccount to end.
+var gateSystemAccount = wait.Gate{Name: "SystemAccountSigned", Patience: resource.Patience}
 
 // An operatorRun is one reconcile of a NatsOperator. The account reconcilers write status.systemAccount.jwt and edit
 // status.deletedAccounts.
@@ -70,6 +74,7 @@ func (o operatorRun) sendRemovals(ctx context.Context) error {
 		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", "Not removing accounts. "+err.Error())
 	} else if reason == v1beta1.ReasonServersBehind {
 		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", err.Error())
+		o.AddWaits(wait.Operation{Name: "AccountRemoval"}.Waits(resource.WaitOf(err))...)
 	}
 	report.RetryIf(o.Session, err != nil) // the system account reports any other cause
 	return nil
@@ -134,8 +139,8 @@ func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, er
 	}
 	system := refs.View(object)
 	if system.Operator() != refs.Of(o.operator) {
-		return system, resource.Stalled(v1beta1.ReasonOperatorMismatch,
-			"%s belongs to %s. Correct spec.systemAccountRef.", id, system.Operator())
+		return system, resource.Stalled(v1beta1.ReasonOperatorMismatch, "%s belongs to %s.", id, system.Operator()).
+			With(wait.EditSpec("Correct spec.systemAccountRef"))
 	}
 	const unrecovered = v1beta1.ConditionRevocationsUnrecovered
 	if report.CopyCondition(o.Session, unrecovered, system.Condition(unrecovered)); system.Status.PublicKey == "" {
@@ -150,5 +155,8 @@ func systemAccountPending(system refs.Account) error {
 	if ready.Status != metav1.ConditionFalse || ready.Reason == v1beta1.ReasonPending {
 		return refs.NotSigned(system.ID())
 	}
-	return resource.Waiting(ready.Reason, "%s: %s", system.ID(), ready.Message)
+	problem := resource.Blocked(gateSystemAccount.Closedf("%s is not signed (%s).", system.ID(), ready.Reason)).
+		With(system.ID().Inspect(v1beta1.ConditionReady))
+	problem.Reason, problem.Message = ready.Reason, system.ID().String()+": "+ready.Message
+	return problem
 }

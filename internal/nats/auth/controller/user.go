@@ -69,7 +69,8 @@ func (u *userRun) sync(ctx context.Context) error {
 		return err
 	}
 	if err := refs.Authorize(ctx, u.Client, object, refs.View(object).Operator()); refs.IsDenied(err) {
-		return resource.Waiting(v1beta1.ReasonAccountNotAdmitted, "%s is not admitted. %v", u.accountID, err)
+		return resource.Waiting(v1beta1.ReasonAccountNotAdmitted, "%s is not admitted. %s", u.accountID,
+			resource.WaitOf(err).Cause).With(resource.WaitOf(err).Remedies...)
 	} else if err := cmp.Or(err, u.setAccount(ctx, object)); err != nil {
 		return err
 	} else if err := u.CheckAccount(); err != nil {

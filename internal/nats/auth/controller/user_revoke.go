@@ -50,14 +50,15 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	switch phase {
 	case revocation.Revoking:
 		err = resource.Waiting(v1beta1.ReasonRevoking,
-			"Waiting for %s to revoke the user. Check its Ready condition.", u.accountID)
+			"Waiting for %s to revoke the user.", u.accountID).With(u.accountID.Inspect(v1beta1.ConditionReady))
 	case revocation.Distributing:
 		err = resource.Waiting(v1beta1.ReasonDistributing,
-			"Waiting for every server to confirm the revocation. Check the Distributed condition of %s.", u.accountID)
+			"Waiting for every server to confirm the revocation.").With(u.accountID.Inspect(v1beta1.ConditionDistributed))
 	case revocation.Kicking:
 		if err = u.kick(ctx); err != nil {
 			err = resource.Waiting(v1beta1.ReasonKicking,
-				"The user is revoked, but may still be connected: %v", err).After(time.Second)
+				"The user is revoked, but may still be connected: %v", err).
+				With(u.accountID.Inspect(v1beta1.ConditionDistributed)).After(time.Second)
 		}
 	case revocation.Abandoned:
 		err = u.reportJournal(ctx)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
@@ -141,8 +142,8 @@ func (l *Link) CheckHolder(ctx context.Context, system v1beta1.SystemAccount) er
 		return unreachable(err)
 	} else if claims.IsTaken(system.PublicKey, system.JWT, stored.JWTs) {
 		return resource.Stalled(v1beta1.ReasonDisplaced,
-			"A copy or another installation holds the system account, and decides which accounts are deleted or disabled. "+
-				"To take it back, follow the Ready condition of NatsSystemAccount %s.", system.Name)
+			"A copy or another installation holds the system account, and decides which accounts are deleted or disabled.").
+			With(wait.Do("To take it back, follow the Ready condition of NatsSystemAccount " + system.Name))
 	}
 	return nil
 }
@@ -174,7 +175,8 @@ func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries
 		return err
 	}
 	return resource.Waiting(v1beta1.ReasonServersBehind,
-		"Some servers may still accept deleted accounts (%s). The controller retries.", failed)
+		"Some servers may still accept deleted accounts (%s). The controller retries.", failed).
+		With(wait.Do("Check those servers"))
 }
 
 // disable replaces an account's newest JWT on the servers with one that allows no connections.

@@ -5,21 +5,30 @@ package history
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 )
+
+var (
+	// gateHistory waits for the user to replace or accept credentials that may be valid although they have no record.
+	gateHistory = wait.Gate{Name: "HistoryLost"}
+	// gateOwners waits for the objects of recorded users or accounts to be restored before they lose their access.
+	gateOwners = wait.Gate{Name: "OrphanedKeys", Patience: 2 * time.Minute, Reason: v1beta1.ReasonAwaitingOwners}
+)
+
+var recovery = wait.Operation{Name: "Recovery"}
 
 // A Keeper opens records. It is safe for concurrent use.
 type Keeper struct {
@@ -68,14 +77,18 @@ func (b *Book) grace() record.Grace {
 	return record.Grace{Now: b.session.Clock.Now(), Created: b.object.GetCreationTimestamp().Time, Period: b.keeper.grace}
 }
 
-func (b *Book) annotate(key, value string) string {
-	id := refs.Of(b.object)
-	return fmt.Sprintf("kubectl annotate %s %s -n %s --overwrite %s=%s",
-		strings.ToLower(id.Kind), id.Name, id.Namespace, key, value)
+func (b *Book) replaceKey(key string) consent.Consent {
+	return consent.Consent{
+		On: b.object, Key: v1beta1.AnnotationReplaceKey, Token: key,
+		Loss: loss.Loss{loss.Whole("the credentials and records of identity", key)},
+	}
 }
 
-func (b *Book) mayReplace(key string) bool {
-	return b.object.GetAnnotations()[v1beta1.AnnotationReplaceKey] == key
+func (b *Book) mayReplace(key string) bool { return b.replaceKey(key).Given() }
+
+func (b *Book) acknowledgement() consent.Consent {
+	token := msgfmt.Truncate(b.next.Gap.Holder, 64)
+	return consent.Consent{On: b.object, Key: v1beta1.AnnotationAcknowledgeHistoryLost, Token: token}
 }
 
 // A witness returns the identities under which other objects or the servers know an owner. identity is empty if the
@@ -103,8 +116,8 @@ func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness)
 	if old := b.next.PublicKey; old != "" && old != set.Identity.Public {
 		if len(b.next.Keys)+len(b.next.Revocations) > 0 && !b.mayReplace(old) {
 			return keys.Set{}, false, resource.Stalled(v1beta1.ReasonInvalidKeys,
-				"An earlier object of this name had the identity %s. Restore that key, or discard its records: %s",
-				old, b.annotate(v1beta1.AnnotationReplaceKey, old))
+				"An earlier object of this name had the identity %s.", old).
+				With(wait.Do("Restore that key"), b.replaceKey(old).Remedy("Otherwise, use the new one"))
 		}
 		b.next, b.review, b.isReturning, reset = record.Record{}, record.Review{}, false, true
 	}
@@ -124,13 +137,12 @@ func (b *Book) checkLost(secret, identity string, known []string) error {
 	switch {
 	case identity != "" && slices.Contains(known, identity):
 		return resource.Stalled(v1beta1.ReasonSeedLost,
-			"Secret %s is missing, but %s already had a signing key. Restore it from a backup, "+
-				"or set spec.keys.signing to a new key, which replaces every JWT that the lost key signed.", secret, identity)
+			"Secret %s is missing, but %s already had a signing key.", secret, identity).With(keys.LostSignerRemedies...)
 	case identity == "" && len(known) > 0 && !slices.ContainsFunc(known, b.mayReplace):
 		return resource.Stalled(v1beta1.ReasonSeedLost,
-			"Secret %s is missing, but an earlier object of this name had the identity %s. Restore it from a backup. "+
-				"To start again without its credentials and streams, run: %s",
-			secret, known[0], b.annotate(v1beta1.AnnotationReplaceKey, known[0]))
+			"Secret %s is missing, but an earlier object of this name had the identity %s.", secret, known[0]).
+			With(wait.Do("Restore it from a backup"),
+				b.replaceKey(known[0]).Remedy("Otherwise, start again without its credentials and streams"))
 	}
 	return nil
 }
@@ -148,7 +160,7 @@ func (b *Book) save(ctx context.Context, key string, signingKeys []string, subje
 		next.SigningKeys = signingKeys
 	}
 	next.Gap = next.Gap.AfterRotation(b.signers, signingKeys)
-	if b.object.GetAnnotations()[v1beta1.AnnotationAcknowledgeHistoryLost] == next.Gap.Holder {
+	if next.Gap.Holder == "" || b.acknowledgement().Given() {
 		next.Gap = record.Gap{}
 	}
 	b.reportGap(subject)
@@ -157,25 +169,28 @@ func (b *Book) save(ctx context.Context, key string, signingKeys []string, subje
 }
 
 func (b *Book) reportGap(subject string) {
-	var message string
+	var gap wait.Wait
 	name, reason := keys.OwnerOf(b.object).Generated().Records, b.next.Gap.Reason
-	way := "Rotate the signing key, or accept that: " +
-		b.annotate(v1beta1.AnnotationAcknowledgeHistoryLost, msgfmt.Truncate(b.next.Gap.Holder, 64))
+	ways := []wait.Remedy{wait.EditSpec("Rotate the signing key"), b.acknowledgement().Remedy("Otherwise, accept that")}
 	switch {
 	case reason == v1beta1.ReasonRecordsMissing:
-		message = fmt.Sprintf("The keys were used before, but Secret %s was not restored, so %s that no longer exist "+
-			"may be valid. %s", name, subject, way)
+		gap = gateHistory.Closedf("The keys were used before, but Secret %s was not restored, so %s that no longer exist "+
+			"may be valid.", name, subject).With(ways...)
 	case reason == v1beta1.ReasonRecordsRestored:
-		message = fmt.Sprintf("The records are from a backup of Secret %s or from their copy in a seed Secret, so %s "+
-			"that were created or revoked later may be valid. %s", name, subject, way)
+		gap = gateHistory.Closedf("The records are from a backup of Secret %s or from their copy in a seed Secret, so %s "+
+			"that were created or revoked later may be valid.", name, subject).With(ways...)
 	case b.review.Omitted > 0:
-		reason, message = v1beta1.ReasonRecordsFull, fmt.Sprintf("Secret %s lists only %d %s. The others stay valid if "+
-			"their objects are lost. Delete the %[3]s that you do not need.", name, record.MaxKeys, subject)
+		reason = v1beta1.ReasonRecordsFull
+		gap = gateHistory.Closedf("Secret %s lists only %d %s. The others stay valid if their objects are lost.",
+			name, record.MaxKeys, subject).With(wait.Do("Delete the " + subject + " that you do not need"))
 	default:
 		b.session.RemoveConditions(v1beta1.ConditionHistoryLost)
 		return
 	}
-	b.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, message)
+	b.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, wait.Describe(gap))
+	if len(b.review.Waiting) == 0 { // Stalled would keep a GitOps tool from restoring the remaining objects in time
+		b.session.AddWaits(recovery.Waits(gap)...)
+	}
 }
 
 func (b *Book) reportOrphans(subject string) {
@@ -185,8 +200,9 @@ func (b *Book) reportOrphans(subject string) {
 		return
 	}
 	b.session.RequeueAfter(deadline.Sub(b.session.Clock.Now()))
-	b.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, fmt.Sprintf(
-		"%d %s have no object, or one that is not signed: %s. They lose their access from %s on. "+
-			"To keep them, restore their objects or check their Ready condition.",
-		len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)))
+	orphans := gateOwners.Closedf("%d %s have no object, or one that is not signed: %s. They lose their access from "+
+		"%s on.", len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)).
+		With(wait.Do("To keep them, restore their objects or check their Ready condition"))
+	b.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, wait.Describe(orphans))
+	b.session.AddWaits(recovery.Waits(orphans)...)
 }

@@ -19,8 +19,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Credentials are a user's key and current JWT. Both can be empty.
@@ -71,10 +73,9 @@ func (s *Store) ReadCredentials(ctx context.Context, id kitowner.ID, user *v1bet
 	if secret == nil {
 		return Credentials{}, err
 	} else if !belongsTo(id, user, secret) {
-		err = resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s does not belong to this NatsUser. Set another name in spec.credentials, or adopt it if it was restored "+
-				"for this user: kubectl annotate -n %s --overwrite secret/%[1]s %[3]s=NatsUser/%s",
-			ref.Name, user.Namespace, kitowner.AnnotationAdopt, user.Name)
+		err = resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s does not belong to this NatsUser.", ref.Name).
+			With(wait.EditSpec("Set another name in spec.credentials"),
+				id.Of(v1beta1.KindNatsUser, user).Adoption().RemedyFor("If it was restored for this user, adopt it", secret))
 	}
 	key, _ := Parse(secret.Data[ref.Key], nkeys.PrefixByteUser)
 	token, _ := jwt.ParseDecoratedJWT(secret.Data[ref.Key])
@@ -126,7 +127,8 @@ func WriteCredentials(
 	case err != nil:
 		return err
 	case !isValidTarget(ref):
-		return resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.credentials has an invalid Secret name or key. Correct it.")
+		return resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.credentials has an invalid Secret name or key.").
+			With(wait.Do("Correct it"))
 	case creds.secret == nil:
 		owner := metav1.NewControllerRef(user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
 		return api.Create(ctx, &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{
@@ -134,7 +136,8 @@ func WriteCredentials(
 			Annotations: map[string]string{kitowner.Annotation: id.Of(v1beta1.KindNatsUser, user).String()},
 		}})
 	case ptr.Deref(creds.secret.Immutable, false):
-		return resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date. Delete it.", ref.Name)
+		return resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date.", ref.Name).
+			With(wait.Do("Delete it", wait.Kubectl("delete", creds.secret)...).Discarding(loss.Whole("Secret", ref.Name)))
 	default:
 		// Other entries stay, except for revoked credentials that the spec stored under another key before.
 		others := maps.Clone(creds.secret.Data)

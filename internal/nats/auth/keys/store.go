@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nkeys"
@@ -18,8 +17,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
 
@@ -30,6 +32,12 @@ const (
 	cacheSize = 4096
 	cacheTTL  = 2 * time.Minute
 )
+
+// LostSignerRemedies are the ways out if the Secret with a generated signing key is missing.
+var LostSignerRemedies = []wait.Remedy{
+	wait.Do("Restore it from a backup"),
+	wait.EditSpec("Otherwise, set spec.keys.signing to a new key").Discarding(loss.Whole("the JWTs of", "the lost key")),
+}
 
 // A Role is the kind of a key's owner, as it appears in the names of generated Secrets.
 type Role string
@@ -149,11 +157,12 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 		return Set{}, err
 	}
 	if owner.Recorded != "" && owner.Recorded != identity.Public {
-		return Set{}, resource.Stalled(v1beta1.ReasonInvalidKeys,
-			"The identity cannot change from %s to %s. To keep the first, restore its key. To use the second, delete "+
-				"this object and create it again. If you restored the seeds too late, delete the NatsOperator, its accounts "+
-				"and users, and their new seed and records Secrets. Then restore the old Secrets and apply the manifests again.",
-			owner.Recorded, identity.Public)
+		return Set{}, resource.Stalled(v1beta1.ReasonInvalidKeys, "The identity cannot change from %s to %s.",
+			owner.Recorded, identity.Public).With(wait.Do("To keep the first, restore its key"),
+			wait.Do("To use the second, delete this object and create it again").
+				Discarding(loss.Whole("identity", owner.Recorded)),
+			wait.Do("If you restored the seeds too late, delete the NatsOperator, its accounts and users, and their new "+
+				"seed and records Secrets. Then restore the old Secrets and apply the manifests again").Discarding(loss.Whole("identity", owner.Recorded)))
 	}
 	if signers == nil {
 		if signers, err = s.signing(ctx, owner, identity.Public); err != nil {
@@ -183,7 +192,7 @@ func (s *Store) Listed(ctx context.Context, object client.Object, listed []strin
 	signers, err := s.Signers(ctx, OwnerOf(object))
 	if signers = signers.Only(listed...); err == nil && len(signers) == 0 {
 		err = resource.Waiting(v1beta1.ReasonKeysPending,
-			"%s has no usable signing key. Check its Ready condition.", refs.Of(object))
+			"%s has no usable signing key.", refs.Of(object)).With(refs.Of(object).Inspect(v1beta1.ConditionReady))
 	}
 	return signers, err
 }
@@ -191,7 +200,8 @@ func (s *Store) Listed(ctx context.Context, object client.Object, listed []strin
 func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	if owner.Offline != "" {
 		if !nkeys.IsValidPublicKey(owner.Offline) || nkeys.Prefix(owner.Offline) != owner.prefix() {
-			return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys, "The public key is not a valid %s key.", owner.prefix())
+			return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys, "The public key is not a valid %s key.", owner.prefix()).
+				With(wait.EditSpec("Correct the spec"))
 		}
 		return Key{Public: owner.Offline}, nil
 	}
@@ -204,8 +214,8 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	case found || err != nil:
 		return key, err
 	case owner.Recorded != "":
-		return Key{}, resource.Stalled(v1beta1.ReasonSeedLost,
-			"Secret %s, which contained the seed of %s, is missing. Restore it from a backup.", name, owner.Recorded)
+		return Key{}, resource.Stalled(v1beta1.ReasonSeedLost, "Secret %s, which contained the seed of %s, is missing.",
+			name, owner.Recorded).With(wait.Do("Restore it from a backup"))
 	}
 	return s.generate(ctx, owner, name, "")
 }
@@ -238,8 +248,7 @@ func (s *Store) defaultSigning(ctx context.Context, owner Owner, identity string
 	case found || err != nil:
 	case identity == "" || owner.KeepSigning:
 		err = resource.Stalled(v1beta1.ReasonSeedLost,
-			"Secret %s, which contained the signing seed, is missing. Restore it from a backup, "+
-				"or set spec.keys.signing to a new key, which replaces every JWT that the lost key signed.", name)
+			"Secret %s, which contained the signing seed, is missing.", name).With(LostSignerRemedies...)
 	default:
 		key, err = s.generate(ctx, owner, name, identity)
 	}
@@ -256,8 +265,8 @@ func (s *Store) generated(ctx context.Context, owner Owner, name string, claim b
 		return Key{}, false, err
 	} else if secret.Annotations[v1beta1.AnnotationGeneratedFor] != owner.Marker() {
 		return Key{}, true, resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s was not generated for %s. Reference it in spec.keys, or use another name for this object.",
-			name, owner.Marker())
+			"Secret %s was not generated for %s.", name, owner.Marker()).
+			With(wait.EditSpec("Reference it in spec.keys, or use another name for this object"))
 	}
 	key, err := parseSeed(owner, secret, seedKey)
 	key.inherited = secret.Annotations[v1beta1.AnnotationGeneratedBy] != string(owner.GetUID())
@@ -278,11 +287,14 @@ func (s *Store) claim(ctx context.Context, owner Owner, secret *corev1.Secret) e
 		return nil
 	case isMarked && marked.ID != identity.ID && owner.Recorded == "" &&
 		identity.Relation(owner, secret) == kitowner.Unrelated:
-		names := append([]string{owner.Generated().Identity}, owner.Generated().Signing...)
-		return resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s belongs to an installation with another owner ID. To use its keys here, run: "+
-				"kubectl annotate secret -n %s --overwrite %s %s=%s/%s", secret.Name, secret.Namespace,
-			strings.TrimSpace(strings.Join(names, " ")), kitowner.AnnotationAdopt, identity.Kind, identity.Name)
+		var seeds []client.Object
+		for _, name := range append([]string{owner.Generated().Identity}, owner.Generated().Signing...) {
+			if name != "" {
+				seeds = append(seeds, consent.Object("Secret", secret.Namespace, name, nil))
+			}
+		}
+		return resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s belongs to an installation with another owner ID.",
+			secret.Name).With(identity.Adoption().RemedyFor("To use its keys here, run", seeds...))
 	}
 	return apply.Edit(ctx, s.writer, secret, func(next *corev1.Secret) { identity.Mark(next) })
 }
@@ -316,8 +328,8 @@ func (s *Store) generate(ctx context.Context, owner Owner, name, identity string
 func (s *Store) supplied(ctx context.Context, owner Owner, ref v1beta1.SeedSecretKeySelector) (Key, error) {
 	secret, err := s.Get(ctx, owner.GetNamespace(), ref.Name)
 	if secret == nil {
-		return Key{}, cmp.Or[error](err, resource.Waiting(v1beta1.ReasonKeysPending,
-			"Secret %s does not exist. Create it, or correct spec.keys.", ref.Name))
+		return Key{}, cmp.Or[error](err, resource.Waiting(v1beta1.ReasonKeysPending, "Secret %s does not exist.", ref.Name).
+			With(wait.Do("Create it, or correct spec.keys")))
 	}
 	return parseSeed(owner, secret, ref.Key)
 }
@@ -325,8 +337,8 @@ func (s *Store) supplied(ctx context.Context, owner Owner, ref v1beta1.SeedSecre
 func parseSeed(owner Owner, secret *corev1.Secret, field string) (Key, error) {
 	key, ok := Parse(secret.Data[field], owner.prefix())
 	if !ok {
-		return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys,
-			"Key %s of Secret %s does not contain an %s seed.", field, secret.Name, owner.prefix())
+		return Key{}, resource.Stalled(v1beta1.ReasonInvalidKeys, "Key %s of Secret %s does not contain an %s seed.", field,
+			secret.Name, owner.prefix()).With(wait.Do("Correct the Secret"))
 	}
 	return key, nil
 }

@@ -2,7 +2,6 @@ package record
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -16,15 +15,15 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
 const (
 	// dataKey has the record, as compressed JSON, in the records Secret and in the seed Secret with its copy.
 	dataKey = "records.json.gz"
-	// legacyKey has the revocations that earlier versions stored in a seed Secret.
-	legacyKey = "revocations"
 
 	cacheSize = 1024
 	cacheTTL  = 2 * time.Minute
@@ -79,8 +78,6 @@ func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, 
 	if stored.HasSecret = seed != nil; seed != nil {
 		if record, ok := decode(seed.Data[dataKey]); ok {
 			stored.Record, stored.IsCopy = record, true
-		} else if json.Unmarshal(seed.Data[legacyKey], &record.Revocations) == nil {
-			stored.Revocations = validRevocations(record.Revocations)
 		}
 	}
 	if err == nil {
@@ -128,15 +125,17 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 		return nil
 	case secret != nil && !isGenerated(secret, owner):
 		return resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s is needed for the records of %s. Delete it, or use another name for this object.", name, owner.Marker())
+			"Secret %s is needed for the records of %s.", name, owner.Marker()).With(wait.Do("Use another name for this object"),
+			wait.Do("Otherwise, delete the Secret", wait.Kubectl("delete", secret)...).Discarding(loss.Whole("Secret", name)))
 	}
 	content := encode(next)
 	if err := s.saveCopy(ctx, owner, content); err != nil { // first, so that a retry repeats it
 		return err
 	}
 	if secret != nil && ptr.Deref(secret.Immutable, false) {
-		return resource.Stalled(v1beta1.ReasonSecretConflict,
-			"Secret %s is immutable and out of date. Delete it, and the controller writes it again.", name)
+		return resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date.", name).
+			With(wait.Do("Delete it, and the controller writes it again", wait.Kubectl("delete", secret)...).
+				Discarding(loss.Whole("Secret", name)))
 	}
 	err := s.write(ctx, stored, content)
 	if err != nil && !s.secrets.IsClosed(ctx, owner.GetNamespace(), err) {
@@ -172,10 +171,7 @@ func (s *Store) saveCopy(ctx context.Context, owner keys.Owner, content []byte) 
 	if seed == nil || len(seed.Data) == 0 || ptr.Deref(seed.Immutable, false) {
 		return err
 	}
-	err = apply.Edit(ctx, s.writer, seed, func(next *corev1.Secret) {
-		next.Data[dataKey] = content
-		delete(next.Data, legacyKey)
-	})
+	err = apply.Edit(ctx, s.writer, seed, func(next *corev1.Secret) { next.Data[dataKey] = content })
 	if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 )
 
@@ -24,6 +25,11 @@ type ID struct {
 
 // String returns "Kind namespace/name".
 func (id ID) String() string { return id.Kind + " " + id.ObjectKey.String() }
+
+// Inspect returns the remedy of reading one of the object's conditions.
+func (id ID) Inspect(condition string) wait.Remedy {
+	return resource.Inspect("Check the "+condition+" condition of "+id.String(), id.Kind, id.ObjectKey)
+}
 
 // Of returns the ID of an object.
 func Of(object client.Object) ID {
@@ -56,8 +62,8 @@ func Authorize(ctx context.Context, reader client.Reader, from client.Object, to
 		return err
 	}
 	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted,
-		"No NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s. Create one in that namespace.",
-		to.Namespace, referrer.Kind, referrer.Namespace, to.Kind, to.Name)
+		"No NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s.", to.Namespace, referrer.Kind,
+		referrer.Namespace, to.Kind, to.Name).With(wait.Do("Create one in that namespace"))
 }
 
 // Resolve authorizes a reference and reads its target.
@@ -69,7 +75,7 @@ func Resolve(
 	}
 	err := reader.Get(ctx, to.ObjectKey, into, options...)
 	if apierrors.IsNotFound(err) {
-		return resource.Waiting(v1beta1.ReasonReferenceNotFound, "%s does not exist. Create it.", to)
+		return resource.Waiting(v1beta1.ReasonReferenceNotFound, "%s does not exist.", to).With(wait.Do("Create it"))
 	}
 	return err
 }
@@ -84,7 +90,7 @@ func IsDenied(err error) bool { return resource.ReasonOf(err) == v1beta1.ReasonR
 
 // NotSigned returns the problem of waiting for another object.
 func NotSigned(id ID) error {
-	return resource.Waiting(v1beta1.ReasonPending, "%s is not signed yet. Check its Ready condition.", id)
+	return resource.Waiting(v1beta1.ReasonPending, "%s is not signed yet.", id).With(id.Inspect(v1beta1.ConditionReady))
 }
 
 // CheckHolder returns a problem if holder, which has recorded a public key, keeps it against claimant. If both have
@@ -102,7 +108,8 @@ func CheckHolder(key string, holder, claimant client.Object, claimantRecorded bo
 
 // KeyInUse returns the problem of a public key that belongs to another object.
 func KeyInUse(key string, holder ID) error {
-	return resource.Waiting(v1beta1.ReasonPublicKeyInUse, "The key %s belongs to %s. Use another key.", key, holder)
+	return resource.Waiting(v1beta1.ReasonPublicKeyInUse, "The key %s belongs to %s.", key, holder).
+		With(wait.Do("Use another key"))
 }
 
 // Index is the name of the cache index that To, WithKey and NeedingGrantIn query.

@@ -16,9 +16,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
+
+// gateResigned waits for the JWTs of a retiring key to be signed again, once the servers accept the new key.
+var gateResigned = wait.Gate{Name: "RetiringKeysInUse", Patience: wait.Unlimited}
 
 // UntilNextSecond returns the delay after which a JWT gets a later time of issue.
 func UntilNextSecond(s *resource.Session) time.Duration {
@@ -77,6 +81,7 @@ func SetRetiring(s *resource.Session, dependents []string) {
 		reason, message = v1beta1.ReasonInUse, fmt.Sprintf(
 			"%d JWTs still depend on a retiring key: %s. They are re-signed when every server accepts the new key.",
 			len(dependents), msgfmt.Names(dependents))
+		s.AddWaits(wait.Operation{Name: "KeyRotation"}.Waits(gateResigned.Closed(message))...)
 	}
 	s.SetCondition(v1beta1.ConditionRetiringKeysInUse, len(dependents) > 0, reason, message)
 	RetryIf(s, len(dependents) > 0)

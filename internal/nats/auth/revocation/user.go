@@ -56,7 +56,7 @@ const CauseNarrowed = "the spec allows less than the issued JWT, or has another 
 // Narrowed reports whether token may allow key something that the spec does not, even if its subjects are invalid.
 func Narrowed(spec v1beta1.NatsUserSpec, key, token string) bool {
 	wanted, _ := claims.User("", key, "", spec)
-	return wanted != nil && claims.Narrows(token, claims.Tolerated(wanted, spec.Preset))
+	return wanted != nil && claims.Narrows(token, wanted)
 }
 
 // Due returns the revocations that an account needs for one user: its journal, and its recorded key if the user is

@@ -5,6 +5,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 )
@@ -18,8 +19,9 @@ func Denial(user *v1beta1.NatsUser, account refs.Account, unresolved error) erro
 	if account.AllowsRoleOf(user) {
 		return nil
 	}
-	return resource.Waiting(v1beta1.ReasonRoleNotPermitted, "%s confines the users of this namespace to the roles in "+
-		"its spec.roleBindings. Set spec.role to one of them.", account.ID())
+	return resource.Waiting(v1beta1.ReasonRoleNotPermitted,
+		"%s confines the users of this namespace to the roles in its spec.roleBindings.", account.ID()).
+		With(wait.EditSpec("Set spec.role to one of them"))
 }
 
 // chooseSigner returns the account's signing key for the JWT that replaces one signed by issuer, and the key that
@@ -40,12 +42,12 @@ func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signe
 	listed = signers.Choose(issuer, accepted)
 	signer = listed.ForRole(role)
 	if !slices.ContainsFunc(s.Account.Spec.Roles, func(spec v1beta1.Role) bool { return spec.Name == role }) {
-		return listed, signer, resource.Waiting(v1beta1.ReasonRoleNotFound,
-			"%s has no role %s. Add it to spec.roles, or choose another.", s.Account.ID(), role)
+		return listed, signer, resource.Waiting(v1beta1.ReasonRoleNotFound, "%s has no role %s.", s.Account.ID(), role).
+			With(wait.Do("Add it to spec.roles, or choose another"))
 	}
 	if s.Claims.SigningKeys[signer.Public] == nil {
 		return listed, signer, resource.Waiting(v1beta1.ReasonPending,
-			"Role %s is not in the JWT of %s yet. Check its Ready condition.", role, s.Account.ID())
+			"Role %s is not in the JWT of %s yet.", role, s.Account.ID()).With(s.Account.ID().Inspect(v1beta1.ConditionReady))
 	}
 	return listed, signer, nil
 }

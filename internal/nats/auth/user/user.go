@@ -13,7 +13,10 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -21,6 +24,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
+
+// gateAccountHeld waits for the user's account to be taken back from another installation.
+var gateAccountHeld = wait.Gate{Name: "AccountHeld", Patience: resource.Patience, Reason: v1beta1.ReasonDisplaced}
 
 // maxClockSkew is how far in the future a previous leader may have issued a JWT.
 const maxClockSkew = 24 * time.Hour
@@ -226,8 +232,8 @@ func (s *State) RevokeChanged(creds keys.Credentials) {
 func (s *State) CheckAccount() error {
 	switch {
 	case s.Account.IsDisplaced():
-		return resource.Waiting(v1beta1.ReasonDisplaced,
-			"%s is displaced, so its users are not signed. Check its Ready condition.", s.Account.ID())
+		return resource.Blocked(gateAccountHeld.Closedf("%s is displaced, so its users are not signed.", s.Account.ID())).
+			With(s.Account.ID().Inspect(v1beta1.ConditionReady))
 	case s.Claims == nil:
 		return refs.NotSigned(s.Account.ID())
 	}
@@ -246,8 +252,8 @@ func (s *State) CheckRecorded(key string) error {
 	if !recorded || entry.Owner == record.UserOwner(s.User) || s.User.Status.PublicKey == key {
 		return nil
 	}
-	return resource.Waiting(v1beta1.ReasonPublicKeyInUse,
-		"The key %s was issued to another NatsUser. Use another key, or wait until the account has revoked it.", key)
+	return resource.Waiting(v1beta1.ReasonPublicKeyInUse, "The key %s was issued to another NatsUser.", key).
+		With(wait.Do("Use another key, or wait until the account has revoked it"))
 }
 
 // CheckRestored returns a problem if a restored Secret is for another account key. Replacing it would hide that the
@@ -258,12 +264,14 @@ func (s *State) CheckRestored(creds keys.Credentials) error {
 	}
 	previous := creds.Account()
 	if previous == "" || previous == s.Claims.Subject ||
-		previous == s.Account.Object.GetAnnotations()[v1beta1.AnnotationReplaceKey] {
+		previous == consent.Value(s.Account.Object, v1beta1.AnnotationReplaceKey) {
 		return nil
 	}
-	return resource.Stalled(v1beta1.ReasonSeedLost,
-		"Secret %s has credentials for account %s, but %s has another key. Restore the account's seeds and create it "+
-			"again, or delete the Secret to get new credentials.", keys.CredentialsOf(s.User).Name, previous, s.Account.ID())
+	return resource.Stalled(v1beta1.ReasonSeedLost, "Secret %s has credentials for account %s, but %s has another key.",
+		keys.CredentialsOf(s.User).Name, previous, s.Account.ID()).
+		With(wait.Do("Restore the account's seeds and create it again"),
+			wait.Do("To get new credentials instead, delete the Secret").
+				Discarding(loss.Whole("Secret", keys.CredentialsOf(s.User).Name)))
 }
 
 // isRevoked reports whether a JWT for key that was issued at the given Unix time is, or is about to be, revoked.
@@ -279,8 +287,8 @@ func (s *State) isRevoked(key string, issued int64) bool {
 func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers keys.Signers) (string, keys.Key, error) {
 	if s.isRevoked(wanted.Subject, s.Now.Unix()) {
 		return "", keys.Key{}, resource.Waiting(v1beta1.ReasonPending,
-			"A JWT issued now would be revoked. Signing resumes after the time in the account's status.revocations.",
-		).After(time.Second)
+			"A JWT issued now would be revoked. Signing resumes after the time in the account's status.revocations.").
+			With(wait.Do("Check the clocks")).After(time.Second)
 	}
 	header := claims.Header(creds.Token)
 	if s.isRevoked(wanted.Subject, header.IssuedAt) {

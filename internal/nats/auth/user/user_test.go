@@ -187,12 +187,3 @@ func TestRevokedKeyIsNeverIssuedAgain(t *testing.T) {
 		t.Error("an unrecorded key with a revoked JWT was kept")
 	}
 }
-
-func TestUpgradeOfAPresetRevokesNothing(t *testing.T) {
-	key, spec := newKey(nkeys.PrefixByteUser), v1beta1.NatsUserSpec{Preset: v1beta1.PresetClusterController}
-	old, _ := claims.User("u", key.Public, signer.Public, spec)
-	old.Pub.Allow.Add("$SYS.REQ.SERVER.PING.STATSZ")
-	if token, _ := old.Encode(signer.Pair); revocation.Narrowed(spec, key.Public, token) {
-		t.Error("a subject that the preset used to have counts as reduced access")
-	}
-}

@@ -15,10 +15,14 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
+
+// gateConnection waits for the NatsConnection that a resource refers to.
+var gateConnection = wait.Gate{Name: v1beta1.ReasonConnectionNotFound, Patience: resource.Patience}
 
 // A Connector gives resources their connections.
 type Connector struct {
@@ -39,14 +43,15 @@ func From(kind, namespace string) grants.Referrer {
 	return grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: kind, Namespace: namespace}
 }
 
-// Get reads the object that ref names, if from may use it. If it does not exist, the problem has the reason missing.
+// Get reads the object that ref names, if from may use it. If it does not exist, it waits at the gate missing.
 func (c Connector) Get(
-	ctx context.Context, from grants.Referrer, ref natsv1beta1.ObjectReference, target client.Object, missing string,
+	ctx context.Context, from grants.Referrer, ref natsv1beta1.ObjectReference, target client.Object, missing wait.Gate,
 ) error {
 	err := grants.Get(ctx, c.Client, c.Client.Scheme(), from, ref, target)
 	if apierrors.IsNotFound(err) {
 		kind, _ := c.Client.GroupVersionKindFor(target)
-		return resource.Waiting(missing, "%s %s/%s does not exist.", kind.Kind, ref.NamespaceFrom(from.Namespace), ref.Name)
+		return resource.Blocked(missing.Closedf("%s %s/%s does not exist.",
+			kind.Kind, ref.NamespaceFrom(from.Namespace), ref.Name)).With(wait.Do("Create it, or correct the reference"))
 	}
 	return explainDenial(err)
 }
@@ -59,7 +64,7 @@ func (c Connector) Connect(
 	ctx context.Context, from grants.Referrer, ref, stream natsv1beta1.ObjectReference,
 ) (*nats.Conn, jsapi.Transport, error) {
 	connection := &natsv1beta1.NatsConnection{}
-	if err := c.Get(ctx, from, ref, connection, v1beta1.ReasonConnectionNotFound); err != nil {
+	if err := c.Get(ctx, from, ref, connection, gateConnection); err != nil {
 		return nil, nil, err
 	}
 	conn, err := c.Pool.Current(connection)
@@ -67,8 +72,9 @@ func (c Connector) Connect(
 		conn, err = c.Pool.Get(ctx, connection)
 	}
 	if resource.ReasonOf(err) != "" {
-		err = resource.Waiting(v1beta1.ReasonConnectionFailed, "NatsConnection %s is not ready. %v",
-			client.ObjectKeyFromObject(connection), err)
+		key := client.ObjectKeyFromObject(connection)
+		err = resource.Waiting(v1beta1.ReasonConnectionFailed, "NatsConnection %s is not ready. %s",
+			key, resource.WaitOf(err).Cause).With(resource.Inspect("Check its conditions", natsv1beta1.KindNatsConnection, key))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -76,9 +82,10 @@ func (c Connector) Connect(
 	domain := connection.Spec.JetStreamDomain
 	if c.LocalOnly && domain != "" {
 		if domain != conn.ConnectedDomain() {
-			return nil, nil, resource.Waiting(v1beta1.ReasonConnectionFailed, "NatsConnection %s selects JetStream domain "+
-				"%s, but its server is in another one. Use a NatsConnection to the servers of that domain.",
-				client.ObjectKeyFromObject(connection), domain)
+			return nil, nil, resource.Waiting(v1beta1.ReasonConnectionFailed,
+				"NatsConnection %s selects JetStream domain %s, but its server is in another one.",
+				client.ObjectKeyFromObject(connection), domain).
+				With(wait.Do("Use a NatsConnection to the servers of that domain"))
 		}
 		domain = ""
 	}
@@ -90,7 +97,8 @@ func (c Connector) Connect(
 
 func explainDenial(err error) error {
 	if denied, ok := errors.AsType[*grants.DeniedError](err); ok {
-		return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "%v", denied)
+		return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "%v", denied).
+			With(wait.Do("Ask the owner of namespace " + denied.To.Namespace + " for the NatsReferenceGrant"))
 	}
 	return err
 }

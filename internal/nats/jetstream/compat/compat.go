@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
@@ -93,8 +94,9 @@ func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info
 	case err != nil:
 		return err
 	case level == 0 && lacksMetadata:
-		return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "nats-server %s has no metadata in which to record "+
-			"the owner. Nothing was changed. Upgrade the servers to 2.10 or later.", connected)
+		return resource.Stalled(v1beta1.ReasonUnsupportedByServer,
+			"nats-server %s has no metadata in which to record the owner. Nothing was changed.", connected).
+			With(wait.Do("Upgrade the servers to 2.10 or later"))
 	}
 	return checkLevel(spec, needed, level)
 }
@@ -109,6 +111,7 @@ func checkLevel(spec config.Spec, needed []feature, level int) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return resource.Stalled(v1beta1.ReasonUnsupportedByServer, "This nats-server version does not support %s. "+
-		"The spec is not applied. Remove these fields, or upgrade the servers.", strings.Join(missing, ", "))
+	return resource.Stalled(v1beta1.ReasonUnsupportedByServer,
+		"This nats-server version does not support %s. The spec is not applied.", strings.Join(missing, ", ")).
+		With(wait.EditSpec("Remove these fields, or upgrade the servers"))
 }

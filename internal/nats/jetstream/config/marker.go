@@ -12,7 +12,7 @@ import (
 type Marker struct {
 	v1beta1.Ownership
 
-	// Identity is the owner.Identity of the resource. Earlier versions did not record it.
+	// Identity is the owner.Identity of the resource. It is empty if a client has removed it.
 	Identity string
 	// Fields names the fields that the resource has set, so that it can reset one that is removed from its spec.
 	Fields []string

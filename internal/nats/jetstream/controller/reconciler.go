@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
@@ -35,8 +36,11 @@ const (
 	catchUpWindow = 30 * time.Second
 )
 
-var errReconfiguring = resource.Waiting(v1beta1.ReasonReconfiguring,
-	"The servers are moving or scaling the stream. The rest of the change is applied when they finish.",
+// gateReconfigured waits for the servers to finish moving or scaling a stream before its next change.
+var gateReconfigured = wait.Gate{Name: v1beta1.ReasonReconfiguring, Patience: wait.Unlimited}
+
+var errReconfiguring = resource.Blocked(gateReconfigured.Closed(
+	"The servers are moving or scaling the stream. The rest of the change is applied when they finish."),
 ).After(2 * pollInterval)
 
 // A reconciler has what the sessions of one kind share.
@@ -173,20 +177,21 @@ func (s *session) explain(err error) error {
 	case jsapi.IsReconfiguring(err):
 		p = errReconfiguring
 	case jsapi.IsConflict(err):
-		p = resource.Waiting(v1beta1.ReasonConflict, "The configuration conflicts with another stream, a consumer or a "+
-			"limit: %v. Change either side. The controller will retry.", err,
-		).After(retryDelay(s.Resource, v1beta1.ConditionSynced, s.Clock.Now()))
+		p = resource.Waiting(v1beta1.ReasonConflict,
+			"The configuration conflicts with another stream, a consumer or a limit: %v.", err).
+			With(wait.Do("Change either side")).After(retryDelay(s.Resource, v1beta1.ConditionSynced, s.Clock.Now()))
 	case jsapi.IsRejected(err):
-		p = resource.Stalled(v1beta1.ReasonRejected, "The server rejected the configuration: %v. Correct the spec.", err)
+		p = resource.Stalled(v1beta1.ReasonRejected, "The server rejected the configuration: %v.", err).
+			With(wait.EditSpec("Correct the spec"))
 	case jsapi.IsStreamNotFound(err) && s.IsConsumer():
-		p = resource.Waiting(v1beta1.ReasonStreamNotFound, "Stream %s does not exist on the server.", s.api.Stream)
+		p = resource.Blocked(gateStream.Closedf("Stream %s does not exist on the server.", s.api.Stream)).
+			With(wait.Do("Create or restore it"))
 	default:
-		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot sync %s: %v. The controller will retry.",
-			s.Title(), err).Because(err)
+		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot sync %s: %v. The controller will retry.", s.Title(), err).
+			With(wait.Do("Check the servers, the account's limits, the placement and the user's permissions")).Because(err)
 	}
 	if s.IsDeleting() {
-		return resource.Waiting(p.Reason,
-			"%s To finish the deletion without the server, set spec.deletionPolicy to Retain.", p).Because(p.Cause)
+		return p.With(wait.EditSpec("To finish the deletion without the server, set spec.deletionPolicy to Retain"))
 	}
 	return p
 }

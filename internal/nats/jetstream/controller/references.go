@@ -10,10 +10,20 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+)
+
+var (
+	// gateStream waits for a consumer's NatsStream, or its stream on the server, to exist.
+	gateStream = wait.Gate{Name: v1beta1.ReasonStreamNotFound, Patience: resource.Patience}
+	// gateStreamChange waits for the servers to finish moving or scaling a consumer's stream.
+	gateStreamChange = wait.Gate{
+		Name: "StreamOperation", Patience: wait.Unlimited, Reason: v1beta1.ReasonStreamNotReady,
+	}
 )
 
 // connect resolves the resource's references, checks their grants, acquires a slot and sets s.api.
@@ -27,7 +37,8 @@ func (s *session) connect(ctx context.Context) error {
 		err = config.Spec{Name: stream}.CheckName()
 	}
 	if err != nil {
-		return resource.Stalled(v1beta1.ReasonRejected, "The %v. Recreate the resource with a valid name.", err)
+		return resource.Stalled(v1beta1.ReasonRejected, "The %v.", err).
+			With(wait.Do("Recreate the resource with a valid name"))
 	}
 	s.api.Stream = stream
 	if s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef); err != nil {
@@ -47,20 +58,28 @@ func (s *session) resolveStream(
 	if s.StreamRef.Name == "" {
 		return s.Stream, ref, nil
 	}
-	if err := s.access.Get(ctx, from, s.StreamRef, stream, v1beta1.ReasonStreamNotFound); err != nil {
+	if err := s.access.Get(ctx, from, s.StreamRef, stream, gateStream); err != nil {
 		return "", ref, err
 	}
 	// An unchanged consumer stays Ready while an edit of its stream is pending.
 	usable := isUsable(managed.View(stream)) || s.Has(v1beta1.ConditionReady) && wasUsable(managed.View(stream))
 	if !usable && !s.IsDeleting() {
-		return "", ref, resource.Waiting(v1beta1.ReasonStreamNotReady,
-			"NatsStream %s is not Ready. Check its conditions.", client.ObjectKeyFromObject(stream))
+		return "", ref, streamNotReady(stream)
 	}
 	if ref.Name == "" {
 		ref = stream.Spec.ConnectionRef
 		ref.Namespace = ref.NamespaceFrom(stream.Namespace)
 	}
 	return managed.View(stream).Spec.Name, ref, nil
+}
+
+func streamNotReady(stream *v1beta1.NatsStream) error {
+	key := client.ObjectKeyFromObject(stream)
+	if managed.View(stream).Ready().Reason == v1beta1.ReasonReconfiguring {
+		return resource.Blocked(gateStreamChange.Closedf("The servers are moving or scaling NatsStream %s.", key))
+	}
+	return resource.Waiting(v1beta1.ReasonStreamNotReady, "NatsStream %s is not Ready.", key).
+		With(resource.Inspect("Check its conditions", v1beta1.KindNatsStream, key))
 }
 
 // wasUsable reports whether the last reconcile of a stream found it working. An update that waits does not stop it: an

@@ -13,7 +13,19 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
+)
+
+var (
+	// gateLeader waits for the replicas of a stream or consumer to elect a leader.
+	gateLeader = wait.Gate{Name: "ReplicasHaveLeader", Patience: resource.Patience, Reason: v1beta1.ReasonNoLeader}
+	// gateOrigin waits for a stream to connect to its mirror or sources.
+	gateOrigin = wait.Gate{
+		Name: "OriginConnected", Patience: resource.Patience, Reason: v1beta1.ReasonOriginUnreachable,
+	}
+	// gateTransfer waits for the servers to copy a stream to another NATS cluster.
+	gateTransfer = wait.Gate{Name: "StreamTransferred", Patience: wait.Unlimited, Reason: v1beta1.ReasonMoving}
 )
 
 // terminalReasons stop all requests until the spec changes or the terminal policy allows a retry.
@@ -93,12 +105,13 @@ func (s *session) reportSynced() {
 	if !s.reportNoLeader() {
 		s.reportReady(message)
 	}
+	moving := gateTransfer.If(s.transfer.To != "", "The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+".")
+	s.AddWaits(wait.Operation{Name: "Move"}.Waits(moving)...)
 	switch {
 	case s.drift != "":
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, s.drift)
-	case s.transfer.To != "":
-		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonMoving,
-			"The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+". See status.transfer.")
+	case moving.Blocks():
+		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonMoving, moving.Cause+" See status.transfer.")
 	default:
 		s.SetCondition(v1beta1.ConditionSynced, true, reason, message)
 	}
@@ -119,9 +132,15 @@ func (s *session) reportNoLeader() bool {
 	if now.Sub(s.memo.leaderless) < connectGrace && s.Ready().Reason != v1beta1.ReasonNoLeader {
 		return false
 	}
-	s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonNoLeader, "The "+s.Title()+" has no leader, so clients "+
-		"cannot use it. A majority of its replicas must be running and connected. Check the NATS servers.")
+	s.reportOutage(v1beta1.ReasonNoLeader, gateLeader.Closedf("The %s has no leader, so clients cannot use it. "+
+		"A majority of its replicas must be running and connected.", s.Title()).With(wait.Do("Check the NATS servers")))
 	return true
+}
+
+// reportOutage reports an object that matches the spec, but does not work.
+func (s *session) reportOutage(reason string, w wait.Wait) {
+	s.SetCondition(v1beta1.ConditionReady, false, reason, wait.Describe(w))
+	s.AddWaits(w)
 }
 
 // reportReady sets Ready after a successful sync. A stream that does not receive its origin's messages is not Ready.
@@ -138,11 +157,11 @@ func (s *session) reportReady(message string) {
 	s.RequeueAfter(retryDelay(s.Resource, v1beta1.ConditionReady, now))
 	switch {
 	case now.Sub(s.memo.disconnected) >= connectGrace || s.Ready().Reason == v1beta1.ReasonOriginUnreachable:
-		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonOriginUnreachable, "The "+s.Title()+
-			" receives nothing from "+causes+". Check the origin's name and API prefix, and the link to its servers.")
+		s.reportOutage(v1beta1.ReasonOriginUnreachable, gateOrigin.Closed("The "+s.Title()+" receives nothing from "+causes).
+			With(wait.Do("Check the origin's name and API prefix, and the link to its servers")))
 	case !s.Has(v1beta1.ConditionReady):
-		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonOriginConnecting,
-			"The "+s.Title()+" is connecting to its mirror or sources.")
+		s.reportOutage(v1beta1.ReasonOriginConnecting,
+			gateOrigin.Closedf("The %s is connecting to its mirror or sources.", s.Title()))
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/compat"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
@@ -239,8 +240,8 @@ func (s *session) fillSpec(ctx context.Context, current config.Config) error {
 		}
 	}
 	if apierrors.IsInvalid(err) {
-		return resource.Stalled(v1beta1.ReasonRejected, "Cannot copy the server's configuration into the spec: %v. "+
-			"Change that value on the server and set spec.terminalPolicy to Retry.", err)
+		return resource.Stalled(v1beta1.ReasonRejected, "Cannot copy the server's configuration into the spec: %v.", err).
+			With(wait.EditSpec("Change that value on the server and set spec.terminalPolicy to Retry"))
 	}
 	return err
 }

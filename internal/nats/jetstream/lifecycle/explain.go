@@ -6,9 +6,12 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 )
 
@@ -19,47 +22,56 @@ const maxMarkerText = 400
 func (s State) explain(in Input, reason string, declared config.Config) *resource.Problem {
 	switch reason {
 	case v1beta1.ReasonDataLossSuspected:
-		return resource.Stalled(reason, "The %s had data and %s with: %s",
-			s.Title(), describeLoss(in.Object), s.annotateCommand(v1beta1.AnnotationRecreate, string(in.lossID())))
+		return s.explainLoss(in)
 	case v1beta1.ReasonDisplaced:
-		return resource.Stalled(reason, "%s", s.Identity.DisplacedMessage(s.Title(), printable(cmp.Or(in.holder(), in.UID))))
+		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity.DisplacedCause(s.Title())).
+			With(owner.Reclaim(s.Object, printable(cmp.Or(in.holder(), in.UID))).Remedy("To take it back, run"))
 	case v1beta1.ReasonNotFound:
-		return resource.Waiting(reason, "The %s does not exist. Create it with a NATS client, or declare its whole "+
-			"configuration and set spec.adoptionPolicy to AdoptOrCreate. Omitted fields then get their defaults.",
-			s.Title())
+		return resource.Waiting(v1beta1.ReasonNotFound, "The %s does not exist.", s.Title()).
+			With(wait.Do("Create it with a NATS client, or declare its whole configuration and set spec.adoptionPolicy to " +
+				"AdoptOrCreate. Omitted fields then get their defaults"))
 	case v1beta1.ReasonOwnedByOther:
 		return s.explainOwner(in.Object)
 	case v1beta1.ReasonNotABucket:
-		return resource.Stalled(reason, "Stream %s exists, but is not a bucket. Recreate the resource with another name.",
-			s.Spec.ServerName())
+		return resource.Stalled(v1beta1.ReasonNotABucket, "Stream %s exists, but is not a bucket.", s.Spec.ServerName()).
+			With(wait.Do("Recreate the resource with another name"))
 	case v1beta1.ReasonImmutableField:
 		immutable := config.ImmutableChanges(s.Current.Config, s.Current.Config.With(declared))
 		if s.Status.Applied.Generation == 0 {
-			return resource.Stalled(reason, "The %s existed before this resource, and differs in %s. Remove these fields, or "+
-				"set the server's values together with spec.recreateOnImmutableChange. Once the resource is Ready, that "+
-				"setting lets you change them.",
-				s.Title(), s.Spec.Compare(immutable, s.Current.Config))
+			return resource.Stalled(v1beta1.ReasonImmutableField, "The %s existed before this resource, and differs in %s.",
+				s.Title(), s.Spec.Compare(immutable, s.Current.Config)).With(wait.EditSpec("Remove these fields, or set the " +
+				"server's values together with spec.recreateOnImmutableChange. Once the resource is Ready, that setting lets " +
+				"you change them"))
 		}
-		return resource.Stalled(reason, "The server cannot update %s. Revert the change, or set "+
-			"spec.recreateOnImmutableChange. Recreating the consumer discards its position.", s.Spec.FieldNames(immutable))
+		return resource.Stalled(v1beta1.ReasonImmutableField, "The server cannot update %s.", s.Spec.FieldNames(immutable)).
+			With(wait.EditSpec("Revert the change"), wait.EditSpec("Otherwise, set spec.recreateOnImmutableChange").
+				Discarding(loss.Whole("the position of consumer", s.Spec.Name)))
 	case v1beta1.ReasonSpecDiffers:
-		return resource.Stalled(reason, "The existing %s is not adopted, because the spec differs from it in %s. In the "+
-			"manifest that you apply, remove these fields or set the server's values. You can change them after the "+
-			"adoption.", s.Title(), s.Spec.Compare(config.Differences(s.Current.Config, declared), s.Current.Config))
+		return resource.Stalled(v1beta1.ReasonSpecDiffers,
+			"The existing %s is not adopted, because the spec differs from it in %s.", s.Title(),
+			s.Spec.Compare(config.Differences(s.Current.Config, declared), s.Current.Config)).
+			With(wait.Do("In the manifest that you apply, remove these fields or set the server's values. You can change " +
+				"them after the adoption"))
 	default:
-		return resource.Stalled(reason, "The %s already exists. To manage it, set spec.adoptionPolicy to Adopt. "+
-			"The adoption changes nothing, and blocks if a declared field differs from the server.", s.Title())
+		return resource.Stalled(v1beta1.ReasonExistsUnowned, "The %s already exists.", s.Title()).
+			With(wait.EditSpec("To manage it, set spec.adoptionPolicy to Adopt. The adoption changes nothing, and blocks if " +
+				"a declared field differs from the server"))
 	}
 }
 
-func describeLoss(object *Object) string {
-	switch {
-	case object == nil:
-		return "no longer exists. Restore it, or create an empty one"
-	case object.Emptied:
-		return "has started over, as it does when all its replicas are lost. Restore it, or accept the loss"
+func (s State) explainLoss(in Input) *resource.Problem {
+	state, way := "has started over, as it does when all its replicas are lost", "Otherwise, accept the loss"
+	if in.Object == nil {
+		state, way = "no longer exists", "Otherwise, create an empty one"
+	} else if !in.Object.Emptied {
+		state = "was replaced by a new one at " + string(in.Object.Created)
 	}
-	return "was replaced by a new one at " + string(object.Created) + ". Restore it, or accept the loss"
+	accept := consent.Consent{
+		On: s.Object, Key: v1beta1.AnnotationRecreate, Token: string(in.lossID()),
+		Loss: loss.Loss{loss.Whole("the earlier messages of", s.Title())},
+	}
+	return resource.Stalled(v1beta1.ReasonDataLossSuspected, "The %s had data and %s.", s.Title(), state).
+		With(wait.Do("Restore it"), accept.Remedy(way))
 }
 
 func (s State) explainOwner(object *Object) *resource.Problem {
@@ -71,12 +83,12 @@ func (s State) explainOwner(object *Object) *resource.Problem {
 	}
 	if !object.OwnerExists {
 		return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s, which can be in another Kubernetes "+
-			"cluster. To take it over, set spec.adoptionPolicy to Adopt and run: %s",
-			s.Title(), name, s.annotateCommand(owner.AnnotationReclaim, printable(object.Owner)))
+			"cluster.", s.Title(), name).With(owner.Reclaim(s.Object, printable(object.Owner)).
+			Remedy("To take it over, set spec.adoptionPolicy to Adopt and run"))
 	}
-	return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s. Delete this resource. To transfer "+
-		"ownership instead, delete the owner with deletionPolicy Retain, and set spec.adoptionPolicy to Adopt here.",
-		s.Title(), name)
+	return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s.", s.Title(), name).
+		With(wait.Do("Delete this resource"), wait.Do("To transfer ownership instead, delete the owner with "+
+			"deletionPolicy Retain, and set spec.adoptionPolicy to Adopt here"))
 }
 
 // printable makes a part of a marker safe to use in a command that the user copies.
@@ -87,9 +99,4 @@ func printable(text string) string {
 		}
 		return '_'
 	}, msgfmt.Truncate(text, maxMarkerText))
-}
-
-func (s State) annotateCommand(annotation, value string) string {
-	return fmt.Sprintf("kubectl annotate -n %s %s %s --overwrite %s=%s",
-		s.Object.GetNamespace(), strings.ToLower(s.Kind()), s.Object.GetName(), annotation, value)
 }

@@ -8,9 +8,11 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -95,8 +97,8 @@ func (s State) input(declared config.Config) (Input, error) {
 	in := Input{
 		UID: s.UID(), Adoption: s.AdoptionPolicy, MayRecreate: s.MayRecreate, Status: *s.Status,
 		RecreateOnLoss: ptr.Deref(s.RecreateOnLoss, false),
-		AcceptedLoss:   s.Object.GetAnnotations()[v1beta1.AnnotationRecreate],
-		Identity:       s.Identity, Reclaim: s.Object.GetAnnotations()[owner.AnnotationReclaim],
+		AcceptedLoss:   consent.Value(s.Object, v1beta1.AnnotationRecreate),
+		Identity:       s.Identity, Reclaim: consent.Value(s.Object, owner.AnnotationReclaim),
 	}
 	if s.Current != nil {
 		current := s.Current.Config
@@ -140,15 +142,16 @@ func (s State) DeletionLoss() (loss.Loss, error) {
 		return discard.StreamDeletion(s.Current, s.Origins), nil
 	}
 	messages, created := discard.Unprocessed(s.Current, s.Parent), s.Current.CreatedAt()
-	if len(messages) == 0 || s.Object.GetAnnotations()[v1beta1.AnnotationDiscardMessages] == string(created) {
+	accept := consent.Consent{On: s.Object, Key: v1beta1.AnnotationDiscardMessages, Token: string(created), Loss: messages}
+	if len(messages) == 0 || accept.Given() {
 		return append(messages, discard.Position(s.Current)...), nil
 	}
 	if s.IsDeleting() {
 		return nil, resource.Stalled(v1beta1.ReasonWouldDiscard, "deleting it would discard %s, which has Interest "+
-			"retention. The stream keeps collecting messages for it. Apply the resource again, or discard them with: "+
-			"nats consumer rm %s %s", messages, s.Parent.Name(), s.Spec.Name)
+			"retention. The stream keeps collecting messages for it.", messages).With(wait.Do("Apply the resource again"),
+			wait.Do("Otherwise, delete it", "nats", "consumer", "rm", s.Parent.Name(), s.Spec.Name).Discarding(messages...))
 	}
 	return nil, resource.Stalled(v1beta1.ReasonWouldDiscard, "Recreating %s would discard unprocessed messages of "+
-		"Interest stream %s. Wait until they are processed, revert the change, or discard them with: %s",
-		s.Title(), s.Parent.Name(), s.annotateCommand(v1beta1.AnnotationDiscardMessages, string(created)))
+		"Interest stream %s.", s.Title(), s.Parent.Name()).
+		With(wait.EditSpec("Wait until they are processed, or revert the change"), accept.Remedy("Otherwise, discard them"))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 )
@@ -106,10 +107,10 @@ func (s State) resettable(current, declared config.Config) []string {
 // checkConsent returns a problem unless an edit of the spec causes everything that the step discards.
 func (s State) checkConsent(next Step, effect discard.Effect) error {
 	if slices.Contains(effect.Fields, "inactive_threshold") && next.Desired.Int("inactive_threshold") == 0 {
-		return resource.Stalled(v1beta1.ReasonWouldDiscard, "Any update gives %s the "+
-			"consumerLimits.inactiveThreshold of stream %s, so that the server deletes it when it is unused. Remove that "+
-			"limit, or set the threshold yourself: in the spec if this resource owns the consumer, and otherwise on the "+
-			"server.", s.Title(), s.Parent.Name())
+		return resource.Stalled(v1beta1.ReasonWouldDiscard, "Any update gives %s the consumerLimits.inactiveThreshold of "+
+			"stream %s, so that the server deletes it when it is unused.", s.Title(), s.Parent.Name()).
+			With(wait.EditSpec("Remove that limit, or set the threshold yourself: in the spec if this resource owns the " +
+				"consumer, and otherwise on the server"))
 	}
 	applied, cause := s.Status.Applied, "was changed on the server"
 	if next.Reclaims || applied.Generation == 0 {
@@ -122,10 +123,10 @@ func (s State) checkConsent(next Step, effect discard.Effect) error {
 	if len(fields) == 0 {
 		return nil
 	}
-	return resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s %s, and applying %s "+
-		"would discard data of %s. Set the server's values in the manifest that you apply, not with kubectl edit: "+
-		"changing them back afterwards, as a GitOps tool would, discards the data.",
-		s.Title(), cause, s.Spec.Compare(fields, s.Current.Config), effect.Loss[:1].Objects())
+	return resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s %s, and applying %s would discard data of %s.",
+		s.Title(), cause, s.Spec.Compare(fields, s.Current.Config), effect.Loss[:1].Objects()).
+		With(wait.Do("Set the server's values in the manifest that you apply, not with kubectl edit: changing them back " +
+			"afterwards, as a GitOps tool would, discards the data"))
 }
 
 // repair returns the configuration if applying it changes something and discards nothing, and otherwise nil.

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 )
 
@@ -135,7 +136,8 @@ func (r Resource) IsConsumer() bool { return r.Noun == "consumer" }
 func (r Resource) Declared() (config.Config, error) {
 	declared, err := r.Spec.Declared()
 	if err != nil {
-		return nil, resource.Stalled(v1beta1.ReasonRejected, "The spec is invalid: %v.", err)
+		return nil, resource.Stalled(v1beta1.ReasonRejected, "The spec is invalid: %v.", err).
+			With(wait.EditSpec("Correct the spec"))
 	}
 	// Omitting deliverSubject declares a pull consumer, except in a manifest that adopts: it can be applied again.
 	adopts := r.AdoptionPolicy != v1beta1.AdoptionNever && r.Status.Ownership.Origin != v1beta1.OriginCreated

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
@@ -159,12 +160,12 @@ func (b *balancer) advance(ctx context.Context, snapshot *survey.Snapshot, yield
 		b.report(b.interval, v1beta1.ReasonSettled, "No permitted move improves the balance.")
 		return nil
 	}
-	wait := b.interval - age(b.status.LastMove)
+	delay := b.interval - age(b.status.LastMove)
 	if !isActive(b.status.MoverStatus) {
-		wait = pollInterval // balancers that start together must first see each other's status
+		delay = pollInterval // balancers that start together must first see each other's status
 	}
-	if wait > 0 {
-		b.report(wait, v1beta1.ReasonSettled, "The next move waits for spec.interval.")
+	if delay > 0 {
+		b.report(delay, v1beta1.ReasonSettled, "The next move waits for spec.interval.")
 		return nil
 	}
 	holder, err := b.acquireLease(ctx)
@@ -261,11 +262,9 @@ func (b *balancer) setConditions(reason, message string) {
 	for moveKind, count := range pending {
 		b.setGauge(b.series.pending, count, string(moveKind))
 	}
-	ready := condition(v1beta1.ConditionReady, true, v1beta1.ReasonBalancing,
-		"The balancer is watching NATS cluster "+b.status.Cluster+".")
-	if len(b.refused) > 0 {
-		ready = b.refusedCondition()
-	}
+	refused := b.checkRefused()
+	b.waits = wait.Operation{Name: "Balance"}.Waits(refused, gateMoving.If(reason == v1beta1.ReasonMovePending, message))
+	ready := readyUnless(refused, v1beta1.ReasonBalancing, "The balancer is watching NATS cluster "+b.status.Cluster+".")
 	b.SetConditions(ready, condition(v1beta1.ConditionHolding, reason != v1beta1.ReasonSettled, reason, message))
 }
 

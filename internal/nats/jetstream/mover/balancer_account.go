@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
@@ -33,7 +34,8 @@ func parsePools(b *v1beta1.NatsBalancer) (pools, error) {
 	for _, pool := range b.Spec.Pools {
 		selector, err := metav1.LabelSelectorAsSelector(pool.Selector)
 		if err != nil {
-			return pools{}, resource.Stalled(v1beta1.ReasonInvalidPool, "Correct the selector of pool %s: %v.", pool.Name, err)
+			return pools{}, resource.Stalled(v1beta1.ReasonInvalidPool, "The selector of pool %s is invalid: %v.", pool.Name,
+				err).With(wait.EditSpec("Correct the spec"))
 		}
 		p.names, p.selectors = append(p.names, pool.Name), append(p.selectors, selector)
 	}

@@ -15,8 +15,22 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
+)
+
+var (
+	// gateTags waits for an evacuation whose target tags match no server of its source.
+	gateTags = wait.Gate{Name: v1beta1.ReasonTargetTagsInSource}
+	// gateVerified waits for proof that the source of an evacuation stores no streams that it has not loaded.
+	gateVerified = wait.Gate{Name: v1beta1.ReasonSourceUnverified, Patience: resource.Patience}
+	// gateDryRun waits for the removal of an evacuation's spec.dryRun, which may stay for any time.
+	gateDryRun = wait.Gate{Name: v1beta1.ReasonDryRun, Patience: wait.Unlimited}
+	// gatePinned waits for the resources that declare the source of an evacuation to declare another NATS cluster.
+	gatePinned = wait.Gate{Name: v1beta1.ReasonPinnedObjects, Patience: wait.Brief}
+	// gateOwners waits for the resources of the remaining streams to finish moving or scaling them.
+	gateOwners = wait.Gate{Name: v1beta1.ReasonAwaitingOwners, Patience: wait.Unlimited}
 )
 
 const (
@@ -65,7 +79,7 @@ func (e *evacuation) run(ctx context.Context) error {
 		if ready.Reason != previous {
 			e.Events.Warning(e.self, nil, eventEvacuationRefused, "Move", ready.Message)
 		}
-		return resource.Stalled(ready.Reason, "%s", ready.Message)
+		return resource.Blocked(e.waits[0])
 	}
 	err := e.request(ctx, next)
 	e.report()
@@ -84,14 +98,13 @@ func (e *evacuation) observe(ctx context.Context) error {
 		return err
 	}
 	if len(snapshot.Missing) > 0 {
-		return resource.Waiting(v1beta1.ReasonServersDown,
-			"The evacuation is paused: %s. Restore the servers, or remove them from the meta group.",
-			msgfmt.Reasons(snapshot.Missing))
+		return resource.Waiting(v1beta1.ReasonServersDown, "The evacuation is paused: %s.",
+			msgfmt.Reasons(snapshot.Missing)).With(wait.Do("Restore the servers, or remove them from the meta group"))
 	}
 	from, state := e.self.Spec.From.Cluster, &e.self.Status
 	if !slices.ContainsFunc(snapshot.Servers, func(s placement.Server) bool { return s.Cluster == from }) {
-		return resource.Waiting(v1beta1.ReasonServersDown,
-			"No server belongs to NATS cluster %s. Check spec.from.cluster.", from)
+		return resource.Waiting(v1beta1.ReasonServersDown, "No server belongs to NATS cluster %s.", from).
+			With(wait.Do("Check spec.from.cluster"))
 	}
 	if err := e.resolveOwners(ctx, snapshot.Groups); err != nil {
 		return err
@@ -154,7 +167,9 @@ func (e *evacuation) request(ctx context.Context, streams []placement.ID) error 
 
 // report sets the conditions, and returns Ready.
 func (e *evacuation) report() metav1.Condition {
-	inFlight, ready := len(e.self.Status.Requested), e.ready()
+	inFlight, moved, blocked := len(e.self.Status.Requested), int(ptr.Deref(e.self.Status.Moved, 0)), e.check()
+	e.waits = wait.Operation{Name: "Evacuation", Done: moved, Total: moved + int(e.progress.Remaining)}.Waits(blocked)
+	ready := readyUnless(blocked, v1beta1.ReasonEvacuated, "NATS cluster "+e.self.Spec.From.Cluster+" has no streams.")
 	e.self.Status.InFlight = new(int32(inFlight))
 	reason := v1beta1.ReasonNothingMovable
 	switch ready.Reason {
@@ -180,31 +195,30 @@ func (e *evacuation) quorumAtRisk() metav1.Condition {
 		"The servers outside the source are a majority of the meta group.")
 }
 
-func (e *evacuation) ready() metav1.Condition {
-	blocked := func(reason, message string) metav1.Condition {
-		return condition(v1beta1.ConditionReady, false, reason, message)
-	}
+// check returns what keeps the evacuation from being complete.
+func (e *evacuation) check() wait.Wait {
 	switch p, from := e.progress, e.self.Spec.From.Cluster; {
 	case len(p.Tagged) > 0:
-		return blocked(v1beta1.ReasonTargetTagsInSource, "The target tags match "+msgfmt.Names(p.Tagged)+
-			" in the source. Recreate the evacuation with a tag that only the target servers have.")
+		return gateTags.Closedf("The target tags match %s in the source.", msgfmt.Names(p.Tagged)).On(p.Tagged...).
+			With(wait.Do("Recreate the evacuation with a tag that only the target servers have"))
 	case e.unverified != nil:
-		return blocked(v1beta1.ReasonSourceUnverified, fmt.Sprintf("NATS cluster %s lists no streams, but can store "+
-			"some that it has not loaded: %v. Do not delete it until this is resolved.", from, e.unverified))
+		return gateVerified.Closedf("NATS cluster %s lists no streams, but can store some that it has not loaded: %v.",
+			from, e.unverified).With(wait.Do("Restore any account that is named and restart the server, or let the " +
+			"user request HEALTHZ and ACCOUNTZ. Do not delete the NATS cluster until this is resolved"))
 	case p.Remaining == 0:
-		return condition(v1beta1.ConditionReady, true, v1beta1.ReasonEvacuated, "NATS cluster "+from+" has no streams.")
+		return wait.Wait{}
 	case len(e.refused) > 0:
-		return e.refusedCondition()
+		return e.checkRefused()
 	case len(e.self.Status.Requested) > 0:
-		return blocked(v1beta1.ReasonMoving, "Moving streams out of NATS cluster "+from+".")
+		return gateMoving.Closedf("Moving streams out of NATS cluster %s.", from)
 	case len(e.self.Status.Planned) > 0:
-		return blocked(v1beta1.ReasonDryRun, "See status.planned. To make these moves, remove spec.dryRun.")
+		return gateDryRun.Closed("This is a dry run. See status.planned.").With(wait.EditSpec("To make these moves, remove spec.dryRun"))
 	case len(p.Pinned) > 0:
-		return blocked(v1beta1.ReasonPinnedObjects,
-			"The resources in status.pinned declare NATS cluster "+from+". Change their spec.placement.cluster.")
+		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
+			With(wait.Do("Change their spec.placement.cluster"))
 	default:
-		return blocked(v1beta1.ReasonAwaitingOwners, "Waiting for the owners to finish moving or scaling "+
-			streamNames(p.Awaited)+". Check the conditions of their resources.")
+		return gateOwners.Closedf("Waiting for the owners to finish moving or scaling %s.", streamNames(p.Awaited)).
+			With(wait.Do("Check the conditions of their resources"))
 	}
 }
 

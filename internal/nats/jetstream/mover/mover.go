@@ -33,11 +33,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
+)
+
+var (
+	// gateMoving waits for the servers to finish the moves that a balancer or evacuation has requested.
+	gateMoving = wait.Gate{Name: v1beta1.ReasonMoving, Patience: wait.Unlimited}
+	// gateRefused waits for the servers to accept a move that they have refused.
+	gateRefused = wait.Gate{Name: v1beta1.ReasonMoveRefused, Patience: resource.Patience}
 )
 
 const (
@@ -185,13 +193,15 @@ type pass struct {
 	// conn and send are set by connect.
 	conn *nats.Conn
 	send jsapi.Transport
+	// waits belong to the latest conditions, which a pass can set several times.
+	waits []wait.Wait
 }
 
 func (r *reconciler) start(s *resource.Session, object client.Object) resource.Handler {
 	p := &pass{
 		Session: s, reconciler: r, history: r.historyOf(object), key: client.ObjectKeyFromObject(object), object: object,
 	}
-	h := resource.Handler{Explain: explain, Report: p.reportProblem}
+	h := resource.Handler{Explain: explain, Report: p.finish}
 	switch o := object.(type) {
 	case *v1beta1.NatsBalancer:
 		h.Sync = newBalancer(p, o.Spec.BalancerSpec, &o.Status.BalancerStatus, &accountScope{pass: p, self: o}).run
@@ -232,7 +242,8 @@ func (p *pass) connect(ctx context.Context) (err error) {
 	}
 	if p.conn.ConnectedClusterName() == "" && !p.conn.IsClosed() {
 		return resource.Stalled(v1beta1.ReasonNotClustered,
-			"The server is not part of a NATS cluster, so no stream can move.")
+			"The server is not part of a NATS cluster, so no stream can move.").
+			With(wait.Do("Connect to a clustered server, or delete this resource"))
 	}
 	return nil
 }
@@ -281,15 +292,22 @@ func (p *pass) refuse(id placement.ID, cause error, backoff time.Duration) {
 	p.refused[id] = refusal{cause: cause.Error(), retry: time.Now().Add(backoff)}
 }
 
-// refusedCondition returns the Ready condition that reports the refused moves.
-func (p *pass) refusedCondition() metav1.Condition {
+func (p *pass) checkRefused() wait.Wait {
 	var causes []string
 	for id, r := range p.refused {
 		causes = append(causes, msgfmt.Because(id.String(), r.cause))
 	}
 	slices.Sort(causes)
-	return condition(v1beta1.ConditionReady, false, v1beta1.ReasonMoveRefused,
-		"Cannot move "+msgfmt.Reasons(causes)+". The controller will retry.")
+	return gateRefused.If(len(causes) > 0, "Cannot move "+msgfmt.Reasons(causes)+". The controller will retry.").
+		With(wait.Do("Check that enough servers have the required tags and free storage"))
+}
+
+// readyUnless returns the Ready condition, which has the given reason and message unless w blocks.
+func readyUnless(w wait.Wait, reason, message string) metav1.Condition {
+	if w.Blocks() {
+		reason, message = w.Gate.Name, wait.Describe(w)
+	}
+	return condition(v1beta1.ConditionReady, !w.Blocks(), reason, message)
 }
 
 func explain(err error) error {
@@ -300,13 +318,17 @@ func explain(err error) error {
 		return problem.After(recheckInterval)
 	}
 	return resource.Waiting(v1beta1.ReasonPassFailed, "The reconcile failed: %v. The controller will retry.", err).
+		With(wait.Do("Check the NATS servers and the user's permissions")).
 		Because(err)
 }
 
-// reportProblem replaces the conditions of a pass that ended before it had observed the servers.
-func (p *pass) reportProblem(problem *resource.Problem) {
+// finish publishes the waits of a pass, or replaces its conditions if it ended before it had observed the servers.
+func (p *pass) finish(problem *resource.Problem) {
 	switch {
-	case problem == nil || problem.Reason == v1beta1.ReasonTargetTagsInSource:
+	case problem == nil:
+		p.AddWaits(p.waits...)
+		return
+	case problem.Reason == v1beta1.ReasonTargetTagsInSource:
 		return
 	case p.kind.Name == v1beta1.KindNatsClusterEvacuation:
 		p.SetCondition(v1beta1.ConditionProgressing, false, problem.Reason, problem.Message)

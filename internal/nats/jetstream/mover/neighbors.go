@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // neighbors are the balancers and evacuations in all watched namespaces. They coordinate through their status.
@@ -71,6 +72,6 @@ func (n neighbors) isEvacuating(serverID string) bool {
 }
 
 func (p *pass) duplicateOf(older client.Object) error {
-	return resource.Stalled(v1beta1.ReasonDuplicateBalancer,
-		"%s %s already balances these streams. Delete one of the two.", p.kind.Name, client.ObjectKeyFromObject(older))
+	return resource.Stalled(v1beta1.ReasonDuplicateBalancer, "%s %s already balances these streams.", p.kind.Name,
+		client.ObjectKeyFromObject(older)).With(wait.Do("Delete one of the two"))
 }
