@@ -115,6 +115,7 @@ func checkRotationAndRevocation(f *fixture) {
 	// A revocation reaches both keys, and another rotation waits for the overlap.
 	f.apply(keyKind, "app", readOnly+"rotation: {revision: b}")
 	f.await(keyKind, "app", v1beta1.ReasonRotationPending)
+	f.AwaitGate(keyKind, "app", v1beta1.ReasonRotationPending, "unlimited")
 	f.Expect([]error{first.write(), second.write()}).To(gomega.HaveEach(beForbidden()))
 	f.Must(errors.Join(first.list(), second.list()))
 
@@ -154,6 +155,7 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 
 	f.Delete(bucketKind, "twin")
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty)
+	f.AwaitGate(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty, "0s")
 	f.cancelDeletion(bucketKind, "twin")
 	f.await(bucketKind, "twin", v1beta1.ReasonBucketReady)
 

@@ -106,7 +106,7 @@ func TestWatchedNamespaceIsDeletedAcrossARestart(t *testing.T) {
 	l.awaitLockedOut(memberConn, member)
 	l.awaitLockedOut(guestConn, guest)
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
-	team.annotate(accountKind, "data", v1beta1.AnnotationForceDelete, "true")
+	team.annotate(accountKind, "data", v1beta1.AnnotationForceDelete, "data")
 	for _, object := range objects {
 		team.AwaitGone(object.GetKind(), object.GetName())
 	}

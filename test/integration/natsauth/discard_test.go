@@ -4,6 +4,8 @@ package natsauth
 
 import (
 	"bytes"
+	"compress/gzip"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -106,7 +108,11 @@ func TestSecretValuesStayInTheirSecrets(t *testing.T) {
 	l.Must(err)
 	archive := `[{"publicKey":"` + canary + `","at":"2020-01-01T00:00:00Z"},` +
 		`{"publicKey":"*","at":"2020-01-01T00:00:00Z","issuers":["` + canary + `"]}]`
-	store("restored-account-identity", map[string][]byte{"seed": accountSeed, "revocations": []byte(archive)},
+	var records bytes.Buffer
+	writer := gzip.NewWriter(&records)
+	_, err = writer.Write([]byte(`{"revocations":` + archive + `}`))
+	l.Must(errors.Join(err, writer.Close()))
+	store("restored-account-identity", map[string][]byte{"seed": accountSeed, "records.json.gz": records.Bytes()},
 		"account/restored")
 	l.addAccount("restored")
 

@@ -247,7 +247,7 @@ func TestNamespaceDeletionRevokesOrReports(t *testing.T) {
 	l.awaitLockedOut(guestConn, guest)
 	l.Eventually(selfIssuedConn.IsClosed).Should(gomega.BeTrue(), "a stream must not keep the account open")
 	team.awaitReady(accountKind, "data", v1beta1.ReasonJetStreamDataRemains)
-	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": 'true'}}")
+	force := l.mergePatch("metadata: {annotations: {" + v1beta1.AnnotationForceDelete + ": data}}")
 	l.Must(l.Client.Patch(t.Context(), team.Object(accountKind, "data"), force))
 	team.AwaitGone(accountKind, "data")
 	l.Expect(l.unrevokedKeys()).To(gomega.BeEmpty())

@@ -33,6 +33,8 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 	l.Await(userKind, "shop", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
 	l.awaitReady(userKind, "shop", v1beta1.ReasonSigned)
+	l.AwaitGate(accountKind, "orders", "AccountDistributed", "15m0s")
+	l.Eventually(l.Waits).WithArguments(systemKind, "sys").Should(gomega.BeEmpty(), "servers preload it")
 
 	l.addSeed("taken-account-identity", nkeys.PrefixByteAccount)
 	l.addSeed("taken-creds", nkeys.PrefixByteUser)
@@ -55,6 +57,9 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 		l.Expect(status).NotTo(gomega.HaveKey("jwt"))
 		waits := slices.Contains([]string{"no-seed", "orphan", "spare"}, tc.name)
 		l.Expect(strings.Contains(fmt.Sprint(status), "type:Stalled")).To(gomega.Equal(!waits), tc.name)
+		if tc.name == "spare" {
+			l.AwaitGate(tc.kind, tc.name, tc.reason, "unlimited")
+		}
 		l.removeAndWait(tc.kind, tc.name)
 	}
 	l.Expect(env.Get(l, "taken-creds", &corev1.Secret{}).Data).To(gomega.HaveKey("seed"))

@@ -199,6 +199,7 @@ func TestRestoreKeepsCredentialsAndRevokesTheRest(t *testing.T) {
 	}
 	// The server's JWT could be from the same backup.
 	l.Await(accountKind, "orders", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
+	l.AwaitGate(accountKind, "orders", "AuthHistoryComplete", "15m0s")
 	l.Await(operatorKind, "demo", v1beta1.ConditionHistoryLost, v1beta1.ReasonRecordsRestored)
 	l.expectNoCondition("orders", v1beta1.ConditionOrphanedKeys)
 
@@ -414,6 +415,7 @@ func TestForgedSecretTakesNoKey(t *testing.T) {
 	l.lose(victim)
 	l.start()
 	l.Await(accountKind, "orders", v1beta1.ConditionOrphanedKeys, v1beta1.ReasonAwaitingOwners)
+	l.AwaitGate(accountKind, "orders", "OwnersRestored", "unlimited")
 
 	team.restore(victim.only("^Secret/"))
 	team.Create(userKind, "shop", l.accountRef("orders"))

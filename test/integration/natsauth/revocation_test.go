@@ -126,6 +126,7 @@ func TestDeletionWaitsForAnAbsentServer(t *testing.T) {
 	l.Delete(userKind, "shop")
 	l.awaitLockedOut(conn, credentials)
 	l.Await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonServersBehind)
+	l.AwaitGate(accountKind, "orders", "AccountDistributed", "15m0s")
 	l.awaitReady(userKind, "shop", v1beta1.ReasonDistributing)
 	l.Expect(l.account("orders").Distribution.Behind).To(gomega.ContainElement("demo/demo-2"))
 	l.Expect(l.Exists("Secret", "shop-creds")).To(gomega.BeTrue())

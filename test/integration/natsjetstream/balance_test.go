@@ -69,6 +69,7 @@ func TestBalancerResumesWhenAnEvacuationIsDeleted(t *testing.T) {
 	f.run(f.user, f.intercept)
 	evacuation := f.sample("jetstream-evacuation.yaml")[0] // its target does not exist
 	f.await(evacuation, "Ready=False/MoveRefused")
+	f.AwaitGate(evacuation.GetKind(), evacuation.GetName(), "MoveRefused", "15m0s")
 	balancer := f.create("SystemBalancer", "east", onSystem+"interval: 300ms")
 	f.await(balancer, balanced)
 	f.Expect(f.leaderMoves()).To(gomega.BeZero())
@@ -276,6 +277,7 @@ func checkMoveIsCancelled(t *testing.T, loseReply bool) {
 	f.Eventually(f.events).Should(gomega.ContainElement("system MoveCancelled"))
 	thaw()
 	f.await(system, "Ready=False/MoveRefused")
+	f.AwaitGate(system.GetKind(), system.GetName(), "MoveRefused", "15m0s")
 	f.Eventually(f.located(f.js, "large")).Should(gomega.Equal("east-0 messages=1"))
 	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
 }

@@ -67,6 +67,7 @@ func TestStreamWithoutALeaderIsNotReady(t *testing.T) {
 		f.Must(server.Stop())
 	}
 	f.await(stream, "Ready=False/NoLeader")
+	f.AwaitGate(stream.GetKind(), stream.GetName(), "ReplicasHaveLeader", "15m0s")
 	f.Must(f.servers[1].Start())
 	f.await(stream, "Ready=True")
 }
@@ -82,6 +83,7 @@ func TestMirrorIsReadyOnlyWhileItsOriginAnswers(t *testing.T) {
 	f.Expect(f.metric("origin_lag_messages")).To(gomega.BeZero())
 
 	f.await(dead, synced, "Ready=False/OriginUnreachable", "origin ($JS.typo.API)")
+	f.AwaitGate(dead.GetKind(), dead.GetName(), "OriginConnected", "15m0s")
 	f.awaitNote("Warning")
 	f.createSynced("Consumer", "c", "streamRef: {name: copy}")
 }

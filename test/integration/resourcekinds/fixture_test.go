@@ -28,6 +28,7 @@ import (
 	backupcontroller "github.com/holdfast-dev/holdfast/internal/backup/controller"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -154,8 +155,8 @@ func (f *fixture) create(kind, name, spec string) error {
 	return f.Client.Create(f.Context(), object, client.FieldValidation(metav1.FieldValidationStrict))
 }
 
-// await waits until the controller has reported on the object, and kstatus computes the given status. Any object
-// without a report is InProgress or Current.
+// await waits until the controller has reported on the object, and kstatus and the waits show the given status.
+// Any object without a report is InProgress or Current.
 func (f *fixture) await(g gomega.Gomega, kind, name string, want kstatus.Status) {
 	g.Eventually(func(g gomega.Gomega) {
 		object := f.Object(kind, name)
@@ -163,6 +164,14 @@ func (f *fixture) await(g gomega.Gomega, kind, name string, want kstatus.Status)
 		conditions, _, _ := unstructured.NestedSlice(object.Object, "status", "conditions")
 		g.Expect(conditions).To(gomega.ContainElement(gomega.HaveKeyWithValue("type", "Ready")), "%s %s", kind, name)
 		g.Expect(kstatus.Compute(object)).To(gomega.HaveField("Status", want), "%s %s: %v", kind, name, conditions)
+		waits := f.Waits(kind, name)
+		describe := fmt.Sprintf("%s %s: %+v", kind, name, waits)
+		g.Expect(len(waits) == 0).To(gomega.Equal(want == kstatus.CurrentStatus), describe)
+		g.Expect(kitwait.NeedsUser(waits)).To(gomega.Equal(want == kstatus.FailedStatus), describe)
+		if name == "invalid" || name == "dangling" { // the user must act sooner or later
+			g.Expect(waits).To(gomega.ContainElement(gomega.And(gomega.HaveField("Deadline", gomega.Not(gomega.BeNil())),
+				gomega.HaveField("Remedies", gomega.Not(gomega.BeEmpty())))), describe)
+		}
 	}).Should(gomega.Succeed())
 }
 

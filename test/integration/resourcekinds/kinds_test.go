@@ -168,6 +168,8 @@ func TestKindsReportAlike(t *testing.T) {
 		})
 	}
 
+	f.AwaitGate("NatsClusterEvacuation", "valid", "DryRun", "unlimited")
+
 	// A write that still follows from the last change spoils one period. A controller that keeps writing spoils all.
 	t.Run("steady state", func(t *testing.T) {
 		g := env.NewGomega(t, wait)
