@@ -21,12 +21,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 )
 
+// No gate needs the user as soon as a restore starts, because Stalled would keep a GitOps tool from finishing it.
 var (
 	// gateHistory waits for the user to replace or accept credentials that may be valid although they have no record.
-	gateHistory = wait.Gate{Name: "HistoryLost"}
-	// gateOwners waits for the objects of recorded users or accounts to be restored before they lose their access.
-	gateOwners = wait.Gate{Name: "OrphanedKeys", Patience: 2 * time.Minute, Reason: v1beta1.ReasonAwaitingOwners}
+	gateHistory = wait.Gate{Name: "AuthHistoryComplete", Patience: resource.Patience, Reason: "HistoryLost"}
+	// gateOwners waits for the objects of recorded users or accounts to be restored, for as long as --orphan-grace allows.
+	gateOwners = wait.Gate{Name: "OwnersRestored", Patience: wait.Unlimited}
+	// gateOrphans waits for the objects of users or accounts that lose their access within two minutes.
+	gateOrphans = wait.Gate{Name: "OrphanedKeys"}
 )
+
+// orphanNotice is how long before their revocation orphaned keys need the user.
+const orphanNotice = 2 * time.Minute
 
 var recovery = wait.Operation{Name: "Recovery"}
 
@@ -188,9 +194,7 @@ func (b *Book) reportGap(subject string) {
 		return
 	}
 	b.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, wait.Describe(gap))
-	if len(b.review.Waiting) == 0 { // Stalled would keep a GitOps tool from restoring the remaining objects in time
-		b.session.AddWaits(recovery.Waits(gap)...)
-	}
+	b.session.AddWaits(recovery.Waits(gap)...)
 }
 
 func (b *Book) reportOrphans(subject string) {
@@ -199,8 +203,12 @@ func (b *Book) reportOrphans(subject string) {
 		b.session.RemoveConditions(v1beta1.ConditionOrphanedKeys)
 		return
 	}
-	b.session.RequeueAfter(deadline.Sub(b.session.Clock.Now()))
-	orphans := gateOwners.Closedf("%d %s have no object, or one that is not signed: %s. They lose their access from "+
+	gate, left := gateOrphans, deadline.Sub(b.session.Clock.Now())
+	if left > orphanNotice {
+		gate, left = gateOwners, left-orphanNotice
+	}
+	b.session.RequeueAfter(left)
+	orphans := gate.Closedf("%d %s have no object, or one that is not signed: %s. They lose their access from "+
 		"%s on.", len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)).
 		With(wait.Do("To keep them, restore their objects or check their Ready condition"))
 	b.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, wait.Describe(orphans))

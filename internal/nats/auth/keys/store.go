@@ -162,7 +162,8 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 			wait.Do("To use the second, delete this object and create it again").
 				Discarding(loss.Whole("identity", owner.Recorded)),
 			wait.Do("If you restored the seeds too late, delete the NatsOperator, its accounts and users, and their new "+
-				"seed and records Secrets. Then restore the old Secrets and apply the manifests again").Discarding(loss.Whole("identity", owner.Recorded)))
+				"seed and records Secrets. Then restore the old Secrets and apply the manifests again").
+				Discarding(loss.Whole("identity", owner.Recorded)))
 	}
 	if signers == nil {
 		if signers, err = s.signing(ctx, owner, identity.Public); err != nil {

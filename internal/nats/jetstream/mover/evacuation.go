@@ -212,7 +212,8 @@ func (e *evacuation) check() wait.Wait {
 	case len(e.self.Status.Requested) > 0:
 		return gateMoving.Closedf("Moving streams out of NATS cluster %s.", from)
 	case len(e.self.Status.Planned) > 0:
-		return gateDryRun.Closed("This is a dry run. See status.planned.").With(wait.EditSpec("To make these moves, remove spec.dryRun"))
+		return gateDryRun.Closed("This is a dry run. See status.planned.").
+			With(wait.EditSpec("To make these moves, remove spec.dryRun"))
 	case len(p.Pinned) > 0:
 		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
 			With(wait.Do("Change their spec.placement.cluster"))
