@@ -415,7 +415,7 @@ func TestForgedSecretTakesNoKey(t *testing.T) {
 	l.lose(victim)
 	l.start()
 	l.Await(accountKind, "orders", v1beta1.ConditionOrphanedKeys, v1beta1.ReasonAwaitingOwners)
-	l.AwaitGate(accountKind, "orders", "OwnersRestored", "unlimited")
+	l.AwaitGate(accountKind, "orders", "OwnersRestored", "15m0s")
 
 	team.restore(victim.only("^Secret/"))
 	team.Create(userKind, "shop", l.accountRef("orders"))

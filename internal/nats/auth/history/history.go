@@ -25,8 +25,8 @@ import (
 var (
 	// gateHistory waits for the user to replace or accept credentials that may be valid although they have no record.
 	gateHistory = wait.Gate{Name: "AuthHistoryComplete", Patience: resource.Patience, Reason: "HistoryLost"}
-	// gateOwners waits for the objects of recorded users or accounts to be restored, for as long as --orphan-grace allows.
-	gateOwners = wait.Gate{Name: "OwnersRestored", Patience: wait.Unlimited}
+	// gateOwners waits for the objects of recorded users or accounts to be restored.
+	gateOwners = wait.Gate{Name: "OwnersRestored", Patience: resource.Patience}
 	// gateOrphans waits for the objects of users or accounts that lose their access within two minutes.
 	gateOrphans = wait.Gate{Name: "OrphanedKeys"}
 )

@@ -32,6 +32,7 @@ type observation struct {
 	marker   config.Marker
 	server   v1beta1.ServerStatus
 	contents lifecycle.Contents
+	offline  []string // the servers of offline replicas
 }
 
 func observe(info *jsapi.Info) observation {
@@ -48,11 +49,18 @@ func observe(info *jsapi.Info) observation {
 	if contents.HadMessages {
 		server.HadMessages = new(true)
 	}
+	var offline []string
 	for _, peer := range info.Cluster.Replicas {
 		server.Replicas = append(server.Replicas, replicaStatus(peer))
+		if peer.Offline {
+			offline = append(offline, replicaStatus(peer).Name)
+		}
 	}
 	slices.SortFunc(server.Replicas, func(a, b v1beta1.ReplicaStatus) int { return cmp.Compare(a.Name, b.Name) })
-	return observation{digest: info.Config.Digest(), marker: info.Config.Owner(), server: server, contents: contents}
+	slices.Sort(offline)
+	return observation{
+		digest: info.Config.Digest(), marker: info.Config.Owner(), server: server, contents: contents, offline: offline,
+	}
 }
 
 func replicaStatus(peer jsapi.Peer) v1beta1.ReplicaStatus {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
@@ -26,6 +27,8 @@ var (
 	}
 	// gateTransfer waits for the servers to copy a stream to another NATS cluster.
 	gateTransfer = wait.Gate{Name: "StreamTransferred", Patience: wait.Unlimited, Reason: v1beta1.ReasonMoving}
+	// gateOnline waits for the offline replicas of a stream that is moving or scaling.
+	gateOnline = wait.Gate{Name: "MoveReplicasOnline", Patience: resource.Patience}
 )
 
 // terminalReasons stop all requests until the spec changes or the terminal policy allows a retry.
@@ -106,7 +109,9 @@ func (s *session) reportSynced() {
 		s.reportReady(message)
 	}
 	moving := gateTransfer.If(s.transfer.To != "", "The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+".")
-	s.AddWaits(wait.Operation{Name: "Move"}.Waits(moving)...)
+	if moving.Blocks() {
+		s.reportMove(moving)
+	}
 	switch {
 	case s.drift != "":
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, s.drift)
@@ -115,6 +120,13 @@ func (s *session) reportSynced() {
 	default:
 		s.SetCondition(v1beta1.ConditionSynced, true, reason, message)
 	}
+}
+
+// reportMove adds offline replicas to the waits of a move, which can otherwise take any time.
+func (s *session) reportMove(waits ...wait.Wait) {
+	offline := gateOnline.If(len(s.seen.offline) > 0, "The replicas on "+msgfmt.Names(s.seen.offline)+" are offline.").
+		On(s.seen.offline...).With(wait.Do("Restore those servers, or remove them from the meta group"))
+	s.AddWaits(wait.Operation{Name: "Move"}.Waits(append(waits, offline)...)...)
 }
 
 // reportNoLeader sets Ready and returns true if the object has had no leader for longer than a brief election. Its
@@ -179,6 +191,8 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 		} else if s.TerminalPolicy == v1beta1.TerminalRetry {
 			s.Status.NextCheckTime = new(metav1.NewTime(now.Add(s.ResyncPeriod)))
 		}
+	case p.Reason == v1beta1.ReasonReconfiguring:
+		s.reportMove()
 	case p.IsStalled(): // a restore or a consumer's progress can end it
 		s.RequeueAfter(recheckInterval)
 	case p.Reason == v1beta1.ReasonReferenceNotPermitted:

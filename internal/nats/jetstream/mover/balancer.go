@@ -31,6 +31,8 @@ const (
 	minRefusalBackoff = 5 * time.Minute
 )
 
+var balance = wait.Operation{Name: "Balance"}
+
 // A scope contains what differs between the two balancer kinds.
 type scope interface {
 	// observe reads the groups to balance. It returns a problem if the balancer must not run.
@@ -85,6 +87,7 @@ func (b *balancer) run(ctx context.Context) error {
 		return err
 	}
 	if len(b.status.Pending) > 0 {
+		b.AddWaits(balance.Waits(checkServers(snapshot))...)
 		return b.hold(v1beta1.ReasonMovePending, pendingMessage(b.status.Pending[0]))
 	}
 	if len(unsettled) > 0 {
@@ -263,7 +266,7 @@ func (b *balancer) setConditions(reason, message string) {
 		b.setGauge(b.series.pending, count, string(moveKind))
 	}
 	refused := b.checkRefused()
-	b.waits = wait.Operation{Name: "Balance"}.Waits(refused, gateMoving.If(reason == v1beta1.ReasonMovePending, message))
+	b.waits = balance.Waits(refused, gateMoving.If(reason == v1beta1.ReasonMovePending, message))
 	ready := readyUnless(refused, v1beta1.ReasonBalancing, "The balancer is watching NATS cluster "+b.status.Cluster+".")
 	b.SetConditions(ready, condition(v1beta1.ConditionHolding, reason != v1beta1.ReasonSettled, reason, message))
 }

@@ -97,13 +97,12 @@ func (e *evacuation) observe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(snapshot.Missing) > 0 {
-		return resource.Waiting(v1beta1.ReasonServersDown, "The evacuation is paused: %s.",
-			msgfmt.Reasons(snapshot.Missing)).With(wait.Do("Restore the servers, or remove them from the meta group"))
+	if down := checkServers(snapshot); down.Blocks() {
+		return resource.Blocked(down)
 	}
 	from, state := e.self.Spec.From.Cluster, &e.self.Status
 	if !slices.ContainsFunc(snapshot.Servers, func(s placement.Server) bool { return s.Cluster == from }) {
-		return resource.Waiting(v1beta1.ReasonServersDown, "No server belongs to NATS cluster %s.", from).
+		return resource.Blocked(gateServers.Closedf("No server belongs to NATS cluster %s.", from)).
 			With(wait.Do("Check spec.from.cluster"))
 	}
 	if err := e.resolveOwners(ctx, snapshot.Groups); err != nil {

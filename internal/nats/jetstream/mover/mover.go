@@ -44,6 +44,8 @@ import (
 var (
 	// gateMoving waits for the servers to finish the moves that a balancer or evacuation has requested.
 	gateMoving = wait.Gate{Name: v1beta1.ReasonMoving, Patience: wait.Unlimited}
+	// gateServers waits for servers that do not reply during a move or evacuation.
+	gateServers = wait.Gate{Name: v1beta1.ReasonServersDown, Patience: resource.Patience}
 	// gateRefused waits for the servers to accept a move that they have refused.
 	gateRefused = wait.Gate{Name: v1beta1.ReasonMoveRefused, Patience: resource.Patience}
 )
@@ -290,6 +292,11 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 
 func (p *pass) refuse(id placement.ID, cause error, backoff time.Duration) {
 	p.refused[id] = refusal{cause: cause.Error(), retry: time.Now().Add(backoff)}
+}
+
+func checkServers(snapshot *survey.Snapshot) wait.Wait {
+	return gateServers.If(len(snapshot.Missing) > 0, "Moves are paused: "+msgfmt.Reasons(snapshot.Missing)+".").
+		With(wait.Do("Restore the servers, or remove them from the meta group"))
 }
 
 func (p *pass) checkRefused() wait.Wait {
