@@ -134,7 +134,7 @@ func (s *Session) publishWaits(problem *Problem) {
 	if problem != nil {
 		s.waits = slices.Insert(s.waits, 0, problem.Wait)
 	}
-	waits := wait.Publish(s.object, s.previousWaits(problem), s.Clock.Now(), s.waits, nil)
+	waits := wait.Publish(s.object, s.previousWaits(), s.Clock.Now(), s.waits, nil)
 	*waitsOf(s.object) = waits
 	s.SetConditions(wait.Stalled(waits)...)
 	if !wait.NeedsUser(waits) {
@@ -143,17 +143,17 @@ func (s *Session) publishWaits(problem *Problem) {
 	s.requeueAfter = wait.Poll(waits, s.Clock.Now(), s.requeueAfter)
 }
 
-// previousWaits lets the problems from Waiting share one clock within a generation. A resource that alternates between
-// two of them, such as a lost connection and a failed request, would otherwise never need the user.
-func (s *Session) previousWaits(problem *Problem) common.Waits {
+// previousWaits lets the waits that last Patience share one clock within a generation. A resource that alternates
+// between two, such as a lost connection and a failed request, would otherwise never need the user.
+func (s *Session) previousWaits() common.Waits {
 	previous, ready := slices.Clone(*waitsOf(s.saved)), meta.FindStatusCondition(*conditionsOf(s.saved), ConditionReady)
 	isUnchanged := ready != nil && ready.ObservedGeneration == s.object.GetGeneration()
-	if !isUnchanged || problem == nil || problem.Wait.Gate.Patience != Patience {
+	if !isUnchanged || len(s.waits) == 0 || s.waits[0].Operation.Name != "" || s.waits[0].Gate.Patience != Patience {
 		return previous
 	}
 	for i, w := range previous {
 		if w.Operation == wait.Reconcile && w.Deadline != nil && w.Deadline.Sub(w.Since.Time) == Patience {
-			previous[i].Gate = problem.Wait.Gate.Name
+			previous[i].Gate = s.waits[0].Gate.Name
 		}
 	}
 	return previous
