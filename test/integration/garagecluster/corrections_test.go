@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
@@ -96,7 +96,7 @@ func TestReplicationFactorIsCorrectedBeforeFirstLayout(t *testing.T) {
 	l.waitForAdvice(cluster, "Add nodes or lower spec.replication.factor")
 	l.Eventually(func() string {
 		l.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
-		return wait.Reason(wait.ForUser(cluster.Status.Waits))
+		return kitwait.Reason(kitwait.ForUser(cluster.Status.Waits))
 	}).Should(gomega.Equal(layout.GateEnoughNodes.Name))
 
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Replication.Factor = 2 })
