@@ -78,7 +78,7 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 			"kubectl get pods -n ns -l " + v1beta2.LabelCluster + "=g -o wide"
 		recovery = " is permanently lost, follow condition StorageRecoveryReady, which appears within ten minutes."
 		lost     = "g-1" + inspect + ". If g-1" + recovery
-		revert   = "g-1" + foreignChanges + ". Revert all staged changes (can discard cluster g): " +
+		revert   = "g-1" + foreignChanges + ". Revert all staged changes (can discard the staged layout changes of g): " +
 			"kubectl annotate garagecluster g -n ns --overwrite garage.rajsingh.info/revert-layout=true"
 	)
 	for name, c := range map[string]struct {
@@ -104,7 +104,7 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 			w.Request = nil
 			unreachable(1)(w)
 		}, "g-1" + inspect + ". If g-1 is permanently lost, discard the staged changes: " +
-			"run garage layout revert --yes on g-0 (can discard cluster g)."},
+			"run garage layout revert --yes on g-0 (can discard the staged layout changes of g)."},
 	} {
 		d := advanceTo(t, c.at)
 		c.change(&d.w)
