@@ -127,6 +127,7 @@ nav:
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
+      - reference/waits.md
       - reference/destructive-actions.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md

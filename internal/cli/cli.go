@@ -22,7 +22,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
-	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -155,20 +154,13 @@ func (a *app) answer(no, unknown bool) {
 	}
 }
 
-// addContext makes the suggested commands address the same Kubernetes cluster as this one.
-func (a *app) addContext(cluster *status.Cluster) {
-	flags := ""
+// contextFlags returns the flags that make a suggested command address the same Kubernetes cluster as this one.
+func (a *app) contextFlags() (flags []string) {
 	if file := *a.kubeFlags.KubeConfig; file != "" {
-		flags += " --kubeconfig " + file
+		flags = append(flags, "--kubeconfig", file)
 	}
 	if name := *a.kubeFlags.Context; name != "" {
-		flags += " --context " + name
+		flags = append(flags, "--context", name)
 	}
-	for i, advice := range cluster.Next {
-		if command, inPod, found := strings.Cut(advice.Command, " -- "); found {
-			cluster.Next[i].Command = command + flags + " -- " + inPod
-		} else if command != "" {
-			cluster.Next[i].Command += flags
-		}
-	}
+	return flags
 }

@@ -219,7 +219,7 @@ func (a *app) follow(ctx context.Context, s *kube.Session, request *operate.Requ
 		if err != nil {
 			return false, a.tolerate(err, &last)
 		}
-		a.addContext(cluster)
+		(&status.Report{Clusters: []status.Cluster{*cluster}}).AddFlags(a.contextFlags()...)
 		done, err := request.Done(cluster)
 		progress.Print(a.printer, cluster, time.Now())
 		if done {

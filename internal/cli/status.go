@@ -26,7 +26,8 @@ func (a *app) statusCommand() *cobra.Command {
 Also show the last verified backup. Without an argument, count the streams, buckets and other resources.
 With one, show those of the cluster that are not ready.
 
-Exits with 2 if anything is unhealthy or needs action, and with 3 if the health is unknown or nothing was found.`,
+Exits with 0 if everything is healthy or changing as planned, and with 2 if anything needs you. Exits with 3 if that
+cannot be told yet: something is unhealthy but may still recover, its state is unknown, or nothing was found.`,
 		Example: `  kubectl holdfast status --all-namespaces
   kubectl holdfast status natscluster/demo --watch`,
 		ValidArgsFunction: a.complete(clusterNames),
@@ -42,19 +43,17 @@ Exits with 2 if anything is unhealthy or needs action, and with 3 if the health 
 			if watch {
 				return a.watchStatus(ctx, s, cmp.Or(args...))
 			}
-			for _, c := range found.Clusters {
-				a.answer(c.Health == status.Degraded || c.Health == status.Unavailable || c.Blocked(), c.Health == status.Unknown)
-			}
-			for _, kind := range found.Resources {
-				a.answer(len(kind.NotReady) > 0, false)
-			}
-			a.answer(found.BackupsNeedAction(), false)
-			return a.print(&found)
+			return a.printStatus(&found)
 		}),
 	}
 	command.Flags().BoolVarP(&watch, "watch", "w", false, "Print the status again whenever it changes")
 	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false, "Show all namespaces")
 	return a.withOutput(command)
+}
+
+func (a *app) printStatus(found *status.Report) error {
+	a.answer(found.NeedsUser(), found.IsInconclusive())
+	return a.print(found)
 }
 
 func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (status.Report, error) {
@@ -67,9 +66,7 @@ func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (stat
 	if err == nil {
 		err = found.AddBackups(ctx, s, ref == "")
 	}
-	for i := range found.Clusters {
-		a.addContext(&found.Clusters[i])
-	}
+	found.AddFlags(a.contextFlags()...)
 	return found, err
 }
 

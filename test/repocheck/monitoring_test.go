@@ -1,7 +1,6 @@
 package repocheck
 
 import (
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -49,16 +48,6 @@ func TestAlertsSelectExistingConditions(t *testing.T) {
 			if !slices.ContainsFunc(known, regexp.MustCompile("^"+pattern+"$").MatchString) {
 				t.Errorf("an alert selects %s, which is neither a condition type nor a reason", pattern)
 			}
-		}
-	}
-}
-
-// The NATS controllers share one metric, so their alerts select kinds by name.
-func TestEveryNATSKindHasAnAlert(t *testing.T) {
-	selected := regexp.MustCompile("/(" + strings.Join(extract(t, alertFiles, `kind=~?"(Nats.+?)"`), "|") + ")$")
-	for _, kind := range groupKinds(t) {
-		if strings.Contains(kind, "/Nats") && path.Base(kind) != "NatsReferenceGrant" && !selected.MatchString(kind) {
-			t.Errorf("no alert in charts/holdfast-nats/files/alerts selects %s", kind)
 		}
 	}
 }

@@ -53,7 +53,8 @@ func generateCommand(ctx context.Context, r *repo, args []string) error {
 	if err := r.run(ctx, ".", generator, "object", "crd", "paths=./api/...", "output:crd:dir="+crdFolder); err != nil {
 		return err
 	}
-	return errors.Join(r.narrowQuantities(), r.dropForeignDescriptions(), r.copyToCharts(), r.generateAPIReference(ctx))
+	return errors.Join(r.narrowQuantities(), r.dropForeignDescriptions(), r.copyToCharts(), r.generateAPIReference(ctx),
+		r.run(ctx, ".", "go", "run", "./test/support/gatecatalog/cmd"))
 }
 
 // controller-gen's quantity pattern accepts fractional and very long exponents, which the Go parser rejects. One such

@@ -3,7 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
@@ -36,13 +36,12 @@ func (r *Report) Print(p *view.Printer) {
 		p.Heading("Resources")
 		rows := [][]string{{"KIND", "READY"}}
 		for _, kind := range r.Resources {
-			rows = append(rows, []string{kind.Kind, fmt.Sprintf("%d/%d", kind.Total-len(kind.NotReady), kind.Total)})
+			rows = append(rows, []string{kind.Kind, fmt.Sprintf("%d/%d", kind.Ready, kind.Total)})
 		}
 		p.Table(rows)
 	}
 	for _, kind := range r.Resources {
-		kind.printProblems(p, "Not ready", kind.NotReady)
-		kind.printProblems(p, "Warning", kind.Warnings)
+		kind.printProblems(p)
 		for _, origin := range kind.Origins[:min(len(kind.Origins), maxProblems)] {
 			p.Field(view.Plain, "Replicates", kind.Kind+" "+origin)
 		}
@@ -52,30 +51,49 @@ func (r *Report) Print(p *view.Printer) {
 	}
 }
 
-func (r Resources) printProblems(p *view.Printer, label string, all []string) {
-	var lines []line
-	for _, problem := range all {
-		name, _, _ := strings.Cut(problem, ": ")
-		lines = append(lines, line{name, problem})
-	}
-	problems := mergeLines(lines)
+func (r Resources) printProblems(p *view.Printer) {
+	problems := mergeProblems(r.Problems)
 	for _, problem := range problems[:min(len(problems), maxProblems)] {
-		p.Field(view.Yellow, label, r.Kind+" "+problem)
+		color, label := view.Yellow, "Not ready"
+		if wait.NeedsUser(problem.Waits) {
+			color, label = view.Red, "Action needed"
+		} else if problem.Ready {
+			label = "Warning"
+		}
+		p.Field(color, label, r.Kind+" "+problem.Name+": "+problem.Message)
+		printRemedies(p, wait.Remedies(problem.Waits))
 	}
 	if len(problems) > maxProblems {
 		p.Field(view.Plain, "", fmt.Sprintf("and %d more; -o yaml lists all", len(problems)-maxProblems))
 	}
 }
 
-func (c *Cluster) print(p *view.Printer) {
-	p.Heading(c.Kind + " " + c.Namespace + "/" + c.Name)
-	summary := cmp.Or(c.Summary, "no status yet")
-	for _, operation := range c.Operations {
-		for _, cause := range operation.Causes {
-			summary = strings.TrimSuffix(summary, "; "+cause)
+// mergeProblems states once what several objects have in common. Those that need the user come first.
+func mergeProblems(problems []Problem) []Problem {
+	var urgent, others []Problem
+	names := map[string][]string{}
+	key := func(p Problem) string {
+		return fmt.Sprint(p.Ready, p.Message, wait.NeedsUser(p.Waits), wait.Remedies(p.Waits))
+	}
+	for _, problem := range problems {
+		switch names[key(problem)] = append(names[key(problem)], problem.Name); {
+		case len(names[key(problem)]) > 1:
+		case wait.NeedsUser(problem.Waits):
+			urgent = append(urgent, problem)
+		default:
+			others = append(others, problem)
 		}
 	}
-	p.Field(healthColors[c.Health], string(c.Health), summary)
+	merged := slices.Concat(urgent, others)
+	for i, problem := range merged {
+		merged[i].Name = msgfmt.Names(names[key(problem)])
+	}
+	return merged
+}
+
+func (c *Cluster) print(p *view.Printer) {
+	p.Heading(c.Kind + " " + c.Namespace + "/" + c.Name)
+	p.Field(healthColors[c.Health], string(c.Health), cmp.Or(c.Summary, "no status yet"))
 	p.Field(view.Plain, "Endpoint", c.Endpoint)
 	for _, operation := range c.Operations {
 		operation.print(p)
@@ -85,8 +103,8 @@ func (c *Cluster) print(p *view.Printer) {
 		ready := map[bool]string{true: "yes", false: "no"}[m.Ready]
 		rows = append(rows, []string{m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node})
 	}
-	for _, problem := range c.problems() {
-		p.Field(view.Yellow, "Not ready", problem)
+	for _, problem := range mergeProblems(c.problems()) {
+		p.Field(view.Yellow, "Not ready", problem.Name+": "+problem.Message)
 	}
 	for _, warning := range c.Warnings {
 		p.Field(view.Yellow, "Warning", warning)
@@ -98,29 +116,34 @@ func (c *Cluster) print(p *view.Printer) {
 	}
 }
 
-// problems explains the members that have failed, unless an operation does.
-func (c *Cluster) problems() []string {
-	var lines []line
+// problems explains the members that have failed, unless a wait does.
+func (c *Cluster) problems() (all []Problem) {
 	for _, m := range c.Members {
-		switch {
-		case !m.hasFailed() || m.Problem == "" || m.explained:
-		case c.subject(m.Problem) == m.Name:
-			lines = append(lines, line{m.Name, m.Problem})
-		default:
-			lines = append(lines, line{m.Name, m.Name + ": " + m.Problem})
+		explained := slices.ContainsFunc(c.Waits, func(w common.Wait) bool { return slices.Contains(w.Members, m.Name) })
+		if m.hasFailed() && m.Problem != "" && !explained {
+			all = append(all, Problem{Name: m.Name, Message: m.Problem})
 		}
 	}
-	return mergeLines(lines)
+	return all
 }
 
 // PrintNext writes the advice, with each command on a line of its own.
-func (c *Cluster) PrintNext(p *view.Printer) {
+func (c *Cluster) PrintNext(p *view.Printer) { printRemedies(p, c.Next) }
+
+func printRemedies(p *view.Printer, remedies []common.Remedy) {
 	label := "Next"
-	for _, advice := range c.Next {
-		p.Field(view.Bold, label, advice.Text)
-		p.Field(view.Plain, "", advice.Command)
+	for _, remedy := range remedies {
+		p.Field(view.Bold, label, wait.Instruction(remedy))
+		p.Command(wait.Quote(remedy.Command))
 		label = ""
 	}
+}
+
+func printWaits(p *view.Printer, waits common.Waits) {
+	for _, operation := range operationsOf(waits) {
+		operation.print(p)
+	}
+	printRemedies(p, wait.Remedies(waits))
 }
 
 func (o Operation) print(p *view.Printer) {
@@ -128,10 +151,9 @@ func (o Operation) print(p *view.Printer) {
 	if o.Blocked {
 		label = "Cause"
 		p.Field(view.Red, "Action needed", o.title())
-	} else {
+	} else if o.Name != wait.Health && o.Name != wait.Reconcile {
 		p.Field(view.Cyan, "Running", o.title())
 	}
-	p.Field(view.Plain, "", o.Message)
 	for _, cause := range o.Causes {
 		p.Field(view.Plain, label, cause)
 	}

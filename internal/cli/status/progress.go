@@ -11,7 +11,7 @@ import (
 // explainAfter is how long a step may take before the log adds what it waits for.
 const explainAfter = time.Minute
 
-// A ProgressLog prints one line for each step of a cluster's operations. It adds the operator's message if a step is
+// A ProgressLog prints one line for each step of a cluster's operations. It adds the causes if a step is
 // slow or blocked. The zero value is ready to use.
 type ProgressLog struct{ entries map[string]logEntry }
 
@@ -27,13 +27,13 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 	}
 	operations := c.Operations
 	if len(operations) == 0 { // explains a long wait for the operator or for a member
-		operations = []Operation{{Message: fmt.Sprintf("No operation is running. %s: %s", c.Health, c.Summary)}}
+		operations = []Operation{{Causes: []string{fmt.Sprintf("No operation is running. %s: %s", c.Health, c.Summary)}}}
 	} else {
 		l.entries[""] = logEntry{printed: now}
 	}
 	for _, o := range operations {
-		details := append([]string{o.Message}, o.Causes...)
-		last, next := l.entries[o.Name], logEntry{o.title(), strings.Join(details, "\n"), now}
+		key := o.Name + o.Step
+		last, next := l.entries[key], logEntry{o.title(), strings.Join(o.Causes, "\n"), now}
 		switch stamp := now.Format(time.TimeOnly); {
 		case o.Blocked && last.message != next.message:
 			o.print(p)
@@ -41,12 +41,12 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 			p.Field(view.Cyan, stamp, next.title)
 			next.message = ""
 		case last.message != next.message && now.Sub(last.printed) >= explainAfter:
-			for _, detail := range details {
+			for _, detail := range o.Causes {
 				p.Field(view.Cyan, stamp, detail)
 			}
 		default:
 			continue
 		}
-		l.entries[o.Name] = next
+		l.entries[key] = next
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -31,17 +32,26 @@ import (
 type Resources struct {
 	Kind  string `json:"kind"`
 	Total int    `json:"total"`
-	// NotReady names each object that is not ready, with the cause.
-	NotReady []string `json:"notReady,omitempty"`
-	// Warnings names each account that is ready, but whose current JWT is missing on servers, and each account or
-	// NatsOperator with lost history or orphaned keys.
-	Warnings []string `json:"warnings,omitempty"`
+	Ready int    `json:"ready"`
+	// Problems has each object that is not ready or waits for something.
+	Problems []Problem `json:"problems,omitempty"`
 	// Origins has the lag and the last contact of each mirror and source.
 	Origins []string `json:"origins,omitempty"`
 }
 
-// notCounted are the kinds that appear as clusters, members or backups, or that need not have a Ready condition.
-var notCounted = regexp.MustCompile(`^Holdfast|(Cluster|Node|Grant|Trust)$`)
+// A Problem describes an object that is not ready or waits for something.
+type Problem struct {
+	Name    string       `json:"name"`
+	Ready   bool         `json:"ready"`
+	Message string       `json:"message"`
+	Waits   common.Waits `json:"waits,omitempty"`
+}
+
+// notCounted are the kinds that appear as clusters, members or backups.
+var notCounted = regexp.MustCompile(`^Holdfast|(Cluster|Node)$`)
+
+// passive are the kinds that need not have a status. They appear only if they wait for something.
+var passive = regexp.MustCompile(`(Grant|Trust)$`)
 
 // AddResources counts the other Holdfast objects.
 func (r *Report) AddResources(ctx context.Context, s *kube.Session) error {
@@ -74,9 +84,7 @@ func (r *Report) AddProblems(ctx context.Context, s *kube.Session) error {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("Not ready, but not known to use this cluster: %s. For the causes, "+
 			"run: kubectl holdfast status -n %s", msgfmt.Names(names), c.Namespace))
 	}
-	r.Resources = slices.DeleteFunc(r.Resources, func(kind Resources) bool {
-		return len(kind.NotReady)+len(kind.Warnings) == 0
-	})
+	r.Resources = slices.DeleteFunc(r.Resources, func(kind Resources) bool { return len(kind.Problems) == 0 })
 	return err
 }
 
@@ -89,67 +97,55 @@ func (r *Report) addResources(
 			continue
 		}
 		objects, err := kube.List(ctx, s, kind, client.InNamespace(s.Namespace))
-		objects = slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool { return skip(&object) })
+		objects = slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
+			isSilent := passive.MatchString(kind.Kind) && len(statusIn(object).Waits) == 0
+			return isSilent || skip(&object)
+		})
 		switch {
 		case apierrors.IsForbidden(err):
 			r.Denied = append(r.Denied, kind.Kind)
 		case err != nil && !meta.IsNoMatchError(err):
 			return err
 		case len(objects) > 0:
-			found := Resources{Kind: kind.Kind, Total: len(objects), Origins: origins(objects)}
-			found.NotReady = notReady(objects, trusted)
-			found.Warnings = append(keyWarnings(objects), undistributed(objects, trusted)...)
-			if kind.Group == natsjetstream.GroupVersion.Group { // the auth kinds report on the keys themselves
-				nameAccounts(ctx, s, s.Namespace, pointers(found.NotReady))
-			}
-			r.Resources = append(r.Resources, found)
+			r.Resources = append(r.Resources, count(kind.Kind, objects, trusted))
 		}
 	}
 	return nil
 }
 
+func count(kind string, objects []unstructured.Unstructured, trusted accountSet) Resources {
+	found := Resources{Kind: kind, Total: len(objects), Origins: origins(objects)}
+	for _, object := range objects {
+		why, waits := problem(object, trusted), statusIn(object).Waits
+		if why == "" {
+			found.Ready++
+		}
+		var causes []string
+		for _, operation := range operationsOf(waits) {
+			causes = append(causes, operation.Causes...)
+		}
+		if message := cmp.Or(msgfmt.Clauses(causes), why); message != "" {
+			found.Problems = append(found.Problems,
+				Problem{Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits})
+		}
+	}
+	return found
+}
+
+// sharedStatus has the status fields of every kind.
+type sharedStatus struct {
+	Conditions []metav1.Condition `json:"conditions"`
+	Waits      common.Waits       `json:"waits"`
+}
+
+func statusIn(object unstructured.Unstructured) (status sharedStatus) {
+	fields, _ := object.Object["status"].(map[string]any)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &status) // validated by the CRD
+	return status
+}
+
 func conditionIn(object unstructured.Unstructured, kind string) metav1.Condition {
-	var parsed struct {
-		Status struct {
-			Conditions []metav1.Condition `json:"conditions"`
-		} `json:"status"`
-	}
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &parsed) // validated by the CRD
-	return condition(parsed.Status.Conditions, kind)
-}
-
-// keyWarnings reports the conditions about issued keys that do not affect Ready.
-func keyWarnings(objects []unstructured.Unstructured) (found []string) {
-	for _, kind := range []string{natsauth.ConditionOrphanedKeys, natsauth.ConditionHistoryLost} { // the deadline first
-		for _, object := range objects {
-			if warning := conditionIn(object, kind); warning.Status == metav1.ConditionTrue {
-				found = append(found, fmt.Sprintf("%s: %s", client.ObjectKeyFromObject(&object), warning.Message))
-			}
-		}
-	}
-	return found
-}
-
-// undistributed skips the users, which only copy the condition from their account.
-func undistributed(objects []unstructured.Unstructured, trusted accountSet) (found []string) {
-	for _, object := range objects {
-		if !strings.HasSuffix(object.GetKind(), "Account") || problem(object, trusted) != "" {
-			continue
-		}
-		if distributed := conditionIn(object, natsauth.ConditionDistributed); distributed.Status == metav1.ConditionFalse {
-			found = append(found, fmt.Sprintf("%s: %s", client.ObjectKeyFromObject(&object), distributed.Message))
-		}
-	}
-	return found
-}
-
-func notReady(objects []unstructured.Unstructured, trusted accountSet) (found []string) {
-	for _, object := range objects {
-		if why := problem(object, trusted); why != "" {
-			found = append(found, fmt.Sprintf("%s: %s", client.ObjectKeyFromObject(&object), why))
-		}
-	}
-	return found
+	return condition(statusIn(object).Conditions, kind)
 }
 
 // An accountSet returns a set of NatsAccounts. It reads them when it is first called.

@@ -27,6 +27,7 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -69,9 +70,12 @@ type Cluster struct {
 	Operations []Operation  `json:"operations,omitempty"`
 	Warnings   []string     `json:"warnings,omitempty"`
 	// Next lists what to do next, in order.
-	Next []Advice `json:"next,omitempty"`
+	Next []common.Remedy `json:"next,omitempty"`
 
 	Object client.Object `json:"-"`
+
+	// outdated is true if the status does not describe the current state.
+	outdated bool
 }
 
 // Ref returns the cluster's name as a command-line argument.
@@ -81,9 +85,7 @@ func (c *Cluster) Ref() string { return strings.ToLower(c.Kind) + "/" + c.Name }
 func (c *Cluster) Idle() bool { return c.Health == Healthy && len(c.Operations) == 0 }
 
 // Blocked reports whether an operation needs the user.
-func (c *Cluster) Blocked() bool {
-	return slices.ContainsFunc(c.Operations, func(o Operation) bool { return o.Blocked })
-}
+func (c *Cluster) Blocked() bool { return wait.NeedsUser(c.Waits) }
 
 // Member returns the named member, or nil.
 func (c *Cluster) Member(name string) *Member {
@@ -114,10 +116,6 @@ type Member struct {
 
 	// planned is true if the member is joining or has handed over its data, so that the cluster does not depend on it.
 	planned bool
-	// explained is true if a cause of an operation already states the problem.
-	explained bool
-	// diagnosed is true if the operator has found the cause, so that the Pod's events add nothing.
-	diagnosed bool
 }
 
 // An Operation is a change in progress.
@@ -128,15 +126,26 @@ type Operation struct {
 	// Done and Total count the members or phases, if the operation has a fixed number.
 	Done  int `json:"done,omitempty"`
 	Total int `json:"total,omitempty"`
-	// Message is the operator's description of the current step.
-	Message string `json:"message,omitempty"`
 	// Causes lists why the step cannot end yet.
 	Causes []string `json:"causes,omitempty"`
 	// Blocked is true if the operation needs the user.
 	Blocked bool `json:"blocked"`
+}
 
-	// overdue is true if the operation has waited so long that it may never continue by itself.
-	overdue bool
+// operationsOf groups waits by operation and step. Those that need the user come first.
+func operationsOf(waits common.Waits) (all []Operation) {
+	for _, w := range append(wait.ForUser(waits), waits...) {
+		i := slices.IndexFunc(all, func(o Operation) bool { return o.Name == w.Operation && o.Step == w.Step })
+		if i < 0 {
+			i = len(all)
+			all = append(all,
+				Operation{Name: w.Operation, Step: w.Step, Done: int(w.Done), Total: int(w.Total), Blocked: w.NeedsUser})
+		}
+		if cause := cmp.Or(w.Cause, w.Gate); !slices.Contains(all[i].Causes, cause) {
+			all[i].Causes = append(all[i].Causes, cause)
+		}
+	}
+	return all
 }
 
 type system struct {
@@ -242,13 +251,17 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 			return nil, err
 		}
 		if operator, found := kube.FindOperator(operators, sys.operator, c.Namespace); found && !operator.Available {
-			c.Health = Unknown
+			c.Health, c.outdated = Unknown, true
 			c.Warnings = append(c.Warnings, operator.Name+" is not running, so this status may be out of date.")
-			c.suggest("Nothing continues until the operator runs. To check its Pod, run:",
-				"kubectl get pods -n %s", operator.Namespace)
+			c.Next = append(c.Next, common.Remedy{
+				Description: "Nothing continues until the operator runs. To check its Pod, run",
+				Command:     []string{"kubectl", "get", "pods", "-n", operator.Namespace},
+			})
 		}
 		c.finish()
-		nameAccounts(ctx, s, c.Namespace, c.texts())
+		if c.Kind == natscluster.KindNatsCluster && !c.Idle() {
+			nameAccounts(ctx, s, c.Namespace, c.texts())
+		}
 		clusters = append(clusters, c)
 	}
 	return clusters, nil
@@ -259,6 +272,11 @@ func (c *Cluster) finish() {
 	slices.SortFunc(c.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // 2 before 10
 	})
+	c.Operations = append(c.Operations, operationsOf(c.Waits)...)
+	if !c.outdated && slices.ContainsFunc(c.Waits, isAbandoned) {
+		c.Health, c.outdated = Unknown, true
+		c.Warnings = append(c.Warnings, "The operator has stopped updating this status. Check that it is running.")
+	}
 	c.countMembers()
 	c.advise()
 }
@@ -300,8 +318,9 @@ func isAbsent(m Member) bool { return !m.Ready && m.Activity != Draining && m.Ac
 // notePending reports a spec change that the status does not describe yet.
 func (c *Cluster) notePending(observedGeneration int64) {
 	if observedGeneration < c.Object.GetGeneration() {
+		c.outdated = true
 		c.Operations = append(c.Operations,
-			Operation{Name: "Pending", Message: "The operator has not processed the latest spec."})
+			Operation{Name: "Pending", Causes: []string{"The operator has not processed the latest spec."}})
 	}
 }
 

@@ -101,6 +101,13 @@ func (p *Printer) Field(color Color, label, text string) {
 	}
 }
 
+// Command writes a command below the text of a field, on one line so that it can be copied.
+func (p *Printer) Command(command string) {
+	if command != "" {
+		p.Line(strings.Repeat(" ", labelWidth) + Printable(command))
+	}
+}
+
 // Table writes a header and rows. It omits empty columns.
 func (p *Printer) Table(rows [][]string) {
 	table := tabwriter.NewWriter(p.out, 0, 0, 3, ' ', 0)

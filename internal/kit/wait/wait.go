@@ -6,7 +6,6 @@ package wait
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
 )
@@ -19,7 +18,7 @@ const (
 	Startup = 10 * time.Minute
 	// Unlimited is for work whose duration depends on the amount of data. An error during that work must close a gate
 	// of its own.
-	Unlimited time.Duration = math.MaxInt64
+	Unlimited time.Duration = 1<<63 - 1
 )
 
 // A Gate is a precondition of an operation. Declare each one as a package-level variable with constant fields. Its doc
@@ -78,8 +77,13 @@ func (w Wait) With(remedies ...Remedy) Wait {
 	return w
 }
 
-// Reconcile is the operation of a wait that names none.
-const Reconcile = "Reconcile"
+// The operations of waits that belong to no planned change.
+const (
+	// Reconcile is the operation of a wait that names none.
+	Reconcile = "Reconcile"
+	// Health is the operation of a wait for members or a quorum to recover.
+	Health = "Health"
+)
 
 // An Operation is a change and its progress.
 type Operation struct {

@@ -55,7 +55,7 @@ func TestDashboardQueriesReturnData(t *testing.T) {
 	kubectl(e, "annotate garagenode/garage-storage-2 garage.rajsingh.info/drain=true")
 
 	p.checkDashboards()
-	p.expectData(`ALERTS{alertname="RookOSDReplacementBlocked", namespace="default", name="rook-ceph-osd-0"}`)
+	p.expectData(`ALERTS{alertname="HoldfastActionNeeded", namespace="default", name="rook-ceph-osd-0"}`)
 }
 
 func kubectl(e *framework.Test, command string) {

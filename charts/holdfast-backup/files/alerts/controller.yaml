@@ -15,16 +15,6 @@
   annotations:
     summary: >-
       The last backup of schedule {{ $labels.namespace }}/{{ $labels.name }} failed: {{ $labels.reason }}.
-- alert: HoldfastBackupBlocked
-  expr: |
-    max by (kind, namespace, name, reason) (holdfast_backup_condition{type="Ready", status="False",
-      reason=~"InvalidSpec|ScheduleNotFound|SourceNotReady|DestinationNotReady|ReferenceNotPermitted|CredentialsNotShareable|NothingSelected|JobPending|RevocationPending|RunAmbiguous|WouldOverwrite|ReconcileFailed"
-    })
-  for: 30m
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot proceed: {{ $labels.reason }}.
 - alert: HoldfastBackupNotPruned
   expr: |
     max by (namespace, name, reason) (

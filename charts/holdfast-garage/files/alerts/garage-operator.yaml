@@ -7,28 +7,6 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has lost a quorum, or no node responds.
-- alert: GarageClusterNotReady
-  expr: |
-    max by (kind, namespace, name) (garage_operator_condition{
-      kind="GarageCluster", type="Ready", status!="True",
-      reason!~"Storage(Topology|Rollout)NotReady|NodeLocalPoolsNotReady|Recovering|SiteRetiring|FactorMigration"
-    })
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has an unhealthy node or cannot apply its spec.
-- alert: GarageChangeStuck
-  expr: |
-    max by (kind, namespace, name) (garage_operator_condition{
-      kind="GarageCluster", type="Ready",
-      reason=~"Storage(Topology|Rollout)NotReady|NodeLocalPoolsNotReady|Recovering|SiteRetiring|FactorMigration"
-    })
-  for: 6h
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has not finished a change in six hours.
 - alert: GarageStorageLost
   expr: |
     max by (kind, namespace, name) (garage_operator_condition{
@@ -67,14 +45,6 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a volume that is at least 90% full.
-- alert: GarageResourceNotReady
-  expr: |
-    max by (kind, namespace, name) (garage_operator_condition{kind!="GarageCluster", type="Ready", status!="True"})
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is not ready.
 - alert: GarageBlockResyncErrors
   expr: |
     max by (namespace, pod) (block_resync_errored_blocks{job="garage"}) > 0

@@ -39,15 +39,3 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} may accept credentials that were withdrawn.
-- alert: NatsAuthResourceNotReady
-  expr: |
-    max by (kind, namespace, name) (nats_operator_condition{
-      kind=~"Nats(Operator|SystemAccount|Account|User|OperatorTrust|AccountTrust)",
-      type="Ready", status!="True",
-      reason!="NotReferenced"
-    })
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is not ready.

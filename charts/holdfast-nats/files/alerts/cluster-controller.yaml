@@ -9,28 +9,6 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has lost its quorum.
-- alert: NatsClusterNotSettled
-  expr: |
-    max by (kind, namespace, name) (nats_operator_condition{kind="NatsCluster", type="Settled", status!="True"})
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has an unhealthy Raft group or cannot be observed.
-- alert: NatsChangeBlocked
-  expr: |
-    max by (kind, namespace, name) (nats_operator_condition{
-      kind="NatsCluster", type="Progressing", status!="True", reason!="UpToDate"
-    })
-    or max by (kind, namespace, name) (nats_operator_condition{
-      kind="NatsCluster", type="Progressing", reason=~"GateBlocked|ClaimTerminating|Creating|.*CertificateNotReady"
-    })
-    or max by (kind, namespace, name) (nats_operator_condition{type="CARotation", reason="AwaitingConfirmation"})
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: >-
-      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} cannot apply its spec.
 - alert: NatsStorageWriteFailed
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{type="StoragePressure", reason="WriteFailed"})

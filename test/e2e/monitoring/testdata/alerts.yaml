@@ -61,27 +61,10 @@ tests:
         exp_samples:
           - {labels: '{alertname="GarageQuorumLost", name="a"}', value: 1}
           - {labels: '{alertname="GarageQuorumLost", name="b"}', value: 1}
-          - {labels: '{alertname="GarageClusterNotReady", name="c"}', value: 1}
           - {labels: '{alertname="GarageStorageLost", name="d"}', value: 1}
           - {labels: '{alertname="GarageLayoutConflict", name="e"}', value: 1}
           - {labels: '{alertname="GarageSiteDisconnected", name="f"}', value: 1}
           - {labels: '{alertname="GarageDiskAlmostFull", name="g"}', value: 1}
-          - {labels: '{alertname="GarageResourceNotReady", name="h"}', value: 1}
-
-  - name: A planned Garage change may take hours
-    interval: 1m
-    input_series:
-      - series: garage_operator_condition{name="a", kind="GarageCluster", type="Ready",
-          status="False", reason="StorageTopologyNotReady"}
-        values: 1+0x360
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 359m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 360m
-        exp_samples:
-          - {labels: '{alertname="GarageChangeStuck", name="a"}', value: 1}
 
   - name: NATS conditions
     interval: 1m
@@ -161,32 +144,12 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="NatsQuorumLost", name="a"}', value: 1}
-          - {labels: '{alertname="NatsClusterNotSettled", name="b"}', value: 1}
-          - {labels: '{alertname="NatsChangeBlocked", name="c"}', value: 1}
-          - {labels: '{alertname="NatsChangeBlocked", name="d"}', value: 1}
           - {labels: '{alertname="NatsStorageWriteFailed", name="e"}', value: 1}
           - {labels: '{alertname="NatsStorageAlmostFull", name="f"}', value: 1}
           - {labels: '{alertname="NatsLinkDown", name="g"}', value: 1}
           - {labels: '{alertname="NatsDataLossSuspected", name="h"}', value: 1}
-          - {labels: '{alertname="NatsJetStreamResourceNotReady", name="i"}', value: 1}
           - {labels: '{alertname="NatsAccountNotDistributed", name="j"}', value: 1}
-          - {labels: '{alertname="NatsAuthResourceNotReady", name="k"}', value: 1}
           - {labels: '{alertname="NatsAuthHistoryLost", name="restored"}', value: 1}
-
-  - name: An evacuation may take hours
-    interval: 1m
-    input_series:
-      - series: nats_operator_condition{name="a", kind="NatsClusterEvacuation", type="Ready",
-          status="False", reason="Moving"}
-        values: 1+0x360
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 359m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 360m
-        exp_samples:
-          - {labels: '{alertname="NatsStreamMoveStuck", name="a"}', value: 1}
 
   - name: mirrors and sources
     interval: 1m
@@ -208,55 +171,45 @@ tests:
           - {labels: '{alertname="NatsOriginUnreachable", name="a"}', value: 1}
           - {labels: '{alertname="NatsOriginLagging", name="b"}', value: 1}
 
-  - name: OSD replacements
+  - name: Long work is only reported as slow
     interval: 1m
     input_series:
-      - series: rook_osd_replacement_condition{name="ok", kind="Deployment", type="Progressing",
-          status="True", reason="Completed"}
-        values: 1+0x720
-      - series: rook_osd_replacement_condition{name="a", kind="Deployment", type="Progressing",
-          status="False", reason="DiskRefused"}
-        values: 1+0x720
-      - series: rook_osd_replacement_condition{name="b", kind="Deployment", type="Progressing",
-          status="True", reason="ReadyForSwap"}
-        values: 1+0x720
-      - series: rook_osd_replacement_condition{name="c", kind="Deployment", type="Progressing",
-          status="True", reason="Draining"}
-        values: 1+0x720
+      - series: garage_operator_wait{service="holdfast-garage-garage-operator", name="a", needs_user="false"}
+        values: 1+0x360
+      - series: rook_osd_replacement_wait{service="holdfast-rook-osd-controller", name="b", needs_user="true"}
+        values: 1+0x360
+      - series: holdfast_backup_wait{service="holdfast-backup-controller", name="c", needs_user="true"}
+        values: _x359 1 1
     promql_expr_test:
       - expr: *firing
-        eval_time: 4m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 15m
+        eval_time: 359m
         exp_samples:
-          - {labels: '{alertname="RookOSDReplacementBlocked", name="a"}', value: 1}
-          - {labels: '{alertname="RookOSDWaitingForDisk", name="b"}', value: 1}
+          - {labels: '{alertname="HoldfastActionNeeded", name="b"}', value: 1}
       - expr: *firing
-        eval_time: 720m
+        eval_time: 360m
         exp_samples:
-          - {labels: '{alertname="RookOSDReplacementBlocked", name="a"}', value: 1}
-          - {labels: '{alertname="RookOSDWaitingForDisk", name="b"}', value: 1}
-          - {labels: '{alertname="RookOSDReplacementSlow", name="c"}', value: 1}
+          - {labels: '{alertname="HoldfastOperationSlow", name="a"}', value: 1}
+          - {labels: '{alertname="HoldfastActionNeeded", name="b"}', value: 1}
+          - {labels: '{alertname="HoldfastActionNeeded", name="c"}', value: 1}
 
-  - name: A new leader or reason does not reset an alert, and recovery resolves it
+  - name: A new leader or gate does not reset an alert, and recovery resolves it
     interval: 1m
     input_series:
-      - series: nats_operator_condition{pod="old", namespace="apps", name="a", kind="NatsCluster", type="Settled",
-          status="False", reason="ServersSilent"}
+      - series: nats_operator_wait{pod="old", service="holdfast-nats-cluster-controller", namespace="apps", name="a",
+          kind="NatsCluster", gate="Ready", needs_user="true"}
         values: 1+0x9 stale
-      - series: nats_operator_condition{pod="new", namespace="apps", name="a", kind="NatsCluster", type="Settled",
-          status="False", reason="MembersOffline"}
+      - series: nats_operator_wait{pod="new", service="holdfast-nats-cluster-controller", namespace="apps", name="a",
+          kind="NatsCluster", gate="Settled", needs_user="true"}
         values: _x10 1+0x5 stale
     alert_rule_test:
-      - alertname: NatsClusterNotSettled
-        eval_time: 15m
+      - alertname: HoldfastActionNeeded
+        eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, kind: NatsCluster, namespace: apps, name: a}
             exp_annotations:
-              summary: NatsCluster apps/a has an unhealthy Raft group or cannot be observed.
-              runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks.md#natsclusternotsettled
-      - {alertname: NatsClusterNotSettled, eval_time: 16m, exp_alerts: []}
+              summary: NatsCluster apps/a needs you. Run kubectl holdfast status for the cause and the remedies.
+              runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks.md#holdfastactionneeded
+      - {alertname: HoldfastActionNeeded, eval_time: 16m, exp_alerts: []}
 
   - name: Account expiry scales with jwtTTL
     interval: 1m
@@ -328,7 +281,6 @@ tests:
         exp_samples:
           - {labels: '{alertname="HoldfastBackupOverdue", name="late"}', value: 1}
           - {labels: '{alertname="HoldfastBackupFailed", name="failed"}', value: 1}
-          - {labels: '{alertname="HoldfastBackupBlocked", name="blocked"}', value: 1}
           - {labels: '{alertname="HoldfastBackupNotPruned", name="full"}', value: 1}
 
   - name: Controllers with a leader, with only a standby, and without Pods

@@ -1,0 +1,52 @@
+package consent
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clientevents "k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+)
+
+func TestOnlyTheTokenGivesConsent(t *testing.T) {
+	for _, tc := range []struct {
+		token, value string
+		list, want   bool
+	}{
+		{"a", "a", false, true}, {"a", "true", false, false}, {"a", "a,b", false, false}, {"", "", false, false},
+		{True, "false", false, false}, {"false", "false", false, false}, {"False", "False", true, false},
+		{"a,b", "b, c,a", true, true}, {"a,b", "a", true, false}, {"", "a,", true, false},
+	} {
+		annotations := map[string]string{"key": tc.value}
+		c := Consent{On: Object("Pod", "ns", "p", annotations), Key: "key", Token: tc.token, List: tc.list}
+		if c.Given() != tc.want {
+			t.Errorf("%+v: Given() = %v", tc, c.Given())
+		}
+		command := c.Remedy("Consent").Command
+		annotations["key"] = strings.TrimPrefix(command[len(command)-1], "key=")
+		if c.Given() != (tc.token != "") {
+			t.Errorf("%+v: after %v, Given() = %v", tc, command, c.Given())
+		}
+	}
+}
+
+func TestConsentIsSpentOnce(t *testing.T) {
+	g, api, sent := gomega.NewWithT(t), fake.NewFakeClient(), clientevents.NewFakeRecorder(5)
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Annotations: map[string]string{"key": "a"}}}
+	g.Expect(api.Create(t.Context(), pod)).To(gomega.Succeed())
+	c := Consent{On: pod, Key: "key", Token: "a", Loss: loss.Loss{loss.Whole("PVC", "a")}}
+	stale := c
+	stale.On = pod.DeepCopy()
+	g.Expect(c.Spend(t.Context(), api, events.Recorder{Events: sent})).To(gomega.Succeed())
+	g.Expect(c.Given()).To(gomega.BeFalse())
+	g.Expect(stale.Spend(t.Context(), api, events.Recorder{Events: sent})).To(gomega.Satisfy(apierrors.IsConflict))
+	g.Expect(sent.Events).To(gomega.HaveLen(1))
+	g.Expect(<-sent.Events).To(gomega.ContainSubstring("Discarding PVC a"))
+}

@@ -1,0 +1,139 @@
+// Package gatecatalog finds every gate in the source code, for the reference page and for the test that covers them all.
+//
+// A gate is a literal of type wait.Gate, or the reason in a call of resource.Waiting or resource.Stalled. There is no
+// list to forget: a gate that the scan cannot evaluate, or that has no doc comment, is an error.
+package gatecatalog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/constant"
+	"go/types"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+const (
+	module          = "github.com/holdfast-dev/holdfast/"
+	gateType        = module + "internal/kit/wait.Gate"
+	resourcePackage = module + "internal/kit/resource"
+)
+
+// An Entry is one gate.
+type Entry struct {
+	wait.Gate
+	// Section is the heading below which the reference lists the gate. System is empty for a gate of every system.
+	Section, System string
+	// Meaning is the doc comment, without the identifier.
+	Meaning string
+}
+
+// sections assigns directories below internal to headings. The first match applies.
+var sections = []struct{ dir, system, heading string }{
+	{"kit/", "", "All kinds"},
+	{"garage/cluster/", "garage", "GarageCluster"},
+	{"garage/", "garage", "Garage buckets, keys, tokens and grants"},
+	{"nats/cluster/", "nats", "NatsCluster"},
+	{"nats/settled/", "nats", "NatsCluster"},
+	{"nats/auth/", "nats", "NATS operators, accounts and users"},
+	{"nats/", "nats", "JetStream resources and connections"},
+	{"backup/", "backup", "Backups and restores"},
+	{"rook/", "rook", "OSD replacement"},
+}
+
+// Scan returns the gates in the repository at root, sorted by name.
+func Scan(root string) ([]Entry, error) {
+	s, err := load(root)
+	if err != nil {
+		return nil, err
+	}
+	var all []Entry
+	var problems []error
+	for _, file := range s.files {
+		ast.Inspect(file.File, func(node ast.Node) bool {
+			entry, err := s.gateAt(node, file.pkg)
+			if err != nil {
+				problems = append(problems, fmt.Errorf("%s: %w", s.positions.Position(node.Pos()), err))
+			} else if entry.Name != "" && !slices.Contains(all, entry) {
+				all = append(all, entry)
+			}
+			return true
+		})
+	}
+	slices.SortFunc(all, func(a, b Entry) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Patience, b.Patience), cmp.Compare(a.Meaning, b.Meaning))
+	})
+	return all, errors.Join(problems...)
+}
+
+// gateAt returns the gate that the node declares, or the zero Entry.
+func (s *source) gateAt(node ast.Node, pkg string) (entry Entry, err error) {
+	switch node := node.(type) {
+	case *ast.CompositeLit:
+		if pkg != resourcePackage && fmt.Sprint(s.info.TypeOf(node)) == gateType {
+			entry, err = s.literal(node)
+		}
+	case *ast.SelectorExpr:
+		entry, err = s.problem(node)
+	}
+	if err != nil || entry.Name == "" {
+		return entry, err
+	}
+	if entry.Meaning == "" {
+		return entry, fmt.Errorf("gate %s needs a package-level declaration with a doc comment", entry.Name)
+	}
+	for _, section := range sections {
+		if strings.HasPrefix(pkg+"/", module+"internal/"+section.dir) {
+			entry.Section, entry.System = section.heading, section.system
+			return entry, nil
+		}
+	}
+	return entry, fmt.Errorf("gate %s belongs to no system", entry.Name)
+}
+
+func (s *source) literal(node *ast.CompositeLit) (Entry, error) {
+	entry := Entry{Meaning: s.docs[node.Pos()]}
+	for _, element := range node.Elts {
+		field, keyed := element.(*ast.KeyValueExpr)
+		if !keyed || s.info.Types[field.Value].Value == nil {
+			return entry, errors.New("the fields of a gate must be named and constant")
+		}
+		switch value := s.info.Types[field.Value].Value; types.ExprString(field.Key) {
+		case "Name":
+			entry.Name = constant.StringVal(value)
+		case "Reason":
+			entry.Reason = constant.StringVal(value)
+		case "Patience":
+			nanoseconds, _ := constant.Int64Val(constant.ToInt(value))
+			entry.Patience = time.Duration(nanoseconds)
+		}
+	}
+	return entry, nil
+}
+
+var constructors = map[string]func(reason, format string, args ...any) *resource.Problem{
+	"resource.Waiting": resource.Waiting, "resource.Stalled": resource.Stalled,
+}
+
+func (s *source) problem(function *ast.SelectorExpr) (Entry, error) {
+	construct := constructors[types.ExprString(function)]
+	if construct == nil {
+		return Entry{}, nil
+	}
+	argument := s.firstArguments[function]
+	if qualified, is := argument.(*ast.SelectorExpr); is {
+		argument = qualified.Sel
+	}
+	name, _ := argument.(*ast.Ident)
+	reason, isConstant := s.info.Uses[name].(*types.Const)
+	if !isConstant {
+		return Entry{}, errors.New("call this with a named constant as the reason, or declare a wait.Gate")
+	}
+	return Entry{Gate: construct(constant.StringVal(reason.Val()), "").Wait.Gate, Meaning: s.docs[reason.Pos()]}, nil
+}
