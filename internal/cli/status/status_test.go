@@ -2,12 +2,15 @@ package status
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/nats-io/nkeys"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -25,6 +29,8 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/test/support/golden"
 )
@@ -37,7 +43,24 @@ const (
 	crashing = "crashing"
 )
 
-var testKey = "A" + strings.Repeat("B", 55)
+var testKey = func() string {
+	key, _ := nkeys.Encode(nkeys.PrefixByteAccount, make([]byte, 32))
+	return string(key)
+}()
+
+var (
+	patient = wait.Gate{Name: "Patient", Patience: wait.Startup}
+	refused = wait.Gate{Name: "Refused"}
+)
+
+// during returns the published waits of an operation.
+func during(operation, step string, waits ...wait.Wait) common.Waits {
+	o := wait.Operation{Name: operation, Step: step}
+	if step != "" {
+		o.Done, o.Total = 1, 3
+	}
+	return wait.Publish(nil, nil, time.Now(), o.Running(waits...), nil)
+}
 
 func named(name string, labels map[string]string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: "demo", Name: name, Labels: labels, CreationTimestamp: metav1.Now()}
@@ -62,7 +85,7 @@ func conditionOf(kind string, status metav1.ConditionStatus, reasonAndMessage st
 }
 
 // natsIn returns an unsettled NatsCluster. more has further fields of its status.
-func natsIn(t *testing.T, settled, progress, more string, states ...string) []client.Object {
+func natsIn(t *testing.T, settled string, waits common.Waits, more string, states ...string) []client.Object {
 	t.Helper()
 	cluster, account := &nats.NatsCluster{ObjectMeta: named("demo", nil)}, &natsauth.NatsAccount{}
 	if err := yaml.UnmarshalStrict([]byte("{jetstream: {metaLeader: demo-1}, "+more+"}"), &cluster.Status); err != nil {
@@ -70,12 +93,13 @@ func natsIn(t *testing.T, settled, progress, more string, states ...string) []cl
 	}
 	cluster.Status.Conditions = []metav1.Condition{
 		conditionOf(nats.ConditionSettled, metav1.ConditionFalse, "Any "+settled),
-		conditionOf(nats.ConditionProgressing, metav1.ConditionTrue, progress),
 	}
+	cluster.Status.Waits = waits
 	account.ObjectMeta, account.Status.PublicKey = named("shop", nil), testKey
 	objects := []client.Object{cluster, account}
 	for i, state := range states {
 		server := nats.ServerStatus{Name: fmt.Sprint("demo-", i), Ready: new(state == up)}
+		server.Joining, server.Unsettled = new(state == starting), new(strings.Contains(settled, server.Name))
 		if state != starting {
 			server.Version = "2.15.3"
 		}
@@ -89,10 +113,10 @@ func natsIn(t *testing.T, settled, progress, more string, states ...string) []cl
 	return objects
 }
 
-// garageIn returns a GarageCluster on which the condition is False.
-func garageIn(kind, reasonAndMessage string, states ...string) []client.Object {
+// garageIn returns a GarageCluster with its nodes.
+func garageIn(waits common.Waits, states ...string) []client.Object {
 	cluster := &v1beta2.GarageCluster{ObjectMeta: named("garage", nil)}
-	cluster.Status.Conditions = []metav1.Condition{conditionOf(kind, metav1.ConditionFalse, reasonAndMessage)}
+	cluster.Status.Waits = waits
 	cluster.Status.Health = &v1beta2.ClusterHealth{
 		Available: new(true), Healthy: new(!slices.Contains(states, down)),
 		Partitions: new(int32(256)), PartitionsQuorum: new(int32(256)),
@@ -100,7 +124,7 @@ func garageIn(kind, reasonAndMessage string, states ...string) []client.Object {
 	objects := []client.Object{cluster}
 	for i, state := range states {
 		node := &v1beta1.GarageNode{ObjectMeta: named(fmt.Sprint("garage-", i), nil)}
-		node.Spec.ClusterRef.Name, node.Status.InLayout = "garage", new(state == up || state == down)
+		node.Spec.ClusterRef.Name, node.Status.Joining = "garage", new(state == starting || state == crashing)
 		ready := conditionOf(v1beta1.ConditionReady, metav1.ConditionFalse, "NodeDisconnected The node is not responding.")
 		if state == up {
 			ready.Status = metav1.ConditionTrue
@@ -112,8 +136,8 @@ func garageIn(kind, reasonAndMessage string, states ...string) []client.Object {
 	return objects
 }
 
-// cephIn returns a CephCluster with one OSD, which is being replaced if replacement is set.
-func cephIn(state, replacement string) []client.Object {
+// cephIn returns a CephCluster with one OSD, which is being replaced if there are waits.
+func cephIn(state string, waits common.Waits) []client.Object {
 	cluster := &unstructured.Unstructured{
 		Object: map[string]any{"status": map[string]any{"ceph": map[string]any{"health": "HEALTH_WARN"}}},
 	}
@@ -122,8 +146,8 @@ func cephIn(state, replacement string) []client.Object {
 	cluster.SetName("ceph")
 	labels := map[string]string{"app": "rook-ceph-osd", rookapi.LabelOSD: "1"}
 	osd := &appsv1.Deployment{ObjectMeta: named(rookapi.DeploymentName(1), labels)}
-	if replacement != "" {
-		osd.Annotations = map[string]string{rookapi.AnnotationReplace: "any", rookapi.AnnotationStatus: replacement}
+	if encoded, _ := json.Marshal(waits); len(waits) > 0 {
+		osd.Annotations = map[string]string{rookapi.AnnotationReplace: "any", rookapi.AnnotationWaits: string(encoded)}
 	}
 	return []client.Object{cluster, osd, podIn(state, osd.Name, 0, labels)}
 }
@@ -142,68 +166,40 @@ func sessionWith(t *testing.T, objects []client.Object) *kube.Session {
 
 func TestStatusOfEachState(t *testing.T) {
 	const (
-		offline  = "2 Raft groups have a member offline on demo-0"
-		rollout  = "rollout: {current: demo-0, updated: [demo-2], pending: [demo-1]}"
-		noAction = ". No action is needed: a server moves its clients before it stops (see spec.lameDuck). " +
-			"If this lasts ten minutes, run: kubectl describe pod demo-0-0 -n demo"
-		spare = "spareServer: demo-3, removals: [{name: demo-0, phase: "
+		offline = "2 Raft groups have a member offline on demo-0"
+		rollout = "rollout: {current: demo-0, updated: [demo-2], pending: [demo-1]}"
+		spare   = "spareServer: demo-3, removals: [{name: demo-0, phase: "
 	)
+	force := wait.Do("To restart anyway, run", "kubectl", "annotate", "natscluster", "demo", "force=$G,"+testKey).
+		Discarding(loss.Whole("stream", testKey+"/ORDERS"))
+	stopped := patient.Closed("Pod demo-0-0 is not Ready").On("demo-0").With(force)
+	restart, replacement := during("RollingRestart", "demo-0", stopped), during("Replacement", "")
 	var out bytes.Buffer
 	for _, tc := range []struct {
 		name, kind string
 		objects    []client.Object
 	}{
-		{"a restart has one cause", "nats", natsIn(t, offline, "RollingRestart restarting demo-0 (2 of 3); waiting for "+
-			"Settled: "+offline+"; and for Ready: Pod demo-0-0 is shutting down; and for TargetRevision: demo-0 does not "+
-			"report revision 008533c1c9"+noAction, rollout, down, up, up)},
-		{"independent causes remain", "nats", natsIn(t, "demo-2 does not answer", "RollingRestart restarting demo-0 "+
-			"(2 of 3); waiting for Settled: demo-2 does not answer; and for Ready: Pod demo-0-0 is not Ready; demo-1 has "+
-			"routes to 0 of 1 other servers"+noAction, rollout, down, up, up)},
-		{"a Pod cannot start", "nats", natsIn(t, "demo-0 does not answer", "RollingRestart restarting demo-0 (2 of 3); "+
-			"waiting for Settled: demo-0 does not answer; and for Ready: Pod demo-0-0 is not Ready. Run kubectl describe "+
-			"pod -n demo and fix the spec, the Secret or the node. The rollout then resumes.", rollout, crashing, up, up)},
-		{"a restart would lose data", "nats", natsIn(t, offline, "RollingRestart before restarting demo-1 (3 of 3); "+
-			"waiting for Evacuated: demo-1 has the only replica of "+testKey+"/ORDERS on ephemeral storage, so a restart "+
-			"would lose data. Add replicas to these streams, or back them up and delete them. To restart anyway and lose "+
-			"them, run: kubectl annotate natscluster demo -n demo force-step=demo-1", rollout, up, up, up)},
-		{"a warning follows its command", "nats", natsIn(t, "demo-0 does not answer", "GateBlocked before replacing "+
-			"demo-0: waiting for it to respond. If its volume is lost for good, run kubectl annotate natscluster demo "+
-			"-n demo accept="+testKey+". That loses the messages of "+testKey+"/ORDERS", "", down, up, up)},
-		{"a spare starts", "nats", natsIn(t, "demo-3 does not answer", "Creating creating servers (3 of 4 are up); Pod "+
-			"demo-3-0 is not Ready; demo-3 is a temporary spare for a replacement", spare+"Requested}]",
-			up, up, up, starting)},
-		{"a spare with data fails", "nats", natsIn(t, "demo-3 does not answer", "ReplacingServer replacing demo-0 "+
-			"(Evacuating): waiting for Settled: demo-3 does not answer", spare+"Evacuating}]", up, up, up, down)},
-		{"a replaced server rejoins", "nats", natsIn(t, "JetStream is not up on demo-0", "ReplacingServer replacing "+
-			"demo-0 (Rejoining): NATS readmits a removed server after five minutes", spare+"Rejoining}]", down, up, up, up)},
-		{"a server fails while another joins", "nats", natsIn(t, "demo-0, demo-3 do not answer", "Creating creating "+
-			"servers (3 of 4 are up); Pod demo-3-0 is not Ready", "", down, up, up, starting)},
-		{"servers share a problem", "nats", natsIn(t, "demo-0, demo-2 do not answer", "UpToDate", "", down, up, down)},
-		{"every node reports the same", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "RollingOut garage-1 is "+
-			"restarting (2 of 3, each must catch up and stay healthy for 15s). Waiting for LayoutSettled (garage-0 reports "+
-			"that layout version 2 is still syncing; garage-1 reports that layout version 2 is still syncing); "+
-			"ClusterHealthy (garage-0 does not see garage-2; garage-1 does not see garage-2). The rollout then continues "+
-			"automatically.", up, up, up)},
-		{"a node is down before a restart", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "Waiting "+
-			"Waiting to replace 3 of 3 nodes, garage-1 first: PodsReady (the Pod of garage-2 is not ready); ClusterHealthy "+
-			"(garage-2 did not report its status: timeout; garage-0 does not see garage-2)", up, up, down)},
-		{"a limit is too low", "garage", garageIn(v1beta2.ConditionStorageRolloutReady, "Waiting "+
-			"Waiting to replace 1 of 1 nodes: "+
-			"LimitsFit (database.lmdbMapSize is 1Mi, but garage-0 already uses 9Mi; raise or unset it)", up)},
-		{"a node joins", "garage", garageIn(v1beta2.ConditionStorageTopologyReady, "AddingMembers Adding nodes: garage-1",
-			up, starting)},
-		{"a new node crashes", "garage", garageIn(v1beta2.ConditionStorageTopologyReady, "AddingMembers Adding nodes: "+
-			"garage-1", up, crashing)},
-		{"a drain can be cancelled", "garage", garageIn(v1beta2.ConditionStorageDrainReady, "Draining garage-1 is "+
-			"draining, phase CopyingBlocks, at most 100 blocks on disk. Waiting for Blocks (blocks are queued). To cancel, "+
-			"run kubectl annotate garagenode garage-1 -n demo drain-", up, up)},
-		{"a node is lost", "garage", garageIn(v1beta2.ConditionStorageRecoveryReady, "NodeUnreachable garage-1 has been "+
-			"down for ten minutes. If its metadata cannot be restored, replace the node, which cannot be undone: kubectl "+
-			"-n demo annotate garagenode garage-1 --overwrite lost=1", up, down)},
-		{"Ceph warns", "ceph", cephIn(up, "")},
-		{"a failed OSD drains", "ceph", cephIn(crashing, "Draining: osd.1: 12 PGs remain on the OSD.")},
-		{"a disk can be swapped", "ceph", cephIn(down, "ReadyForSwap: osd.1: Replace /dev/sdb on worker-1.")},
-		{"a disk is refused", "ceph", cephIn(down, "DiskRefused: osd.1: No disk on worker-1 can replace the old one.")},
+		{"a server restarts", "nats", natsIn(t, offline, restart, rollout, down, up, up)},
+		{"a Pod crashes before the operator notices", "nats", natsIn(t, offline, restart, rollout, crashing, up, up)},
+		{"a restart would lose data", "nats", natsIn(t, offline, during("RollingRestart", "demo-1", patient.Closed(offline),
+			refused.Closed("demo-1 has the only replica of "+testKey+"/ORDERS").With(force, wait.Do("Add replicas"))),
+			rollout, up, up, up)},
+		{"a spare starts", "nats", natsIn(t, "demo-3 does not answer", replacement,
+			spare+"Requested}]", up, up, up, starting)},
+		{"a spare with data fails", "nats", natsIn(t, "demo-3 does not answer", replacement,
+			spare+"Evacuating}]", up, up, up, down)},
+		{"a replaced server rejoins", "nats", natsIn(t, "JetStream is not up on demo-0", replacement,
+			spare+"Rejoining}]", down, up, up, up)},
+		{"a server fails while another joins", "nats", natsIn(t, "demo-0, demo-3 do not answer",
+			during("Scaling", ""), "", down, up, up, starting)},
+		{"a replica lags without an operation", "nats", natsIn(t, "demo-0 is behind",
+			during(wait.Health, "", patient.Closed("demo-0 is behind")), "", up, up, up)},
+		{"nodes share a problem", "garage", garageIn(nil, down, up, down)},
+		{"a refusal has no remedy", "garage", garageIn(during("Drain", "garage-0", refused.Closed("no room")), up)},
+		{"a node joins", "garage", garageIn(during("Scaling", ""), up, starting)},
+		{"a new node crashes", "garage", garageIn(during("Scaling", ""), up, crashing)},
+		{"Ceph warns", "ceph", cephIn(up, nil)},
+		{"a failed OSD drains", "ceph", cephIn(crashing, during("Replacement", "osd.1", patient.Closed("PGs remain")))},
 	} {
 		report, err := Read(t.Context(), sessionWith(t, tc.objects), tc.kind+"/")
 		if err != nil {
@@ -213,7 +209,10 @@ func TestStatusOfEachState(t *testing.T) {
 		report.Print(view.New(&out))
 	}
 	out.WriteString("\n# streams share a problem\n")
-	shared := Resources{Kind: "NatsStream", Total: 3, NotReady: []string{"a/x: No route.", "a/y: Full.", "a/z: No route."}}
+	shared := Resources{Kind: "NatsStream", Total: 3, Problems: []Problem{
+		{Name: "a/x", Message: "No route."}, {Name: "a/z", Message: "No route."},
+		{Name: "a/y", Message: "Full.", Waits: during("", "", refused.Closed("Full.").With(wait.Do("Make room")))},
+	}}
 	(&Report{Resources: []Resources{shared}}).Print(view.New(&out))
 	golden.Compare(t, "states.txt", out.Bytes())
 }

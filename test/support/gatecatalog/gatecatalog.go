@@ -28,23 +28,23 @@ const (
 // An Entry is one gate.
 type Entry struct {
 	wait.Gate
-	// Section is the heading below which the reference lists the gate. System is empty for a gate of every system.
-	Section, System string
+	// Section is the heading below which the reference lists the gate. Kind is one kind of that section.
+	Section, Kind string
 	// Meaning is the doc comment, without the identifier.
 	Meaning string
 }
 
 // sections assigns directories below internal to headings. The first match applies.
-var sections = []struct{ dir, system, heading string }{
-	{"kit/", "", "All kinds"},
-	{"garage/cluster/", "garage", "GarageCluster"},
-	{"garage/", "garage", "Garage buckets, keys, tokens and grants"},
-	{"nats/cluster/", "nats", "NatsCluster"},
-	{"nats/settled/", "nats", "NatsCluster"},
-	{"nats/auth/", "nats", "NATS operators, accounts and users"},
-	{"nats/", "nats", "JetStream resources and connections"},
-	{"backup/", "backup", "Backups and restores"},
-	{"rook/", "rook", "OSD replacement"},
+var sections = []struct{ dir, kind, heading string }{
+	{"kit/", "NatsOperatorTrust", "All kinds"},
+	{"garage/cluster/", "GarageCluster", "GarageCluster"},
+	{"garage/", "GarageBucket", "Garage buckets, keys, tokens and grants"},
+	{"nats/cluster/", "NatsCluster", "NatsCluster"},
+	{"nats/settled/", "NatsCluster", "NatsCluster"},
+	{"nats/auth/", "NatsUser", "NATS operators, accounts and users"},
+	{"nats/", "NatsStream", "JetStream resources and connections"},
+	{"backup/", "HoldfastBackupSchedule", "Backups and restores"},
+	{"rook/", "CephCluster", "OSD replacement"},
 }
 
 // Scan returns the gates in the repository at root, sorted by name.
@@ -90,7 +90,7 @@ func (s *source) gateAt(node ast.Node, pkg string) (entry Entry, err error) {
 	}
 	for _, section := range sections {
 		if strings.HasPrefix(pkg+"/", module+"internal/"+section.dir) {
-			entry.Section, entry.System = section.heading, section.system
+			entry.Section, entry.Kind = section.heading, section.kind
 			return entry, nil
 		}
 	}
