@@ -91,12 +91,6 @@ func nameConflict(foreign []*ForeignError, owner metav1.OwnerReference) wait.Wai
 		adopt.RemedyFor("If they were restored for this "+owner.Kind+" and have no other controller, adopt them", objects...))
 }
 
-// ClassifyError is Classify with the wait as text.
-func ClassifyError(err error, owner metav1.OwnerReference, interval time.Duration) (why string, out outcome.Outcome) {
-	out = Classify(err, owner, interval)
-	return wait.Describe(out.Waits...), out
-}
-
 // isInternalError reports whether the API server itself failed. An unreachable webhook has the same status code, but is
 // excluded because it usually needs an administrator.
 func isInternalError(err error) bool {

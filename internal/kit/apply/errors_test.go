@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestForeignUnwrapsErrors(t *testing.T) {
@@ -68,9 +69,10 @@ func TestClassifyError(t *testing.T) {
 				"other controller, adopt them: kubectl annotate -n n --overwrite secret/a service/b holdfast.dev/adopt=Thing/one",
 		},
 	} {
-		got, out := apply.ClassifyError(c.err, metav1.OwnerReference{
+		out := apply.Classify(c.err, metav1.OwnerReference{
 			APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true),
 		}, time.Minute)
+		got := wait.Describe(out.Waits...)
 		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want ||
 			out.Kind() != kind {
 			t.Errorf("%s: %q, %v", name, got, out)

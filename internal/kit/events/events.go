@@ -18,9 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -129,8 +127,8 @@ func (r Recorder) Discard(obj, related runtime.Object, cause string, lost loss.L
 // ReasonActionNeeded is the reason of the event about a wait that needs the user.
 const ReasonActionNeeded = "ActionNeeded"
 
-// Waits emits and logs one event for each operation that has reached another gate, or has come to need the user. Call it
-// after writing status.waits.
+// Waits emits and logs one event for each operation that has reached another gate, or has come to need the user.
+// Call it after writing status.waits.
 func (r Recorder) Waits(obj runtime.Object, previous, next common.Waits) {
 	reported := map[string]bool{}
 	for _, w := range next {
@@ -148,22 +146,6 @@ func (r Recorder) Waits(obj runtime.Object, previous, next common.Waits) {
 		event.Note = strings.TrimSpace(w.Operation+" "+w.Step) + " is waiting for " + w.Gate + ": " + wait.Message(waits)
 		r.emit(obj, nil, w.Operation, event, "gate", w.Gate)
 	}
-}
-
-// Gates emits and logs the gates that block an operation, such as "Rollout". An empty list is only logged, because
-// the unblocked action has its own event. Call it only when the gates change, which metrics.Recorder.Gates reports.
-func (r Recorder) Gates(obj runtime.Object, operation string, blocking []gates.Gate) {
-	if len(blocking) == 0 {
-		r.log(obj, operation, Event{Reason: "Unblocked", Note: operation + " is no longer blocked"})
-		return
-	}
-	causes := make([]string, 0, len(blocking))
-	for _, gate := range blocking {
-		causes = append(causes, msgfmt.Because(gate.Name, gate.Why))
-	}
-	note := operation + " is waiting for " + msgfmt.Clauses(causes)
-	event := Event{Type: corev1.EventTypeNormal, Reason: ReasonWaiting, Note: note}
-	r.emit(obj, nil, operation, event, "gates", gates.Names(blocking))
 }
 
 func (r Recorder) emit(obj, related runtime.Object, action string, event Event, keys ...any) {

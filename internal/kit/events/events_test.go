@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
 func condition(kind string, status metav1.ConditionStatus, reason, message string) metav1.Condition {
@@ -125,8 +125,10 @@ func TestRecorderLogsEachEventOnce(t *testing.T) {
 	recorder.Report(pod, []events.Event{{Type: "Normal", Reason: "All", Condition: "Ready"}})
 	recorder.Action(pod, secret, "Renewed", "Renew", "renewed")
 	recorder.Warning(pod, (*corev1.Node)(nil), "Failed", "Repair", "rejected")
-	recorder.Gates(pod, "Drain", []gates.Gate{{Name: "A", Why: "x"}, {Name: "B", Why: "y"}})
-	recorder.Gates(pod, "Drain", nil)
+	waits := common.Waits{{Operation: "Drain", Gate: "A", Cause: "x"}, {Operation: "Drain", Gate: "B", Cause: "y"}}
+	recorder.Waits(pod, nil, waits)
+	recorder.Waits(pod, waits, waits)
+	recorder.Waits(pod, waits, common.Waits{{Operation: "Drain", Gate: "B", Cause: "y", NeedsUser: true}})
 
 	var logged []string
 	for line := range strings.Lines(output.String()) {
@@ -138,8 +140,8 @@ func TestRecorderLogsEachEventOnce(t *testing.T) {
 		"level=INFO msg=All" + object + "reason=All action=Ready condition=Ready",
 		"level=INFO msg=renewed" + object + "reason=Renewed action=Renew related=Secret/s",
 		"level=WARN msg=rejected" + object + "reason=Failed action=Repair",
-		`level=INFO msg="Drain is waiting for A: x; B: y"` + object + `reason=Waiting action=Drain gates="[A B]"`,
-		`level=INFO msg="Drain is no longer blocked"` + object + "reason=Unblocked action=Drain",
+		`level=INFO msg="Drain is waiting for A: x; y"` + object + `reason=Waiting action=Drain gate=A`,
+		`level=WARN msg="Drain is waiting for B: y"` + object + "reason=ActionNeeded action=Drain gate=B",
 	}, logged); diff != "" {
 		t.Error("log:", diff)
 	}
@@ -147,7 +149,8 @@ func TestRecorderLogsEachEventOnce(t *testing.T) {
 		"of=true with=false Normal All Ready ",
 		"of=true with=true Normal Renewed Renew renewed",
 		"of=true with=false Warning Failed Repair rejected",
-		"of=true with=false Normal Waiting Drain Drain is waiting for A: x; B: y", //nolint:dupword // action, then note
+		"of=true with=false Normal Waiting Drain Drain is waiting for A: x; y", //nolint:dupword // action, then note
+		"of=true with=false Warning ActionNeeded Drain " + "Drain is waiting for B: y",
 	}, sent); diff != "" {
 		t.Error("events:", diff)
 	}

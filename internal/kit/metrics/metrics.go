@@ -1,4 +1,4 @@
-// Package metrics exports conditions and blocking gates as Prometheus gauges. Every series has the labels kind,
+// Package metrics exports conditions and waits as Prometheus gauges. Every series has the labels kind,
 // namespace and name. All other labels have low cardinality.
 package metrics
 
@@ -18,21 +18,10 @@ import (
 // never leaves a stale series.
 type Recorder struct {
 	condition, pending, wait *prometheus.Desc
-	gate                     map[Step]*prometheus.Desc
 
 	mu      sync.Mutex
 	objects map[object]*state
 }
-
-// A Step is an operation that gates can block.
-type Step string
-
-// Each Step has its own gate metric.
-const (
-	Rollout Step = "rollout"
-	Drain   Step = "drain"
-	Layout  Step = "layout"
-)
 
 type object struct {
 	kind string
@@ -49,8 +38,6 @@ type state struct {
 	conditions []conditionLabels
 	rollout    bool
 	pending    int
-	// waitingFor has the sorted names of the blocking gates.
-	waitingFor map[Step][]string
 }
 
 // New registers and returns a Recorder whose metric names start with prefix. It panics if they are already registered.
@@ -64,11 +51,7 @@ func New(registry prometheus.Registerer, prefix string) *Recorder {
 		pending: describe("rollout_pending_servers", "Number of servers that still need a restart or replacement."),
 		wait: describe("wait",
 			"Entries of status.waits. The value is always 1.", "operation", "gate", "needs_user"),
-		gate:    map[Step]*prometheus.Desc{},
 		objects: map[object]*state{},
-	}
-	for step, what := range map[Step]string{Rollout: "a rollout", Drain: "a drain", Layout: "a layout change"} {
-		r.gate[step] = describe(string(step)+"_gate", "1 for each gate that blocks "+what+".", "waiting_for")
 	}
 	registry.MustRegister(r)
 	return r
@@ -93,23 +76,9 @@ func (r *Recorder) Waits(kind string, key types.NamespacedName, waits common.Wai
 	r.change(kind, key, func(s *state) { s.waits = labels })
 }
 
-// Rollout sets the number of servers pending in a rollout and its blocking gates. Like Gates, it reports whether the
-// gates changed.
-func (r *Recorder) Rollout(kind string, key types.NamespacedName, pending int, waitingFor ...string) (changed bool) {
+// Rollout sets the number of servers pending in a rollout.
+func (r *Recorder) Rollout(kind string, key types.NamespacedName, pending int) {
 	r.change(kind, key, func(s *state) { s.rollout, s.pending = true, pending })
-	return r.Gates(kind, key, Rollout, waitingFor...)
-}
-
-// Gates sets the names of the gates that block step, ignoring empty names. It reports whether the set differs from the
-// previous call, so that the caller can emit one event per change.
-func (r *Recorder) Gates(kind string, key types.NamespacedName, step Step, waitingFor ...string) (changed bool) {
-	names := slices.Compact(slices.Sorted(slices.Values(waitingFor))) // a duplicate series would fail the scrape
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
-	r.change(kind, key, func(s *state) {
-		changed = !slices.Equal(s.waitingFor[step], names)
-		s.waitingFor[step] = names
-	})
-	return changed
 }
 
 // Forget removes all state and series of a deleted object.
@@ -124,7 +93,7 @@ func (r *Recorder) change(kind string, key types.NamespacedName, apply func(*sta
 	defer r.mu.Unlock()
 	id := object{kind, key}
 	if r.objects[id] == nil {
-		r.objects[id] = &state{waitingFor: map[Step][]string{}}
+		r.objects[id] = &state{}
 	}
 	apply(r.objects[id])
 }
@@ -134,9 +103,6 @@ func (r *Recorder) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- r.condition
 	descriptions <- r.pending
 	descriptions <- r.wait
-	for _, gate := range r.gate {
-		descriptions <- gate
-	}
 }
 
 // Collect implements prometheus.Collector.
@@ -156,11 +122,6 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		}
 		if s.rollout {
 			gauge(r.pending, float64(s.pending))
-		}
-		for step, names := range s.waitingFor {
-			for _, name := range names {
-				gauge(r.gate[step], 1, name)
-			}
 		}
 	}
 }

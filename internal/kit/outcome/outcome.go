@@ -45,8 +45,6 @@ type Outcome struct {
 	text  string
 	after time.Duration
 	err   error
-
-	reason, message string
 }
 
 // Continue lets the next step run.
@@ -79,15 +77,6 @@ func Failed(err error) Outcome {
 	return Outcome{kind: KindFailed, text: "failed: " + err.Error(), err: err}
 }
 
-// Reporting returns o with the condition reason and message that explain why the step stopped.
-func (o Outcome) Reporting(reason, message string) Outcome {
-	o.reason, o.message = reason, message
-	return o
-}
-
-// Problem returns the values of Reporting, or empty strings.
-func (o Outcome) Problem() (reason, message string) { return o.reason, o.message }
-
 // Kind returns the kind of the outcome.
 func (o Outcome) Kind() Kind { return o.kind }
 
@@ -109,24 +98,6 @@ const (
 	// afterConflict gives the cache time to receive the conflicting write.
 	afterConflict = time.Second
 )
-
-// Finish ends a reconcile: it calls write to update the status and converts o to a result. If o is Continue, it
-// requeues after wake().
-//
-// failure is the status message for a failed outcome. If it is empty, the error was transient and the observations are
-// incomplete, so Finish leaves the status unchanged.
-func Finish(o Outcome, failure string, write func() error, wake func() time.Duration) (reconcile.Result, error) {
-	if o.Kind() == KindFailed && failure == "" {
-		return Result(o)
-	}
-	if err := write(); err != nil {
-		return Result(Failed(err))
-	}
-	if !o.Stops() {
-		o = Retry(wake(), "resync")
-	}
-	return Result(o)
-}
 
 // End ends a reconcile: it calls write to update the status and converts o to a result. If o is Continue, it requeues
 // after wake(). After a failure without waits the observations are incomplete, so End leaves the status unchanged.

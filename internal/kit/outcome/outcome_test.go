@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func TestOutcome(t *testing.T) {
@@ -38,10 +39,6 @@ func TestOutcome(t *testing.T) {
 		"retry long due": {
 			outcome.Retry(-time.Minute, "late"), outcome.KindRetry, true,
 			reconcile.Result{RequeueAfter: 250 * time.Millisecond}, nil, "requeue in -1m0s: late",
-		},
-		"stalled": {
-			outcome.Stalled("UnsupportedSpec", "no"), outcome.KindStalled, true, reconcile.Result{}, nil,
-			"stalled, UnsupportedSpec: no",
 		},
 		"failed": {
 			outcome.Failed(refused), outcome.KindFailed, true, reconcile.Result{}, refused, "failed: " + refused.Error(),
@@ -73,7 +70,7 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-func TestFinish(t *testing.T) {
+func TestEnd(t *testing.T) {
 	broken := errors.New("broken")
 	for name, c := range map[string]struct {
 		out      outcome.Outcome
@@ -99,7 +96,7 @@ func TestFinish(t *testing.T) {
 				}
 				return time.Minute
 			}
-			result, err := outcome.Finish(c.out, c.failure, write, wake)
+			result, err := outcome.End(c.out.With(wait.Gate{Name: c.failure}.Closed("")), write, wake)
 			if written != c.written || result.RequeueAfter != c.after || !errors.Is(err, c.err) {
 				t.Errorf("written %t, after %s, %v", written, result.RequeueAfter, err)
 			}

@@ -33,16 +33,6 @@ func Set(previous []metav1.Condition, generation int64, now time.Time, wanted ..
 	return next
 }
 
-// CurrentMessage returns the message of the condition of type kind if it has the given reason and generation, and ""
-// otherwise. Controllers use it to keep reporting a failure during a retry, so that the condition does not flap.
-func CurrentMessage(list []metav1.Condition, generation int64, kind, reason string) string {
-	existing := meta.FindStatusCondition(list, kind)
-	if existing == nil || existing.Reason != reason || existing.ObservedGeneration != generation {
-		return ""
-	}
-	return existing.Message
-}
-
 func truncate(message string) string {
 	if runes := []rune(message); len(runes) > wait.MaxMessage {
 		return string(runes[:wait.MaxMessage-1]) + "…"

@@ -1,8 +1,6 @@
 package status_test
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -104,54 +102,10 @@ func TestSet(t *testing.T) {
 	}
 }
 
-func TestCurrentMessage(t *testing.T) {
-	existing := []metav1.Condition{condition("Ready", metav1.ConditionFalse, "Failed", 2, before)}
-	for name, c := range map[string]struct {
-		generation         int64
-		kind, reason, want string
-	}{
-		"same generation and reason": {2, "Ready", "Failed", "as Failed"},
-		"different generation":       {3, "Ready", "Failed", ""},
-		"different reason":           {2, "Ready", "Few", ""},
-		"missing condition":          {2, "Settled", "Failed", ""},
-	} {
-		if got := kitstatus.CurrentMessage(existing, c.generation, c.kind, c.reason); got != c.want {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-// The previous failure is reported until the action has been retried.
-func TestFailure(t *testing.T) {
-	for name, c := range map[string]struct{ failure, during, untried kitstatus.Failure }{
-		"nothing fails": {},
-		"previous failure": {
-			kitstatus.Failure{Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"},
-		},
-		"new failure": {
-			kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"},
-			kitstatus.Failure{Text: "b", Before: "a"},
-		},
-	} {
-		failure := c.failure
-		var during kitstatus.Failure
-		err := failure.Journal(t.Context(), func(context.Context) error { during = failure; return errors.ErrUnsupported })
-		if !errors.Is(err, errors.ErrUnsupported) || during != c.during || failure != c.failure {
-			t.Errorf("%s: %v, %v while it is written, %v afterwards", name, err, during, failure)
-		}
-		if failure.KeepPrevious(); failure != c.untried {
-			t.Errorf("%s: %v after a step that was not tried", name, failure)
-		}
-	}
-}
-
 func TestSetBoundsMessages(t *testing.T) {
-	advice := strings.Repeat("a long cause; ", 200) + "run: kubectl -n ns annotate garagenode a drain=true"
 	for name, c := range map[string]struct{ message, want string }{
-		"longest that fits": {strings.Repeat("ü", 1024), strings.Repeat("ü", 1024)},
-		"one too long":      {strings.Repeat("ü", 1025), strings.Repeat("ü", 1023) + "…"},
-		"command at end":    {advice, advice},
-		"command too long":  {advice + advice, (advice + advice)[:4095] + "…"},
+		"longest that fits": {strings.Repeat("ü", 4096), strings.Repeat("ü", 4096)},
+		"one too long":      {strings.Repeat("ü", 4097), strings.Repeat("ü", 4095) + "…"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := kitstatus.Set(nil, 1, now, metav1.Condition{Type: "Ready", Message: c.message})

@@ -44,7 +44,9 @@ func TestUnchangedWaitIsWrittenOnlyWhenItStartsAndBecomesOverdue(t *testing.T) {
 
 func TestPatienceStartsAgainOnlyWithANewStep(t *testing.T) {
 	g, later := gomega.NewWithT(t), start.Add(time.Hour)
-	at := func(step, cause string) []Wait { return Operation{Name: "Rollout", Step: step}.Running(ready.Closed(cause)) }
+	at := func(step, cause string) []Wait {
+		return Operation{Name: "Rollout", Step: step}.Running(ready.Closed(cause))
+	}
 	first := Publish(object, nil, start, at("a", "pending"), nil)
 	g.Expect(Poll(first, first[0].Since.Add(9*time.Minute), time.Hour)).To(gomega.Equal(time.Minute))
 	g.Expect(NeedsUser(Publish(object, first, later, at("a", "crashing"), nil))).To(gomega.BeTrue())

@@ -24,6 +24,7 @@ func TestRollingRestartLosesNoObjects(t *testing.T) {
 		f.ApplyManifest("rolling-restart.yaml", "$IMAGE", images.QuickGarage(f.Box), "$LEVEL", level)
 		return f.Until(3*time.Minute, "ready", garageenv.Ready)
 	}
+	stopWatching := f.ExpectNeverStalled(&v1beta2.GarageClusterList{})
 	load := f.StartLoad(apply("1"))
 	before := f.Nodes()
 	watch := f.WatchPods(f.Namespace, client.MatchingLabels{v1beta2.LabelCluster: garageenv.Name}, v1beta2.LabelNode)
@@ -45,6 +46,9 @@ func TestRollingRestartLosesNoObjects(t *testing.T) {
 		}
 	}
 	f.ExpectReadThrough(f.VerifyLoad(load), 3)
+	stopWatching()
+	f.ExpectActionNeeded("garagecluster/"+garageenv.Name,
+		`{"spec":{"storage":{"replicas":2}}}`, `{"spec":{"storage":{"replicas":3}}}`)
 }
 
 // TestIdleRolloutWaitsForNoTimeout restarts a cluster without clients, whose Pods would exit too quickly for their

@@ -17,6 +17,7 @@ import (
 func TestRollingRestartLosesNoMessages(t *testing.T) {
 	f := changes.Start(t, framework.NATS().With("jetstream"))
 	ctx := f.Context()
+	stopWatching := f.ExpectNeverStalled(&v1beta1.NatsClusterList{})
 	cluster := f.Create("cluster.yaml")
 	f.Must(f.DeclareLedgerStream(ctx, f.Namespace))
 	load := f.StartLoad(cluster)
@@ -37,6 +38,8 @@ func TestRollingRestartLosesNoMessages(t *testing.T) {
 	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2")
 	f.VerifyLoad(load)
 	checkStreamIsManaged(f)
+	stopWatching()
+	f.ExpectActionNeeded("natscluster/demo", `{"spec":{"replicas":2}}`, `{"spec":{"replicas":3}}`)
 }
 
 // checkStreamIsManaged edits the NatsStream, which shows that the JetStream controller has reconnected.
