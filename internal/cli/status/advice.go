@@ -53,8 +53,9 @@ func (r *Report) IsInconclusive() bool {
 			return true
 		}
 	}
+	isUnplanned := func(w common.Wait) bool { return w.Operation == wait.Reconcile && w.Deadline != nil }
 	return slices.ContainsFunc(r.Resources, func(kind Resources) bool { return kind.Ready < kind.Total }) ||
-		slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return len(s.Waits) > 0 })
+		slices.ContainsFunc(slices.Concat(r.waits()...), isUnplanned)
 }
 
 // AddFlags adds global flags of kubectl, such as --context, to every command in the report.

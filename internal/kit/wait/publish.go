@@ -38,10 +38,7 @@ func Publish(
 	var next common.Waits
 	for _, w := range merge(waits) {
 		entry := w.entry(object)
-		entry.Since = metav1.NewTime(now.Truncate(time.Second))
-		if before := Find(previous, entry); before != nil && !before.Since.IsZero() {
-			entry.Since = before.Since
-		}
+		entry.Since = startOf(entry, previous, waits, now)
 		if w.Gate.Patience != Unlimited {
 			entry.Deadline = new(metav1.NewTime(entry.Since.Add(w.Gate.Patience).Truncate(time.Second)))
 		}
@@ -66,6 +63,25 @@ func Publish(
 	slices.SortStableFunc(next, func(a, b common.Wait) int { return cmp.Compare(a.Operation, b.Operation) })
 	return next
 }
+
+// startOf returns when a wait began. Outside a planned change, a timed wait also continues the one that it replaces.
+// A failure that alternates between symptoms would otherwise never become overdue.
+func startOf(entry common.Wait, previous common.Waits, current []Wait, now time.Time) metav1.Time {
+	if before := Find(previous, entry); before != nil && !before.Since.IsZero() {
+		return before.Since
+	}
+	for _, before := range Of(previous, Reconcile, Health) {
+		sameStep := before.Operation == entry.Operation && before.Step == entry.Step
+		timed := patienceOf(before) > 0 && patienceOf(before) <= maxSymptom
+		if sameStep && timed && !slices.Contains(Names(current), before.Gate) {
+			return before.Since
+		}
+	}
+	return metav1.NewTime(now.Truncate(time.Second))
+}
+
+// maxSymptom separates the patience of a failure from that of long work, whose age must not pass to the next wait.
+const maxSymptom = 15 * time.Minute
 
 func patienceOf(w common.Wait) time.Duration {
 	if w.Deadline == nil {

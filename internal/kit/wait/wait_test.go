@@ -57,6 +57,16 @@ func TestPatienceStartsAgainOnlyWithANewStep(t *testing.T) {
 	g.Expect(Names(Operation{}.Running(ready.If(false, "").On("a")))).To(gomega.ConsistOf(GateProgress.Name))
 }
 
+func TestFailureThatAlternatesBetweenGatesBecomesOverdue(t *testing.T) {
+	for other, want := range map[Gate]bool{{Name: "Answers", Patience: Startup}: true, copied: false} {
+		var stored common.Waits
+		for i, gate := range []Gate{ready, other, ready, other, ready} {
+			stored = Publish(object, stored, start.Add(time.Duration(3*i)*time.Minute), []Wait{gate.Closed("why")}, nil)
+		}
+		gomega.NewWithT(t).Expect(NeedsUser(stored)).To(gomega.Equal(want), other.Name)
+	}
+}
+
 func TestLimitsKeepWhatNeedsTheUser(t *testing.T) {
 	g := gomega.NewWithT(t)
 	var waits []Wait
