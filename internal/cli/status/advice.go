@@ -55,6 +55,7 @@ func (r *Report) IsInconclusive() bool {
 	}
 	isUnplanned := func(w common.Wait) bool { return w.Operation == wait.Reconcile && w.Deadline != nil }
 	return slices.ContainsFunc(r.Resources, func(kind Resources) bool { return kind.Ready < kind.Total }) ||
+		slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return s.outdated }) ||
 		slices.ContainsFunc(slices.Concat(r.waits()...), isUnplanned)
 }
 

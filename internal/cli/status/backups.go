@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Schedule is the summary of a HoldfastBackupSchedule.
@@ -33,6 +32,8 @@ type Schedule struct {
 	NextRun      *metav1.Time `json:"nextRun,omitempty"`
 	Waits        common.Waits `json:"waits,omitempty"`
 	Warnings     []string     `json:"warnings,omitempty"`
+
+	outdated bool
 }
 
 // A Transfer is a backup or a restore that has not ended, or that still waits for something.
@@ -116,7 +117,7 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 		s.Sources = append(s.Sources, strings.ToLower(source.Kind)+"/"+source.Name)
 	}
 	if status.ObservedGeneration == 0 {
-		s.Warnings = append(s.Warnings, noBackupStatus)
+		s.Warnings, s.outdated = append(s.Warnings, noBackupStatus), true
 	}
 	for _, warning := range []string{v1alpha1.ConditionSourcesMatched, v1alpha1.ConditionDestinationExternal} {
 		if c := condition(status.Conditions, warning); c.Status == metav1.ConditionFalse {
@@ -124,12 +125,6 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 		}
 	}
 	return s
-}
-
-// BackupsNeedAction reports whether a schedule, a backup or a restore needs the user.
-func (r *Report) BackupsNeedAction() bool {
-	return slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return wait.NeedsUser(s.Waits) }) ||
-		slices.ContainsFunc(r.Transfers, func(t Transfer) bool { return wait.NeedsUser(t.Waits) })
 }
 
 func (s *Schedule) print(p *view.Printer) {

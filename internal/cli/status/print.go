@@ -165,7 +165,3 @@ func (o Operation) title() string {
 	}
 	return fmt.Sprintf("%s %s %s", o.Name, view.Bar(o.Done, o.Total), o.Step)
 }
-
-func printWaits(p *view.Printer, waits common.Waits) {
-	p.Field(view.Yellow, "Waiting", wait.Message(waits))
-}

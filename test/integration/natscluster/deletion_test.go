@@ -48,7 +48,7 @@ func TestDeletionGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
-	want := "1 stream is on NATS cluster demo: $G/KEEP. Move the streams, or delete those that you no longer need. " +
+	want := "1 stream is on NATS cluster demo: $G/KEEP. Move the streams to another NATS cluster. " +
 		"To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first orphan the servers: " +
 		"kubectl delete natscluster demo -n " + l.Namespace + " --cascade=orphan. Or delete the cluster anyway " +
 		"(can discard the streams without a PVC of NATS cluster demo): kubectl annotate natscluster demo -n " +

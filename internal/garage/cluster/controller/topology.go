@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -27,6 +28,7 @@ func (r *reconciliation) changeTopology(
 ) {
 	plan := factor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
 	r.out.setLayout(plan)
+	r.out.report.Setbacks = resync.Setbacks(ctx, r.env, r.snap)
 	for _, operation := range arbiter.InProgress(r.snap).Order() {
 		var out outcome.Outcome
 		switch operation {

@@ -282,6 +282,8 @@ func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) wait.Wait
 		return wait.Wait{} // the cluster cannot become healthy until that node has had its step
 	case in.noLayoutReported():
 		return wait.Wait{} // the first layout waits for the end of the step
+	case in.Syncing:
+		return health.Wait(in.Advisor, health.Why(in.Members, ""), true)
 	}
 	return in.restarting(node, health.Why(in.Members, ""))
 }

@@ -82,6 +82,8 @@ type Report struct {
 	// ones that no longer exist.
 	CurrentSnapshot  string
 	DeletedSnapshots []string
+	// Setbacks are the failures during work that can take any time.
+	Setbacks []wait.Wait
 	// Failures are the waits at which the reconcile stopped.
 	Failures []wait.Wait
 	// Retrying is true if the action that failed before has not been repeated yet, so that its failure still applies.

@@ -35,7 +35,7 @@ import (
 
 // The operations in status.waits that no step has.
 const (
-	operationHealth      = "Health"
+	operationHealth      = wait.Health
 	operationScaling     = "Scaling"
 	operationMaintenance = "Maintenance"
 )
@@ -193,7 +193,8 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	if r.Processes == nil {
 		return nil
 	}
-	var waits, down []wait.Wait
+	var down []wait.Wait
+	waits := slices.Clone(r.Setbacks)
 	if len(r.historyLost()) > 0 {
 		waits = append(waits, disksettings.AwaitAcknowledgement(r.Cluster))
 	}

@@ -190,7 +190,7 @@ func (in Input) checkStreams() Plan {
 		count = "1 stream is"
 	}
 	return in.block(gateEmpty.Closedf("%s on NATS cluster %s: %s", count, in.Cluster, msgfmt.Names(streams)).With(
-		wait.Do("Move the streams, or delete those that you no longer need")))
+		wait.Do("Move the streams to another NATS cluster")))
 }
 
 func (in Input) notObserved(why string, remedies ...wait.Remedy) Plan {

@@ -61,7 +61,7 @@ func TestDecide(t *testing.T) {
 	forced := func(in *Input) { in.Forced = true }
 	stays := func(in *Input) { in.Deleting = false }
 	release, remains := Plan{Action: RemoveFinalizer}, func(message string) Plan {
-		return Plan{Wait: gateEmpty.Closed(message + ". Move the streams, or delete those that you no longer need. " + order)}
+		return Plan{Wait: gateEmpty.Closed(message + ". Move the streams to another NATS cluster. " + order)}
 	}
 	unknown := func(why string) Plan {
 		return Plan{Wait: gateObserved.Closed("Cannot list the streams on NATS cluster demo: " + why + ". " + order)}

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -320,7 +321,7 @@ func losesStreams(v view) wait.Wait {
 	}
 	if sole := v.Settled.Servers[v.next].InMemory.Names(); len(sole) > 0 && !w.Blocks() {
 		w = GateEvacuated.Closedf("%s needs a restart for spec.systemUser, but has the only replica of %s in memory",
-			v.next, msgfmt.Names(sole)).With(addReplicas)
+			v.next, msgfmt.Names(sole)).With(protectStreams(sole)...)
 	}
 	if render.SystemUserOf(v.servers.Get(v.next).Pod) == "" {
 		w = w.With(wait.EditSpec("To do without the system user and its restart, set spec.systemUser.enabled to false"))
@@ -328,7 +329,12 @@ func losesStreams(v view) wait.Wait {
 	return w
 }
 
-var addReplicas = wait.Do("Add replicas to these streams, or back them up and delete them")
+func protectStreams(names []string) []wait.Remedy {
+	return []wait.Remedy{
+		wait.Do("Add replicas to these streams"),
+		wait.Do("Or back them up and delete them").Discarding(loss.Whole("stream", msgfmt.Names(names))),
+	}
+}
 
 // notReadyOrLocksOut extends notReady to the clients that the restarted server would refuse.
 func notReadyOrLocksOut(v view) wait.Wait {
@@ -359,7 +365,7 @@ func notEvacuated(v view) wait.Wait {
 		return observe.GateListed.If(why != "", why)
 	}
 	return GateEvacuated.Closedf("%s has the only replica of %s %s, so a restart would lose data", v.next,
-		msgfmt.Names(sole), on).With(addReplicas)
+		msgfmt.Names(sole), on).With(protectStreams(sole)...)
 }
 
 // notSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding

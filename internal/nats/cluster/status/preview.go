@@ -49,7 +49,9 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 }
 
 func previewBlocker(w wait.Wait) preview.Steps {
-	if w.Gate.Patience > 0 { // a missing object may be applied together with the cluster
+	refusals := []string{v1beta1.ReasonNoGrant, v1beta1.ReasonAccountInUse, v1beta1.ReasonEncryptionKeyChanged}
+	if w.Gate.Patience > 0 && !slices.Contains(refusals, w.Gate.Reason) {
+		// A missing object may be applied together with the cluster.
 		return preview.Only(preview.Unknown, wait.Describe(w))
 	}
 	return preview.Only(preview.Blocked, wait.Describe(w))

@@ -60,6 +60,7 @@ func withSystemAccount(failed outcome.Outcome, out render.Output, servers observ
 	}
 	adopt.Text = "Adopt only PVCs that were written " + written + ", or the servers refuse to start (if their store " +
 		"check is off or skipped, they delete every stream). " + adopt.Text
+	adopt.Loss = loss.Loss{loss.Whole("the streams of", "another system account")}
 	return step.Block(conflict)
 }
 

@@ -29,6 +29,8 @@ type Input struct {
 	Roleless []adminapi.NodeID
 	// Cancel tells how to cancel the drain of the source.
 	Cancel wait.Remedy
+	// Growing is true if the spec asks for a node that does not exist yet. It does not affect the decision.
+	Growing bool
 	// Reported are the waits in the status. They do not affect the decision.
 	Reported common.Waits
 	// Members are the GarageCluster's nodes, including the source, sorted by name.

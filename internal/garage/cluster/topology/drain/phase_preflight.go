@@ -67,7 +67,8 @@ func checkDirectories(p *proof) wait.Wait {
 
 // unlessJoining makes a lack of nodes or space wait for a new node that is still starting.
 func (p *proof) unlessJoining(closed wait.Wait) wait.Wait {
-	if closed.Blocks() && slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == "" }) {
+	joining := p.Growing || slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == "" })
+	if closed.Blocks() && joining {
 		closed.Gate = layout.GateIdentified
 	}
 	return closed

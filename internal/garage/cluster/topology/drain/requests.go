@@ -29,6 +29,10 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 		ReadOnly:         snap.Cluster.Spec.LayoutManagement.IsReadOnly(),
 		Journal:          JournalFromStatus(snap.Cluster.Status.StorageDrain),
 	}
+	in.Growing = slices.ContainsFunc(slices.Concat(snap.DesiredNodes(), snap.Pools.Expected), func(name string) bool {
+		_, exists := snap.Nodes.Get(name)
+		return !exists
+	})
 	in.Gone, in.Roleless = isSourceGone(snap.Nodes, in.Journal), rolelessNodes(snap)
 	for i, node := range nodesToDrain(snap, in.Journal) {
 		role, _ := layout.DesiredRole(snap, node, shares) // a drain does not start without a valid role

@@ -99,7 +99,11 @@ func (p *proof) failedBlockWork(members []*Member, repair adminapi.Repair) wait.
 				last = worker
 			}
 		}
-		if last.Errors > 0 || last.LastError != nil {
+		failed := last.Errors > 0
+		if last.LastError != nil { // an error from before the drain says nothing about it
+			failed = float64(last.LastError.SecondsAgo) <= p.now.Sub(p.j.StartedAt).Seconds()
+		}
+		if failed {
 			found.Add(m.Name, m.Name+" reported errors during its repair")
 		}
 	}

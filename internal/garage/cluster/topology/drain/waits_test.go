@@ -129,7 +129,8 @@ func TestPassingStatesDoNotStallADrain(t *testing.T) {
 			w.Busy = fact.Known("a pending rollout must finish first")
 			editState(w, 1, func(s *MemberState) { s.Info.Version = adminapi.ParseVersion("2.4.1") })
 		},
-		"a further node is starting": func(w *Input) { w.Factor, w.Members = 4, append(w.Members, Member{Name: "g-4"}) },
+		"a further node is starting":            func(w *Input) { w.Factor, w.Members = 4, append(w.Members, Member{Name: "g-4"}) },
+		"a further node is about to be created": func(w *Input) { w.Factor, w.Growing = 4, true },
 		"no member answers": func(w *Input) {
 			for i := range w.Members {
 				unreachable(i)(w)

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -173,7 +174,11 @@ func (in Input) busy() wait.Wait {
 	if closed := in.joining(); closed.Blocks() {
 		return closed
 	}
-	return forEach(GateBusy, in.Nodes, func(node observe.Node) string {
+	gate := rollout.GatePods
+	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // it reports the Pods that do not become ready
+		gate = GateBusy
+	}
+	return forEach(gate, in.Nodes, func(node observe.Node) string {
 		if !node.Ready() || in.isOutdated(node, node.Pod.Annotations) {
 			return "must be ready with the current spec"
 		}

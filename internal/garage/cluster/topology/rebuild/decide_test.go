@@ -67,6 +67,18 @@ func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
 	}
 }
 
+func TestSuccessfulRetryEndsAFailure(t *testing.T) {
+	p, workers := Progress{round: 1}, finished()
+	for range 2 {
+		p.launched(Member{Workers: fact.Known(workers[:2])}, start)
+	}
+	workers[1].State = adminapi.WorkerBusy
+	_, waiting, failing := p.observe([]Member{{Workers: fact.Known(workers)}}, start.Add(time.Hour))
+	if len(waiting) == 0 || len(failing) > 0 {
+		t.Errorf("waiting for %q, of which %q fail", waiting, failing)
+	}
+}
+
 func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 	var p Progress
 	now := start

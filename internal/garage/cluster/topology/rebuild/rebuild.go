@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
@@ -172,7 +173,7 @@ func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time)
 	case at < 0 || workers[at].Errors > 0:
 		return "failed its blocks repair", true
 	case r.doneAt.IsZero():
-		r.doneAt = now
+		r.doneAt, r.failed = now, false
 	}
 	busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
 	switch {
@@ -202,6 +203,9 @@ func Advance(
 ) wait.Wait {
 	if why := health.Why(health.Members(snap), ""); why != "" {
 		p.interrupt()
+		if newest := snap.Newest(); newest.Layout.Version > 0 && !layout.Settled(newest.History) {
+			return GateRepairs.Closed(why) // the layout change reports the nodes that are down meanwhile
+		}
 		return gateMembers.Closed(why).With(wait.Do("Bring the unavailable nodes back"))
 	}
 	current := snap.Newest().Layout // all members agree

@@ -364,16 +364,30 @@ func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
 	case render.Consistency(d.Cluster) == v1beta2.ConsistencyDangerous:
 		return gateLastReplica.Closed("the consistency mode is dangerous")
 	case d.ReplacingLost() != "":
-		return gateOtherReplicas.Closed(d.ReplacingLost() + " is lost")
+		return d.copying().Closed(d.ReplacingLost() + " is lost")
 	}
 	for _, other := range d.WithoutLost().Nodes {
 		if _, kept := deletedPVCs(other); len(kept) == 0 && other.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
-			return gateOtherReplicas.Closed(other.Name() + " is still restoring its blocks")
+			return d.copying().Closed(other.Name() + " is still restoring its blocks")
 		}
 	}
 	members := append(health.Members(d.WithoutLost()), health.RemoteMembers(d.Snapshot)...)
 	why := cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
+	if d.Layout.PendingResync.Gate.Patience == wait.Unlimited {
+		return d.copying().If(why != "", why)
+	}
 	return gateOtherReplicas.If(why != "", why)
+}
+
+// copying returns the gate at which a deleted PVC waits for other nodes to copy data. The user is offered to give up
+// the PVC only if that work needs the user, and not because it takes long.
+func (d *decision) copying() wait.Gate {
+	for _, w := range wait.ForUser(d.Cluster.Status.Waits) {
+		if w.Gate != gateOtherReplicas.Name {
+			return gateOtherReplicas
+		}
+	}
+	return gateOthersCopied
 }
 
 // deletedPVCs returns the names of the node's deleted PVCs that the operator's finalizer preserves.

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -411,6 +412,18 @@ func TestDeclarationForANodeThatIsUpIsRefused(t *testing.T) {
 		c.change(in)
 		if got := mustRefuse(in.Snapshot, in.Nodes[2]); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestKeptPVCIsOfferedUpOnlyIfTheOtherRecoveryIsStuck(t *testing.T) {
+	for _, stuck := range []bool{false, true} {
+		in := healthy()
+		all(release, copying, annotated(1, v1beta2.AnnotationAcknowledgeLostData, string(id(1))))(in)
+		in.Cluster.Status.Waits = common.Waits{{Gate: "RepairsSucceed", NeedsUser: stuck}}
+		plan := Decide(*in)
+		if waits := plan.Waits(); wait.Has(waits, gateOtherReplicas) != stuck || wait.Has(waits, gateOthersCopied) == stuck {
+			t.Errorf("stuck=%t: %v", stuck, wait.Names(waits))
 		}
 	}
 }

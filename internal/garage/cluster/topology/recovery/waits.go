@@ -35,6 +35,10 @@ var (
 	gateOtherReplicas = wait.Gate{
 		Name: "OtherReplicasComplete", Patience: 30 * time.Minute, Reason: v1beta2.ReasonRecoveryBlocked,
 	}
+	// gateOthersCopied waits for the other nodes to finish copying data before a deleted PVC is released.
+	gateOthersCopied = wait.Gate{
+		Name: "OtherReplicasCopied", Patience: wait.Unlimited, Reason: v1beta2.ReasonRecoveryBlocked,
+	}
 	// gateOutdatedPVCs waits for the user to delete the PVCs of a lost node, on which its replacement must not start.
 	gateOutdatedPVCs = wait.Gate{Name: "LostPVCsDeleted", Reason: v1beta2.ReasonRecoveryBlocked}
 	// gateMetadata waits for the user to restore a metadata volume, or to declare its node lost.
