@@ -154,11 +154,12 @@ func TestTroubleshootingListsExactlyTheAPIReasons(t *testing.T) {
 	}
 	for page, pkgs := range pages {
 		text := read(t, page)
+		explained := words(text + read(t, "docs/reference/waits.md"))
 		var values []string
 		for _, pkg := range pkgs {
 			for name, value := range constants(t, pkg) {
 				values = append(values, value)
-				if !slices.Contains(words(text), value) {
+				if !slices.Contains(explained, value) {
 					t.Errorf("%s does not name `%s` (%s of %s)", page, value, name, pkg)
 				}
 			}

@@ -190,10 +190,6 @@ func (r *Result) Print(p *view.Printer) {
 	}
 }
 
-// plainReasons rewords the reasons that a NatsCluster records in status.config.restartReason.
-var plainReasons = strings.NewReplacer("the StatefulSet spec is restart-only", "the Pod template changes",
-	" is restart-only", " needs a restart", " are restart-only", " need a restart")
-
 // PrintSteps writes one field per step.
 func PrintSteps(p *view.Printer, steps preview.Steps) {
 	for _, step := range steps {
@@ -203,6 +199,6 @@ func PrintSteps(p *view.Printer, steps preview.Steps) {
 		} else if len(step.Targets) > 0 {
 			text = msgfmt.Because(strings.Join(step.Targets, ", "), step.Reason)
 		}
-		p.Field(cmp.Or(colors[step.Action], view.Green), string(step.Action), plainReasons.Replace(text))
+		p.Field(cmp.Or(colors[step.Action], view.Green), string(step.Action), text)
 	}
 }

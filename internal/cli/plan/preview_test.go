@@ -17,16 +17,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
-func TestStepsNameEachTargetOnceAndAvoidJargon(t *testing.T) {
+func TestStepsNameEachTargetOnce(t *testing.T) {
 	var steps preview.Steps
 	steps.Add(preview.Drain, "the data moves", "a", "b", "a")
-	steps.Add(preview.Restart, "the StatefulSet spec is restart-only", "a")
-	steps.Add(preview.Restart, "operator is restart-only", "b")
-	steps.Add(preview.Restart, "x, y are restart-only", "c")
 	var out strings.Builder
 	PrintSteps(view.New(&out), withDistinctTargets(steps))
-	const want = "Drain a, b: the data moves Restart a: the Pod template changes " +
-		"Restart b: operator needs a restart Restart c: x, y need a restart"
+	const want = "Drain a, b: the data moves"
 	if got := strings.Join(strings.Fields(out.String()), " "); got != want {
 		t.Error(got)
 	}

@@ -102,9 +102,6 @@ func PostponesRepairs(workers []Worker) bool {
 	return exists
 }
 
-// RetryAdvice tells how to retry a node's failed blocks at once. Since Garage 2.5, only the repair wakes the workers.
-const RetryAdvice = "run /garage block retry-now --all and then /garage repair --yes blocks"
-
 // AwaitsRetry reports whether a node that lists that many block errors may not have retried further ones. Since Garage
 // 2.5, "block retry-now" clears the errors without waking the resync workers, which can sleep for another hour. A
 // sleeping worker still reports the count from its last step.

@@ -134,29 +134,19 @@ func (s *Session) publishWaits(problem *Problem) {
 	if problem != nil {
 		s.waits = slices.Insert(s.waits, 0, problem.Wait)
 	}
-	waits := wait.Publish(s.object, s.previousWaits(), s.Clock.Now(), s.waits, nil)
+	previous, ready := *waitsOf(s.saved), meta.FindStatusCondition(*conditionsOf(s.saved), ConditionReady)
+	if ready != nil && ready.ObservedGeneration != s.object.GetGeneration() { // an edit has ended the other waits
+		previous = slices.DeleteFunc(slices.Clone(previous), func(w common.Wait) bool {
+			return !slices.Contains(wait.Names(s.waits), w.Gate)
+		})
+	}
+	waits := wait.Publish(s.object, previous, s.Clock.Now(), s.waits, nil)
 	*waitsOf(s.object) = waits
 	s.SetConditions(wait.Stalled(waits)...)
 	if !wait.NeedsUser(waits) {
 		s.RemoveConditions(ConditionStalled)
 	}
 	s.requeueAfter = wait.Poll(waits, s.Clock.Now(), s.requeueAfter)
-}
-
-// previousWaits lets the waits that last Patience share one clock within a generation. A resource that alternates
-// between two, such as a lost connection and a failed request, would otherwise never need the user.
-func (s *Session) previousWaits() common.Waits {
-	previous, ready := slices.Clone(*waitsOf(s.saved)), meta.FindStatusCondition(*conditionsOf(s.saved), ConditionReady)
-	isUnchanged := ready != nil && ready.ObservedGeneration == s.object.GetGeneration()
-	if !isUnchanged || len(s.waits) == 0 || s.waits[0].Operation.Name != "" || s.waits[0].Gate.Patience != Patience {
-		return previous
-	}
-	for i, w := range previous {
-		if w.Operation == wait.Reconcile && w.Deadline != nil && w.Deadline.Sub(w.Since.Time) == Patience {
-			previous[i].Gate = s.waits[0].Gate.Name
-		}
-	}
-	return previous
 }
 
 // SetCondition sets one condition for the current generation. Conditions that a reconcile does not set keep their

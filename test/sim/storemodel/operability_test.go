@@ -197,7 +197,7 @@ func TestLogDescribesRollout(t *testing.T) {
 			}
 			t.Log(entry.Reason, entry.Msg)
 			switch {
-			case entry.Reason == events.ReasonWaiting && entry.Action == "Rollout":
+			case entry.Reason == events.ReasonWaiting && entry.Action == "RollingRestart":
 				waits++
 			case entry.Condition == "":
 				actions = append(actions, entry.Action+" "+entry.Related)

@@ -118,12 +118,12 @@ func (s *source) literal(node *ast.CompositeLit) (Entry, error) {
 }
 
 var constructors = map[string]func(reason, format string, args ...any) *resource.Problem{
-	"resource.Waiting": resource.Waiting, "resource.Stalled": resource.Stalled,
+	"Waiting": resource.Waiting, "Stalled": resource.Stalled,
 }
 
 func (s *source) problem(function *ast.SelectorExpr) (Entry, error) {
-	construct := constructors[types.ExprString(function)]
-	if construct == nil {
+	construct, used := constructors[function.Sel.Name], s.info.Uses[function.Sel]
+	if construct == nil || used == nil || used.Pkg().Path() != resourcePackage {
 		return Entry{}, nil
 	}
 	argument := s.firstArguments[function]

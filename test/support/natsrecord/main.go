@@ -113,7 +113,10 @@ func (r *recorder) each(servers []*realnats.Server, do func(*realnats.Server) er
 func (r *recorder) fill(ctx context.Context) error {
 	return r.inAccounts(func(js jetstream.JetStream) error {
 		for name, replicas := range map[string]int{"ORDERS": 3, "NOTES": 1} {
-			stream, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: name, Subjects: []string{name + ".>"}, Replicas: replicas})
+			stream, err := js.CreateStream(
+				ctx,
+				jetstream.StreamConfig{Name: name, Subjects: []string{name + ".>"}, Replicas: replicas},
+			)
 			if err != nil {
 				return err
 			}
@@ -132,7 +135,11 @@ func (r *recorder) fill(ctx context.Context) error {
 func (r *recorder) publish(ctx context.Context, messages int) error {
 	return r.inAccounts(func(js jetstream.JetStream) error {
 		for range messages {
-			if _, err := js.PublishAsync("ORDERS.x", bytes.Repeat([]byte("x"), 1024), jetstream.WithStallWait(time.Minute)); err != nil {
+			if _, err := js.PublishAsync(
+				"ORDERS.x",
+				bytes.Repeat([]byte("x"), 1024),
+				jetstream.WithStallWait(time.Minute),
+			); err != nil {
 				return err
 			}
 		}

@@ -42,24 +42,34 @@ const (
 
 // Reasons of the Ready condition.
 const (
-	ReasonSynced                = "Synced"
-	ReasonTerminal              = "Terminal"
+	ReasonSynced   = "Synced"
+	ReasonTerminal = "Terminal"
+	// ReasonReferenceNotPermitted means that no NatsReferenceGrant permits a reference to another namespace.
 	ReasonReferenceNotPermitted = "ReferenceNotPermitted"
 	ReasonStreamNotFound        = "StreamNotFound"
-	ReasonStreamNotReady        = "StreamNotReady"
-	ReasonConnectionNotFound    = "ConnectionNotFound"
-	ReasonConnectionFailed      = "ConnectionFailed"
-	ReasonDataLossSuspected     = "DataLossSuspected"
-	ReasonWouldDiscard          = "WouldDiscard"
-	ReasonDisplaced             = "Displaced"
-	ReasonConflict              = "Conflict"
-	ReasonUnsupportedByServer   = "UnsupportedByServer"
-	ReasonNoLeader              = "NoLeader"
-	ReasonOriginConnecting      = "OriginConnecting"
-	ReasonOriginUnreachable     = "OriginUnreachable"
-	ReasonNotFound              = "NotFound"
-	ReasonReconfiguring         = "Reconfiguring"
-	ReasonSyncFailed            = "SyncFailed"
+	// ReasonStreamNotReady means that the referenced NatsStream is not Ready.
+	ReasonStreamNotReady     = "StreamNotReady"
+	ReasonConnectionNotFound = "ConnectionNotFound"
+	// ReasonConnectionFailed means that the controller cannot connect with the NatsConnection.
+	ReasonConnectionFailed = "ConnectionFailed"
+	// ReasonDataLossSuspected means that a stream that had messages is gone, was replaced or has started over.
+	ReasonDataLossSuspected = "DataLossSuspected"
+	// ReasonWouldDiscard means that the change would discard data without consent.
+	ReasonWouldDiscard = "WouldDiscard"
+	// ReasonDisplaced means that a copy of the resource in another Kubernetes cluster has taken the object.
+	ReasonDisplaced = "Displaced"
+	// ReasonConflict means that the configuration conflicts with another stream or consumer.
+	ReasonConflict = "Conflict"
+	// ReasonUnsupportedByServer means that the spec needs a newer nats-server.
+	ReasonUnsupportedByServer = "UnsupportedByServer"
+	ReasonNoLeader            = "NoLeader"
+	ReasonOriginConnecting    = "OriginConnecting"
+	ReasonOriginUnreachable   = "OriginUnreachable"
+	// ReasonNotFound means that the object to adopt does not exist on the servers.
+	ReasonNotFound      = "NotFound"
+	ReasonReconfiguring = "Reconfiguring"
+	// ReasonSyncFailed means that a request to the servers failed or was not answered.
+	ReasonSyncFailed = "SyncFailed"
 )
 
 // Reasons of the Synced condition while the resource is Ready.
@@ -72,12 +82,18 @@ const (
 
 // Reasons of the Terminal condition.
 const (
-	ReasonOwnedByOther   = "OwnedByOther"
-	ReasonNotABucket     = "NotABucket"
-	ReasonExistsUnowned  = "ExistsUnowned"
-	ReasonSpecDiffers    = "SpecDiffers"
+	// ReasonOwnedByOther means that another resource manages the object.
+	ReasonOwnedByOther = "OwnedByOther"
+	// ReasonNotABucket means that a stream that is not a bucket has the name of the bucket's stream.
+	ReasonNotABucket = "NotABucket"
+	// ReasonExistsUnowned means that the object exists, and the adoption policy does not permit taking it.
+	ReasonExistsUnowned = "ExistsUnowned"
+	// ReasonSpecDiffers means that the object to adopt does not match the spec.
+	ReasonSpecDiffers = "SpecDiffers"
+	// ReasonImmutableField means that the spec changes a setting that the servers cannot change.
 	ReasonImmutableField = "ImmutableField"
-	ReasonRejected       = "Rejected"
+	// ReasonRejected means that the servers or the controller refuse the configuration.
+	ReasonRejected = "Rejected"
 )
 
 // Reasons of the Adopted and ReferencesResolved conditions.
@@ -88,12 +104,16 @@ const (
 
 // Reasons of a balancer's Ready condition. Evacuations also use the last two.
 const (
-	ReasonBalancing         = "Balancing"
-	ReasonInvalidPool       = "InvalidPool"
-	ReasonNotClustered      = "NotClustered"
+	ReasonBalancing = "Balancing"
+	// ReasonInvalidPool means that a pool of the balancer is invalid.
+	ReasonInvalidPool = "InvalidPool"
+	// ReasonNotClustered means that the servers do not run JetStream as a cluster.
+	ReasonNotClustered = "NotClustered"
+	// ReasonDuplicateBalancer means that another balancer already covers the same streams.
 	ReasonDuplicateBalancer = "DuplicateBalancer"
 	ReasonMoveRefused       = "MoveRefused"
-	ReasonPassFailed        = "PassFailed"
+	// ReasonPassFailed means that the controller could not observe the servers or request a move.
+	ReasonPassFailed = "PassFailed"
 )
 
 // Reasons of the Holding condition. Evacuations also use DryRun.

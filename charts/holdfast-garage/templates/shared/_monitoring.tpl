@@ -115,6 +115,24 @@ spec:
 {{- define "holdfast.controller-alerts" -}}
 {{- $target := printf "namespace=%q, service=%q" .root.Release.Namespace (include "holdfast.name" .) -}}
 {{- $active := ternary "leader_election_master_status" "up" (dig "enabled" true .values.leaderElection) -}}
+{{- $prefixes := dict "garage" "garage_operator" "nats" "nats_operator" "rook" "rook_osd_replacement" "backup" "holdfast_backup" -}}
+{{- $wait := printf "%s_wait" (get $prefixes (first (splitList "-" .program))) -}}
+{{- $service := printf "service=%q" (include "holdfast.name" .) -}}
+{{- $object := "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}" -}}
+- alert: HoldfastActionNeeded
+  expr: max by (kind, namespace, name) ({{ $wait }}{ {{- $service }}, needs_user="true"})
+  for: 1m
+  labels: {severity: warning}
+  annotations:
+    summary: "{{ $object }} needs you. Run kubectl holdfast status for the cause and the remedies."
+- alert: HoldfastOperationSlow
+  expr: |
+    max by (kind, namespace, name) ({{ $wait }}{ {{- $service -}} })
+      unless max by (kind, namespace, name) ({{ $wait }}{ {{- $service }}, needs_user="true"})
+  for: 6h
+  labels: {severity: info}
+  annotations:
+    summary: "{{ $object }} has been changing for six hours."
 - alert: HoldfastControllerDown
   expr: absent({{ $active }}{ {{- $target -}} } == 1)
   for: 10m

@@ -80,7 +80,7 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 		if state.reason != "" {
 			return Restart, state.reason
 		}
-		return Restart, "the StatefulSet spec is restart-only"
+		return Restart, TemplateChanged
 	}
 	changed := differences(server.ConfigMap.Data[render.ConfigKey], wanted.ConfigMap.Data[render.ConfigKey])
 	if reason := in.configReason(server, changed); reason != "" {
@@ -144,7 +144,7 @@ func (in Input) podReason(wanted render.Server, server observe.Server) string {
 	if next[v1beta1.AnnotationSystemUser] != has[v1beta1.AnnotationSystemUser] {
 		return "the generated system user is restart-only"
 	}
-	return "the StatefulSet spec is restart-only"
+	return TemplateChanged
 }
 
 // startedWith reports whether the Pod template matches the server's current ConfigMap.
@@ -307,3 +307,6 @@ func applyStateOf(server observe.Server) applyState {
 	out.since, _ = time.Parse(time.RFC3339, annotations[v1beta1.AnnotationReloadSince])
 	return out
 }
+
+// TemplateChanged is the restart reason of a change to the Pod template that has no more specific one.
+const TemplateChanged = "the StatefulSet spec is restart-only"

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -78,6 +79,9 @@ func previewRollout(r Report) (steps preview.Steps) {
 	var lost loss.Loss
 	for _, name := range planned(r) {
 		if reason, restarts := r.Restarts[name]; restarts {
+			if reason == reload.TemplateChanged {
+				reason = "the Pod template changes"
+			}
 			steps.Add(preview.Restart, reason, name)
 			forced := rollout.Force(r.snapshot(), name).Given()
 			lost = append(lost, rollout.TotalLoss(r.snapshot(), forced, name)...)

@@ -37,7 +37,7 @@ const (
 )
 
 // gateReconfigured waits for the servers to finish moving or scaling a stream before its next change.
-var gateReconfigured = wait.Gate{Name: v1beta1.ReasonReconfiguring, Patience: wait.Unlimited}
+var gateReconfigured = wait.Gate{Name: v1beta1.ReasonReconfiguring, Patience: 12 * time.Hour}
 
 var errReconfiguring = resource.Blocked(gateReconfigured.Closed(
 	"The servers are moving or scaling the stream. The rest of the change is applied when they finish."),

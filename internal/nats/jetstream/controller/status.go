@@ -26,7 +26,7 @@ var (
 		Name: "OriginConnected", Patience: resource.Patience, Reason: v1beta1.ReasonOriginUnreachable,
 	}
 	// gateTransfer waits for the servers to copy a stream to another NATS cluster.
-	gateTransfer = wait.Gate{Name: "StreamTransferred", Patience: wait.Unlimited, Reason: v1beta1.ReasonMoving}
+	gateTransfer = wait.Gate{Name: "StreamTransferred", Patience: 12 * time.Hour, Reason: v1beta1.ReasonMoving}
 	// gateOnline waits for the offline replicas of a stream that is moving or scaling.
 	gateOnline = wait.Gate{Name: "MoveReplicasOnline", Patience: resource.Patience}
 )

@@ -43,7 +43,7 @@ import (
 
 var (
 	// gateMoving waits for the servers to finish the moves that a balancer or evacuation has requested.
-	gateMoving = wait.Gate{Name: v1beta1.ReasonMoving, Patience: wait.Unlimited}
+	gateMoving = wait.Gate{Name: v1beta1.ReasonMoving, Patience: 12 * time.Hour}
 	// gateServers waits for servers that do not reply during a move or evacuation.
 	gateServers = wait.Gate{Name: v1beta1.ReasonServersDown, Patience: resource.Patience}
 	// gateRefused waits for the servers to accept a move that they have refused.
