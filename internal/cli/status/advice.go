@@ -53,10 +53,11 @@ func (r *Report) IsInconclusive() bool {
 			return true
 		}
 	}
+	waits := slices.Concat(r.waits()...)
 	isUnplanned := func(w common.Wait) bool { return w.Operation == wait.Reconcile && w.Deadline != nil }
 	return slices.ContainsFunc(r.Resources, func(kind Resources) bool { return kind.Ready < kind.Total }) ||
 		slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return s.outdated }) ||
-		slices.ContainsFunc(slices.Concat(r.waits()...), isUnplanned)
+		slices.ContainsFunc(waits, isUnplanned) || slices.ContainsFunc(waits, isAbandoned)
 }
 
 // AddFlags adds global flags of kubectl, such as --context, to every command in the report.

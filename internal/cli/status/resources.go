@@ -134,8 +134,9 @@ func count(kind string, objects []unstructured.Unstructured, trusted accountSet)
 
 // sharedStatus has the status fields of every kind.
 type sharedStatus struct {
-	Conditions []metav1.Condition `json:"conditions"`
-	Waits      common.Waits       `json:"waits"`
+	ObservedGeneration int64              `json:"observedGeneration"`
+	Conditions         []metav1.Condition `json:"conditions"`
+	Waits              common.Waits       `json:"waits"`
 }
 
 func statusIn(object unstructured.Unstructured) (status sharedStatus) {
@@ -194,8 +195,12 @@ func listVisible(ctx context.Context, s *kube.Session, list client.ObjectList) {
 // refuse its users until they have the JWT. They get the system account's from their configuration, and can get
 // those of trusted accounts in the same way.
 func problem(object unstructured.Unstructured, trusted accountSet) string {
-	if ready := conditionIn(object, "Ready"); ready.Status != metav1.ConditionTrue {
+	ready := conditionIn(object, "Ready")
+	if ready.Status != metav1.ConditionTrue {
 		return cmp.Or(ready.Message, "no status yet")
+	}
+	if observed := statusIn(object).ObservedGeneration; observed < object.GetGeneration() {
+		return "The controller has not processed the latest spec."
 	}
 	if _, sent, _ := unstructured.NestedFieldNoCopy(object.Object, "status", "distribution"); !sent &&
 		object.GetKind() == natsauth.KindNatsAccount && !trusted()[client.ObjectKeyFromObject(&object)] {

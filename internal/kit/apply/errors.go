@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -70,12 +71,33 @@ func Classify(err error, owner metav1.OwnerReference, interval time.Duration) ou
 	case len(objects) > 0:
 		return outcome.Blocked(interval, nameConflict(objects, owner))
 	case isTransient(err):
-		return outcome.Failed(err)
+		out := outcome.Failed(err)
+		out.Outage = GateRequest.If(!apierrors.IsConflict(err), err.Error())
+		return out
 	case apierrors.IsInvalid(err):
 		return outcome.Failed(err).With(GateAccepted.Closed(err.Error()).With(wait.EditSpec("Correct or revert the spec")))
 	}
 	return outcome.Failed(err).With(GateRequest.Closed(err.Error()))
 }
+
+// briefOutage is how long transient errors of the API server leave a status unchanged.
+const briefOutage = time.Minute
+
+// Outages remembers since when the reconciles of each object have ended with transient errors. The zero value is ready.
+type Outages struct{ since sync.Map }
+
+// Report takes the outcome of each reconcile, and returns a wait once transient errors have lasted a minute.
+func (o *Outages) Report(key client.ObjectKey, out outcome.Outcome, now time.Time) wait.Wait {
+	if !out.Outage.Blocks() {
+		o.Forget(key)
+	} else if since, _ := o.since.LoadOrStore(key, now); now.Sub(since.(time.Time)) >= briefOutage {
+		return out.Outage
+	}
+	return wait.Wait{}
+}
+
+// Forget ends the outage of an object.
+func (o *Outages) Forget(key client.ObjectKey) { o.since.Delete(key) }
 
 func nameConflict(foreign []*ForeignError, owner metav1.OwnerReference) wait.Wait {
 	var names []string

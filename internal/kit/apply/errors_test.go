@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -76,6 +77,21 @@ func TestClassifyError(t *testing.T) {
 		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want ||
 			out.Kind() != kind {
 			t.Errorf("%s: %q, %v", name, got, out)
+		}
+	}
+}
+
+func TestOnlyALastingOutageIsReported(t *testing.T) {
+	var outages apply.Outages
+	busy := apply.Classify(apierrors.NewServiceUnavailable("busy"), metav1.OwnerReference{}, 0)
+	for minute, tc := range []struct {
+		out  outcome.Outcome
+		want bool
+	}{
+		{busy, false}, {busy, true}, {outcome.Continue(), false}, {busy, false},
+	} {
+		if got := outages.Report(types.NamespacedName{}, tc.out, time.Unix(int64(60*minute), 0)); got.Blocks() != tc.want {
+			t.Errorf("minute %d: %+v", minute, got)
 		}
 	}
 }

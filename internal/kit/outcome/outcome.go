@@ -32,6 +32,8 @@ const (
 type Outcome struct {
 	// Waits explain why the step has not finished. They are empty after a transient error, such as a conflict.
 	Waits []wait.Wait
+	// Outage is the wait to report if a transient error lasts. See apply.Outages.
+	Outage wait.Wait
 	// Warnings describe problems that block nothing.
 	Warnings []string
 	// Skipped means that the re-read no longer supported the action, so a previously reported failure still applies.

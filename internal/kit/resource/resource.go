@@ -18,7 +18,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -45,12 +44,8 @@ const (
 	ConditionStalled = common.ConditionStalled
 )
 
-const (
-	// briefOutage is how long a transient error of the API server leaves the status unchanged.
-	briefOutage = time.Minute
-	// resyncJitter spreads the resyncs of objects that were reconciled together, as a fraction of the period.
-	resyncJitter = 0.1
-)
+// resyncJitter spreads the resyncs of objects that were reconciled together, as a fraction of the period.
+const resyncJitter = 0.1
 
 // Env has the dependencies that the kinds of one operator share.
 type Env struct {
@@ -130,10 +125,9 @@ func (e Env) defaultEventRules(_, next []metav1.Condition) events.Rules {
 }
 
 type reconciler[T client.Object] struct {
-	env  Env
-	kind Kind[T]
-	// failingSince maps each object whose latest reconciles failed with a transient error to the time of the first.
-	failingSince sync.Map
+	env     Env
+	kind    Kind[T]
+	outages apply.Outages
 }
 
 // Reconcile syncs or finalizes one object and reports the result.
@@ -141,7 +135,7 @@ func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request
 	object := r.kind.Object.DeepCopyObject().(T)
 	if err := r.env.Client.Get(ctx, request.NamespacedName, object); apierrors.IsNotFound(err) {
 		r.env.Metrics.Forget(r.kind.Name, request.NamespacedName)
-		r.failingSince.Delete(request.NamespacedName)
+		r.outages.Forget(request.NamespacedName)
 		if r.kind.Forget != nil {
 			r.kind.Forget(request.NamespacedName)
 		}
@@ -221,30 +215,21 @@ func (r *reconciler[T]) schedule(s *Session, problem *Problem) (reconcile.Result
 func (r *reconciler[T]) classify(object client.Object, err error) *Problem {
 	key := client.ObjectKeyFromObject(object)
 	if problem, found := errors.AsType[*Problem](err); found || err == nil {
-		r.failingSince.Delete(key)
+		r.outages.Forget(key)
 		return problem
 	}
 	kind, _ := r.env.Client.GroupVersionKindFor(object) // the object was read, so the scheme has its kind
 	out := apply.Classify(err, *metav1.NewControllerRef(object, kind), r.env.ResyncPeriod)
-	if len(out.Waits) == 0 && !r.hasLasted(key, err) {
+	if out = out.With(r.outages.Report(key, out, r.env.Clock.Now())); len(out.Waits) == 0 {
 		return nil
 	}
-	failure := out.With(apply.GateRequest.Closed(err.Error())).Waits[0]
+	failure := out.Waits[0]
 	failure.Gate.Reason = r.env.FailureReason
 	problem := Blocked(failure)
 	if out.Kind() == outcome.KindFailed {
 		problem.Cause = err
 	}
 	return problem
-}
-
-// hasLasted records a transient error, and reports whether such errors have lasted too long to be called brief.
-func (r *reconciler[T]) hasLasted(key client.ObjectKey, err error) bool {
-	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-		return false
-	}
-	since, _ := r.failingSince.LoadOrStore(key, r.env.Clock.Now())
-	return r.env.Clock.Since(since.(time.Time)) >= briefOutage
 }
 
 func (r *reconciler[T]) setConditions(s *Session, problem *Problem) {

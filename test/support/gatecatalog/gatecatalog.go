@@ -1,4 +1,4 @@
-// Package gatecatalog finds every gate in the source code, for the reference page and for the test that covers them all.
+// Package gatecatalog finds every gate in the source code, for the reference page and the test that covers them.
 //
 // A gate is a literal of type wait.Gate, or the reason in a call of resource.Waiting or resource.Stalled. There is no
 // list to forget: a gate that the scan cannot evaluate, or that has no doc comment, is an error.

@@ -72,6 +72,7 @@ type Reconciler struct {
 
 	memories memories
 	writers  step.Locks
+	outages  apply.Outages
 }
 
 // Reconcile moves one GarageCluster towards its spec.
@@ -84,7 +85,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		return r.tearDown(ctx, cluster)
 	}
 	env, memory := r.env(), r.memories.get(cluster)
-	out := newReporter(env, r.Metrics, cluster)
+	out := r.newReporter(env, cluster)
 	out.resyncPeriod = r.ResyncPeriod
 	steps := reconciliation{
 		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
@@ -163,6 +164,7 @@ func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.Garag
 func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.memories.forget(request.NamespacedName)
 	r.Metrics.Forget(v1beta2.KindGarageCluster, request.NamespacedName)
+	r.outages.Forget(request.NamespacedName)
 	return outcome.Result(removal.TearDown(ctx, r.env(), request.NamespacedName))
 }
 

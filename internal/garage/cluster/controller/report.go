@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -77,6 +78,7 @@ var (
 type reporter struct {
 	env          step.Env
 	recorder     *metrics.Recorder
+	outages      *apply.Outages
 	resyncPeriod time.Duration
 
 	report status.Report
@@ -90,9 +92,9 @@ type reporter struct {
 	queryTime time.Duration
 }
 
-func newReporter(env step.Env, recorder *metrics.Recorder, cluster *v1beta2.GarageCluster) *reporter {
+func (r *Reconciler) newReporter(env step.Env, cluster *v1beta2.GarageCluster) *reporter {
 	report := status.Report{Cluster: cluster, ScaleSelector: render.ScaleSelector(cluster)}
-	return &reporter{env: env, recorder: recorder, report: report}
+	return &reporter{env: env, recorder: r.Metrics, outages: &r.outages, report: report}
 }
 
 // proceed records a step's result and reports whether the next step may run. The first step that stops the
@@ -174,6 +176,8 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
+	outage := r.outages.Report(client.ObjectKeyFromObject(r.report.Cluster), r.end, r.env.Clock.Now())
+	r.report.Failures = append(r.report.Failures, wait.Closed(outage)...)
 	r.report.Complete = !r.end.Stops() || r.failed() || r.report.Idle
 	r.end.Waits = r.report.Failures
 	result, err := outcome.End(r.end, func() error { return r.writeStatus(ctx) }, r.requeueAfter)

@@ -126,7 +126,7 @@ func TestSlowMembersArePolledLessOften(t *testing.T) {
 }
 
 func testReporter(r *Reconciler, cluster *v1beta2.GarageCluster) *reporter {
-	return newReporter(r.env(), r.Metrics, cluster)
+	return r.newReporter(r.env(), cluster)
 }
 
 func TestWarningsAccumulate(t *testing.T) {

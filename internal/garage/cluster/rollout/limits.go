@@ -26,8 +26,8 @@ func limitProblem(snap observe.Snapshot, node observe.Node) wait.Wait {
 			With(wait.EditSpec("Lower them or raise resources.limits.memory"))
 	}
 	if size, used := database.LMDBMapSize, metadataUsage(node); size != nil && size.Value() <= used {
-		return GateLimits.Closedf("database.lmdbMapSize is %s, but the metadata volume of %s already uses %dMi",
-			size, node.Name(), used>>20).With(wait.EditSpec("Raise or unset database.lmdbMapSize"))
+		return GateLimits.Closedf("database.lmdbMapSize is %s, but the metadata volume of %s already uses that much",
+			size, node.Name()).With(wait.EditSpec("Raise or unset database.lmdbMapSize"))
 	}
 	return wait.Wait{}
 }

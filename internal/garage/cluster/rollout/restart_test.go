@@ -115,7 +115,7 @@ func TestLimitsAreComparedWithTheRunningNode(t *testing.T) {
 		"limit from a LimitRange":  {buffer: "1Gi", pod: "512Mi", want: "the memory limit of a is 512Mi"},
 		"limit is being removed":   {buffer: "1Gi", template: "512Mi", pod: "512Mi"},
 		"map fits":                 {mapSize: "2Gi", fileSystem: "2Gi"},
-		"map is below usage":       {mapSize: "512Mi", fileSystem: "2Gi", want: "already uses 1024Mi"},
+		"map is below usage":       {mapSize: "512Mi", fileSystem: "2Gi", want: "already uses that much"},
 		"file system is shared":    {mapSize: "512Mi", fileSystem: "1Ti"},
 	} {
 		cluster, set, pvc := &v1beta2.GarageCluster{}, &appsv1.StatefulSet{}, corev1.PersistentVolumeClaim{}

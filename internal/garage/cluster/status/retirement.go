@@ -1,8 +1,6 @@
 package status
 
 import (
-	"time"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -53,7 +51,7 @@ var (
 	// gateRetired waits for the user to retire a federated site that was deleted, or to give up its data.
 	gateRetired = wait.Gate{Name: "RetirementRequested", Reason: v1beta2.ReasonDeleting}
 	// gateSiteDeleted waits for the deletion of the GarageCluster of a retired site.
-	gateSiteDeleted = wait.Gate{Name: "RetiredSiteDeleted", Patience: time.Hour, Reason: v1beta2.ReasonSiteRetiring}
+	gateSiteDeleted = wait.Gate{Name: "RetiredSiteDeleted", Reason: v1beta2.ReasonSiteRetiring}
 )
 
 func (r Report) mustRetire() wait.Wait {
@@ -72,7 +70,7 @@ func (r Report) retirementWaits() []wait.Wait {
 	case plan == nil:
 		return nil
 	case plan.Record != nil && plan.Record.CompletedAt != nil:
-		return operation.Waits(gateSiteDeleted.Closed("all data of this site is on the other sites").With(
+		return operation.Running(gateSiteDeleted.If(!deleted, "all data of this site is on the other sites").With(
 			wait.Do("Delete the GarageCluster", wait.Kubectl("delete", r.Cluster)...)))
 	}
 	return operation.Waits(r.Retirement.Waiting)

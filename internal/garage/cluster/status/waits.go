@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
@@ -60,7 +61,7 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 		found[wait.Reconcile] = r.Failures
 	}
 	if r.Layout != nil {
-		found[layout.Operation] = r.layoutWaits()
+		found[layout.Operation], found[resync.Operation] = r.layoutWaits(), r.Setbacks
 	}
 	if r.Rollout != nil {
 		found[rollout.Operation] = r.Rollout.Waits()
@@ -155,9 +156,6 @@ func (r Report) maintenanceWaits() []wait.Wait {
 	waits := []wait.Wait{gateResumed.If(r.suspended(), "spec.maintenance.suspended is true").With(
 		wait.Do("Resume the reconciliation",
 			wait.Kubectl("patch", r.Cluster, "--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`)...))}
-	for _, node := range r.nodes() {
-		waits = append(waits, layout.Advisor{Namespace: r.Cluster.Namespace}.Suspended(node.Name(), node.Suspended()))
-	}
 	return wait.Operation{Name: operationMaintenance}.Waits(waits...)
 }
 
@@ -193,8 +191,7 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	if r.Processes == nil {
 		return nil
 	}
-	var down []wait.Wait
-	waits := slices.Clone(r.Setbacks)
+	var waits, down []wait.Wait
 	if len(r.historyLost()) > 0 {
 		waits = append(waits, disksettings.AwaitAcknowledgement(r.Cluster))
 	}

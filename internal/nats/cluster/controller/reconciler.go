@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -61,6 +62,7 @@ type Reconciler struct {
 
 	// debouncers maps each cluster's key to its *disruption.Debouncer.
 	debouncers sync.Map
+	outages    apply.Outages
 }
 
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.

@@ -97,6 +97,7 @@ func (rc *reconciliation) finish(ctx context.Context, out outcome.Outcome) (reco
 			return outcome.Result(discarded)
 		}
 	}
+	out = out.With(rc.outages.Report(client.ObjectKeyFromObject(rc.cluster), out, rc.Clock.Now()))
 	return outcome.End(rc.explain(out), func() error { return rc.writeStatus(ctx, rc.report) },
 		func() time.Duration { return status.NextPoll(rc.report, rc.ResyncPeriod, rc.Clock.Now()) })
 }

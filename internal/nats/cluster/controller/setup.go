@@ -71,6 +71,7 @@ func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Cli
 // forget drops the in-memory state of a deleted NatsCluster.
 func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.Metrics.Forget(v1beta1.KindNatsCluster, request.NamespacedName)
+	r.outages.Forget(request.NamespacedName)
 	r.debouncers.Delete(request.NamespacedName)
 	if r.Disconnect != nil {
 		r.Disconnect(observe.ConnectionPrefix(request.NamespacedName))

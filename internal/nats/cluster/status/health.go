@@ -111,7 +111,9 @@ func isCatchingUp(r Report, server observe.Server) bool {
 	if server.Stopped() || process.Health.NeedsRestart() || process.Health.AccountMissing {
 		return false
 	}
-	crashed := pods.Container(server.Pod, observe.Container).RestartCount > 0 && process.Uptime < wait.Startup
+	// A server that has crashed repeatedly must run for much longer before it counts as copying again.
+	restarts := pods.Container(server.Pod, observe.Container).RestartCount
+	crashed := process.Uptime < time.Duration(min(restarts, 72))*wait.Startup
 	return r.Settled.Concerns(server.Name) && !crashed
 }
 

@@ -30,7 +30,7 @@ const (
 	opWithdrawal     = "Withdrawal"
 	opCleanup        = "Cleanup"
 	opDeletion       = "Deletion"
-	opHealth         = "Health"
+	opHealth         = wait.Health
 )
 
 // publish returns status.waits. next must have its servers.

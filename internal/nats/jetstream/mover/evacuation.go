@@ -167,7 +167,11 @@ func (e *evacuation) request(ctx context.Context, streams []placement.ID) error 
 // report sets the conditions, and returns Ready.
 func (e *evacuation) report() metav1.Condition {
 	inFlight, moved, blocked := len(e.self.Status.Requested), int(ptr.Deref(e.self.Status.Moved, 0)), e.check()
-	e.waits = wait.Operation{Name: "Evacuation", Done: moved, Total: moved + int(e.progress.Remaining)}.Waits(blocked)
+	operation := wait.Operation{Name: "Evacuation", Done: moved, Total: moved + int(e.progress.Remaining)}
+	if blocked.Gate == gateMoving { // each move has its own time
+		operation.Step = e.self.Status.Requested[0].Stream
+	}
+	e.waits = operation.Waits(blocked)
 	ready := readyUnless(blocked, v1beta1.ReasonEvacuated, "NATS cluster "+e.self.Spec.From.Cluster+" has no streams.")
 	e.self.Status.InFlight = new(int32(inFlight))
 	reason := v1beta1.ReasonNothingMovable

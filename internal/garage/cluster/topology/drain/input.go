@@ -31,6 +31,8 @@ type Input struct {
 	Cancel wait.Remedy
 	// Growing is true if the spec asks for a node that does not exist yet. It does not affect the decision.
 	Growing bool
+	// Manual is true if the operator does not delete the source after its drain.
+	Manual bool
 	// Reported are the waits in the status. They do not affect the decision.
 	Reported common.Waits
 	// Members are the GarageCluster's nodes, including the source, sorted by name.

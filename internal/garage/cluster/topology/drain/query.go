@@ -52,6 +52,8 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	if in.Journal == nil && node.Suspended() != "" {
 		in.Obstacle = in.Suspended(name, node.Suspended())
 	}
+	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || node.CycleRequested() || snap.Cluster.IsRetiring()
+	in.Manual = !leaves && !in.Deleted
 	in.Cancel = CancelRemedy(snap.Cluster, node)
 	in.Scan, in.RunningScan = latestScan(node, in.Journal)
 	return in

@@ -23,6 +23,8 @@ const Operation = "Drain"
 var (
 	// GateDeleted waits for the deletion of a drained GarageNode, until which no other topology change starts.
 	GateDeleted = wait.Gate{Name: "SourceDeleted", Patience: time.Hour}
+	// gateUserDeletes waits for the user to delete a GarageNode that was drained on request and is still in the spec.
+	gateUserDeletes = wait.Gate{Name: "DrainedNodeDeleted"}
 	// GateTableErrors waits for a node without a role to stop failing to offload its metadata.
 	GateTableErrors = wait.Gate{Name: "NoTableErrors", Patience: 30 * time.Minute}
 )
@@ -70,7 +72,11 @@ func (p *proof) explain(plan Plan) Plan {
 	case hadFiles && wait.Has(plan.Gates, GateListed): // they are there until the next scan shows otherwise
 		plan.notes = wait.Closed(p.unreferencedFiles())
 	case plan.Proved:
-		plan.notes = wait.Closed(GateDeleted.Closed(p.j.Name + " is drained and can be deleted").On(p.j.Name).With(
+		gate := GateDeleted
+		if p.Manual {
+			gate = gateUserDeletes
+		}
+		plan.notes = wait.Closed(gate.Closed(p.j.Name + " is drained and can be deleted").On(p.j.Name).With(
 			wait.Do("Delete the drained GarageNode", "kubectl", "delete", "garagenode", p.j.Name, "-n", p.Namespace)))
 	case wait.Has(plan.Gates, GateCopied, GateChecked):
 		plan.notes = wait.Closed(p.failedBlockWork(p.destinations(), adminapi.RepairBlocks))

@@ -123,14 +123,24 @@ func TestGateGivesTheSameAnswerInEveryPhase(t *testing.T) {
 	}
 }
 
+func TestDrainedNodeNeedsTheUserUnlessTheOperatorDeletesIt(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		p := &proof{Input: Input{Manual: manual}, j: &Journal{Name: "g-3"}}
+		waits := wait.Publish(nil, nil, start, p.explain(Plan{Step: PhaseFinalCheck, Proved: true}).Waits(), nil)
+		if wait.NeedsUser(waits) != manual {
+			t.Errorf("manual=%t: %+v", manual, waits)
+		}
+	}
+}
+
 func TestPassingStatesDoNotStallADrain(t *testing.T) {
 	for name, change := range map[string]func(*Input){
 		"an upgrade is rolling out": func(w *Input) {
 			w.Busy = fact.Known("a pending rollout must finish first")
 			editState(w, 1, func(s *MemberState) { s.Info.Version = adminapi.ParseVersion("2.4.1") })
 		},
-		"a further node is starting":            func(w *Input) { w.Factor, w.Members = 4, append(w.Members, Member{Name: "g-4"}) },
-		"a further node is about to be created": func(w *Input) { w.Factor, w.Growing = 4, true },
+		"a further node is starting": func(w *Input) { w.Factor, w.Members = 4, append(w.Members, Member{Name: "g-4"}) },
+		"a node is to be created":    func(w *Input) { w.Factor, w.Growing = 4, true },
 		"no member answers": func(w *Input) {
 			for i := range w.Members {
 				unreachable(i)(w)

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -286,7 +287,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		HasPod:       node.Pod != nil,
 		HasWorkload:  node.Workload != nil,
 		Proof:        drain.ProvedNodeID(cluster, object.Status),
-		UserMetadata: object.InPool() || object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
+		UserMetadata: object.InPool() || ptr.Deref(object.Spec.Storage, v1beta1.NodeStorage{}).Metadata.ExistingClaim != "",
 		OwnsWorkload: object.Spec.Storage != nil,
 		Ephemeral:    node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "",
 		Abandon:      node.Abandon().Remedy("If it is permanently lost, accept the loss of any data stored only there"),

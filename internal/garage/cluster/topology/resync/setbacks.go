@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// Operation names the setbacks in status.waits.
+const Operation = "Resync"
+
 // crashWindow is how long a node must run before its earlier crashes no longer count.
 const crashWindow = 30 * time.Minute
 
@@ -29,27 +32,38 @@ var (
 // queries the nodes only after such work has run for five minutes.
 func Setbacks(ctx context.Context, env step.Env, snap observe.Snapshot) []wait.Wait {
 	now, published := env.Clock.Now(), snap.Cluster.Status.Waits
-	if len(wait.Of(published, wait.Health)) == len(published) {
+	if len(wait.Of(published, wait.Health, Operation)) == len(published) {
 		return nil
 	}
 	isLong := slices.ContainsFunc(published, func(w common.Wait) bool {
 		return w.Deadline == nil && now.Sub(w.Since.Time) >= wait.Brief
 	})
+	hasFailed := func(node observe.Node) bool {
+		w := wait.Find(published, common.Wait{Operation: Operation, Gate: gateTableErrors.Name})
+		return w != nil && slices.Contains(w.Members, node.Name())
+	}
 	advisor := layout.NewAdvisor(snap)
 	return slices.Concat(observe.Concurrently(snap.WithoutLost().Nodes, func(node observe.Node) []wait.Wait {
-		var list observe.WorkerList // a node that does not answer has a wait of its own
-		if _, answers := snap.Processes.Verified(node).Get(); isLong && answers {
+		var list observe.WorkerList
+		due := isLong || hasFailed(node)
+		if _, answers := snap.Processes.Verified(node).Get(); due && answers {
 			if api, err := env.Admin.Client(ctx, node); err == nil {
 				list, _ = api.ListWorkers(ctx)
 			}
 		}
-		return setbacksOf(advisor, node, list.Value, now)
+		failing := slices.ContainsFunc(adminapi.SyncWorkers(list.Value), func(w adminapi.Worker) bool {
+			return w.ConsecutiveErrors > 0
+		})
+		if len(list.Value) == 0 { // unknown, which does not end a failure
+			failing = hasFailed(node)
+		}
+		return wait.Operation{Name: Operation}.Waits(setbacksOf(advisor, node, failing, now)...)
 	})...)
 }
 
-func setbacksOf(advisor layout.Advisor, node observe.Node, workers []adminapi.Worker, now time.Time) (all []wait.Wait) {
-	name, fails := node.Name(), func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
-	if slices.ContainsFunc(adminapi.SyncWorkers(workers), fails) {
+func setbacksOf(advisor layout.Advisor, node observe.Node, failing bool, now time.Time) (all []wait.Wait) {
+	name := node.Name()
+	if failing {
 		all = append(all, gateTableErrors.Closed(name+" has a failing table sync worker").On(name).With(
 			advisor.Garage("Expand any metadata volume that is full, and check the errors", name, "worker", "list", "--errors")))
 	}

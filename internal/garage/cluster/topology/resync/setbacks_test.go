@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -33,8 +32,8 @@ func TestLastingSetbacksNeedTheUser(t *testing.T) {
 			node.Pod = &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 				{Name: render.ContainerGarage, RestartCount: 2, LastTerminationState: corev1.ContainerState{Terminated: exit}},
 			}}}
-			now, workers := began.Add(elapsed), []adminapi.Worker{{Name: "object sync", ConsecutiveErrors: tc.syncErrors}}
-			waits = wait.Publish(nil, waits, now, setbacksOf(layout.Advisor{}, node, workers, now), nil)
+			now := began.Add(elapsed)
+			waits = wait.Publish(nil, waits, now, setbacksOf(layout.Advisor{}, node, tc.syncErrors > 0, now), nil)
 			needed = needed || wait.NeedsUser(waits)
 		}
 		if needed != tc.want {
