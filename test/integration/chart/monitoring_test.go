@@ -36,7 +36,10 @@ networkPolicy:
 		g.Expect(yaml.Marshal(byKind["ServiceMonitor"])).To(gomega.And(has("release: a"), has("name: mine"),
 			has("serverName: %s.ops.svc", byKind["Deployment"].GetName()), gomega.Not(has("insecureSkipVerify"))))
 		g.Expect(yaml.Marshal(byKind["PrometheusRule"])).To(gomega.And(has("release: b"),
-			gomega.MatchRegexp("https://example.com/r#(garage|nats|rook)"), gomega.Not(has("HoldfastReconcileErrors"))))
+			has("https://example.com/r#holdfastactionneeded"), gomega.Not(has("HoldfastReconcileErrors"))))
+		if c.name != rookChart.name { // which has no alerts of its own
+			g.Expect(yaml.Marshal(byKind["PrometheusRule"])).To(gomega.MatchRegexp("https://example.com/r#(garage|nats)"))
+		}
 
 		dashboard := typed(t, byKind["ConfigMap"]).(*corev1.ConfigMap)
 		g.Expect(dashboard.Labels).To(gomega.HaveKeyWithValue("grafana_dashboard", "1"))

@@ -141,7 +141,7 @@ func (l *fixture) runAdoptionCommand(cluster *v1beta2.GarageCluster) []string {
 		FindStringSubmatch(message)
 	l.Expect(command).NotTo(gomega.BeEmpty(), message)
 	kinds := map[string]client.Object{
-		"persistentvolumeclaim": &corev1.PersistentVolumeClaim{}, "secret": &corev1.Secret{},
+		"pvc": &corev1.PersistentVolumeClaim{}, "secret": &corev1.Secret{},
 		"configmap": &corev1.ConfigMap{}, "service": &corev1.Service{}, "statefulset": &appsv1.StatefulSet{},
 		"poddisruptionbudget": &policyv1.PodDisruptionBudget{}, "garagenode": &v1beta1.GarageNode{},
 	}
@@ -277,7 +277,7 @@ func TestRestoredPVCsAreAdoptedWithOneCommand(t *testing.T) {
 	})).To(gomega.Succeed())
 	l.restore(cluster)
 	l.Expect(l.runAdoptionCommand(cluster)).To(gomega.ConsistOf("secret/garage-rpc-secret",
-		"persistentvolumeclaim/data-garage-storage-0-0", "persistentvolumeclaim/metadata-garage-storage-0-0"))
+		"pvc/data-garage-storage-0-0", "pvc/metadata-garage-storage-0-0"))
 	l.waitTakenBack(cluster, owner.DefaultID)
 	expectReadable()
 

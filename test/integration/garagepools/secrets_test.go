@@ -118,7 +118,7 @@ func TestSecretsStayInTheirSecrets(t *testing.T) {
 	set("remote", valid["remote"])
 	f.selectHosts(poolName, true, 0)
 	f.until("a pool member", func() bool { return f.members()[0].Status.NodeID != "" })
-	reconcileAll("Bearer [token]", all...)
+	reconcileAll("Bearer REDACTED", all...)
 	set("rpc", strings.Repeat(canary, 3)+strings.Repeat("0", 16))
 	clients := step.Env{Client: f.Client, Live: f.Client, Applier: &apply.Applier{Client: f.Client}}
 	warning := credentials.Preview(t.Context(), clients, f.cluster).Warning // only a ready cluster reports it

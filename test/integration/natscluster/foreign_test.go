@@ -71,7 +71,8 @@ func TestForeignObjects(t *testing.T) {
 		message := condition(cluster, kind).Message
 		_, command, _ := strings.Cut(message, "kubectl annotate ")
 		for called := range objects {
-			if !slices.Contains(strings.Fields(command), strings.ToLower(strings.ReplaceAll(called, " ", "/"))) {
+			argument := strings.NewReplacer(" ", "/", "PersistentVolumeClaim", "pvc").Replace(called)
+			if !slices.Contains(strings.Fields(command), strings.ToLower(argument)) {
 				t.Errorf("%s does not name %s: %s", kind, called, message)
 			}
 		}

@@ -278,7 +278,7 @@ func (l *lab) runAnnotate(message string, objects []client.Object) {
 	}
 	for _, object := range objects {
 		_, kind, _ := strings.Cut(fmt.Sprintf("%T", object), ".")
-		want = append(want, strings.ToLower(kind)+"/"+object.GetName())
+		want = append(want, strings.Replace(strings.ToLower(kind), "persistentvolumeclaim", "pvc", 1)+"/"+object.GetName())
 	}
 	l.Expect(named).To(gomega.ConsistOf(want), message)
 	for _, object := range objects {

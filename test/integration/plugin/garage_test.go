@@ -186,7 +186,7 @@ func TestDrainsAndReplacesGarageNodes(t *testing.T) {
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Restart " + name))
 
 	f.expect("drain --cancel "+name, cli.ExitNo, "nothing to cancel")
-	f.expect("drain "+name+" <<< y", 0, "To remove it, run: kubectl delete garagenode "+name)
+	f.expect("drain "+name+" <<< y", 0, "Delete the drained GarageNode: kubectl delete garagenode "+name)
 	f.Expect(env.Get(f, name, &garagev1beta1.GarageNode{}).Status.DrainProof.CompletedAt).NotTo(gomega.BeNil())
 	f.expect("drain --cancel "+name, 0, "The drain is cancelled.")
 	f.Expect(f.admin().GetClusterLayout(t.Context())).To(gomega.HaveField("Roles", gomega.HaveLen(2)))

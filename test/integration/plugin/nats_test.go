@@ -177,8 +177,8 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 
 	before := f.pods()
 	f.expect("restart nats/demo demo-1 --timeout 1s <<< y", cli.ExitUnknown, "and continues")
-	f.await("status demo", cli.ExitNo, "Action needed RolloutPaused",
-		"Next To resume, run: kubectl patch natscluster/demo")
+	f.await("status demo", cli.ExitNo, "Action needed RollingRestart",
+		"Next Set spec.rollout.paused to false to resume: kubectl patch natscluster demo")
 	f.Must(f.apply(strings.Replace(current, "paused: true", "paused: false", 1)))
 	f.awaitIdle("demo")
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Restart demo-1"))
@@ -198,7 +198,7 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 
 	f.stop("demo-2-0")
 	f.await(check, cli.ExitNo, "Loses quorum with 1 of 3 replicas (down or behind: demo-2)", "stream $G/ORDERS")
-	f.await("status demo", cli.ExitNo, "Degraded", "is not ready, run: kubectl describe pod demo-2-0")
+	f.await("status demo", cli.ExitUnknown, "Degraded", "is not ready, run: kubectl describe pod demo-2-0")
 }
 
 func TestReplacesNATSServer(t *testing.T) {

@@ -45,7 +45,8 @@ func (f *fixture) checkEdits(name, current string, edits ...edit) {
 			f.Expect(err).To(gomega.HaveOccurred())
 		case steps.Has(preview.Blocked):
 			f.Must(err)
-			f.await("status "+name, cli.ExitNo, "Action needed", steps[0].Reason)
+			sentences := strings.Split(strings.TrimSuffix(steps[0].Reason, "."), ". ") // the cause and the remedies
+			f.await("status "+name, cli.ExitNo, append(sentences, "Action needed")...)
 			f.Must(f.apply(current))
 		default:
 			f.Must(err)
