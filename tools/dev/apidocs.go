@@ -38,6 +38,7 @@ func (r *repo) generateAPIReference(ctx context.Context) error {
 func tidyReference(page string) string {
 	page = strings.NewReplacer(
 		`Optional: \{\}`, "Optional", `Required: \{\}`, "Required", `\{`, "{", `\}`, "}",
+		"(#waits)", "(waits.md#fields)", // the type belongs to no API group
 		// Keep the breaks between validation rules, and drop those that come from wrapped comments.
 		" <br />", "<br />", "<br />", " ",
 	).Replace(page)

@@ -44,8 +44,9 @@ const (
 )
 
 var testKey = func() string {
-	key, _ := nkeys.Encode(nkeys.PrefixByteAccount, make([]byte, 32))
-	return string(key)
+	pair, _ := nkeys.FromRawSeed(nkeys.PrefixByteAccount, make([]byte, 32))
+	key, _ := pair.PublicKey()
+	return key
 }()
 
 var (

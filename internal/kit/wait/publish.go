@@ -2,6 +2,7 @@ package wait
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,9 @@ import (
 
 // MaxMessage is the length of the longest condition message, in bytes.
 const MaxMessage = 4096
+
+// MaxBytes limits status.waits as JSON, so that it leaves room in etcd for the journal of an operation.
+const MaxBytes = 64 << 10
 
 // The limits of the schema. One oversized value would make the API server reject the whole status.
 const (
@@ -53,15 +57,34 @@ func Publish(
 	for i, entry := range next {
 		next[i].NeedsUser = patienceOf(entry) == 0 || now.Sub(entry.Since.Time) >= patienceOf(entry)
 	}
-	if len(next) > maxWaits { // keep those that need the user first
-		slices.SortStableFunc(next, func(a, b common.Wait) int {
-			return a.Since.Add(patienceOf(a)).Compare(b.Since.Add(patienceOf(b)))
-		})
-		next = next[:maxWaits]
-	}
+	next = limit(next)
 	// The order must not depend on which operations were skipped.
 	slices.SortStableFunc(next, func(a, b common.Wait) int { return cmp.Compare(a.Operation, b.Operation) })
 	return next
+}
+
+// limit drops the waits with the latest deadlines until the list fits, and then the last remedies of the one
+// that remains.
+func limit(waits common.Waits) common.Waits {
+	fits := func() bool {
+		encoded, _ := json.Marshal(waits)
+		return len(waits) <= maxWaits && len(encoded) <= MaxBytes
+	}
+	if fits() {
+		return waits
+	}
+	slices.SortStableFunc(waits, func(a, b common.Wait) int {
+		return a.Since.Add(patienceOf(a)).Compare(b.Since.Add(patienceOf(b)))
+	})
+	waits = waits[:min(len(waits), maxWaits)]
+	for len(waits) > 1 && !fits() {
+		waits = waits[:len(waits)-1]
+	}
+	first := &waits[0]
+	for len(first.Remedies) > 0 && !fits() {
+		first.Remedies = first.Remedies[:len(first.Remedies)-1]
+	}
+	return waits
 }
 
 // startOf returns when a wait began. Outside a planned change, a timed wait also continues the one that it replaces.

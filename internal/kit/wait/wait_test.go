@@ -89,6 +89,18 @@ func TestLimitsKeepWhatNeedsTheUser(t *testing.T) {
 		To(gomega.Equal("why. See status.waits for more remedies."))
 }
 
+func TestLargestWaitsFit(t *testing.T) {
+	var waits []Wait
+	for i := range 64 {
+		long := fmt.Sprint(i, strings.Repeat("x", maxCommand-2))
+		waits = append(waits, Operation{Step: fmt.Sprint(i % 4)}.Waits(refused.Closed(long).With(Do(long, long)))...)
+	}
+	published := Publish(object, nil, start, waits, nil)
+	if encoded, _ := json.Marshal(published); len(encoded) > MaxBytes || len(Remedies(published)) == 0 {
+		t.Errorf("%d bytes with %d remedies", len(encoded), len(Remedies(published)))
+	}
+}
+
 func TestMessageOffersRemediesOnlyWhenTheUserIsNeeded(t *testing.T) {
 	g := gomega.NewWithT(t)
 	waits := []Wait{ready.Closed("nats://u:secret@a is down").

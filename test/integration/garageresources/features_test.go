@@ -310,7 +310,8 @@ func TestKeyImport(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.apply(keyKind, "app", readWrite+`deletionPolicy: Retain,
 		importKey: {secretRef: {name: old}, accessKeyIdKey: id, secretAccessKeyKey: key}`)
-	f.Expect(f.await(keyKind, "app", v1beta1.ReasonSecretNotReady)).To(gomega.HaveSuffix("keys id and key."))
+	f.Expect(f.await(keyKind, "app", v1beta1.ReasonSecretNotReady)).
+		To(gomega.HaveSuffix("keys id and key. Create or correct the Secret."))
 	f.CreateSecret("old", map[string]string{"id": old.AccessKey, "key": old.SecretKey})
 	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
 	f.deleteAndWait(keyKind, "app")
