@@ -11,7 +11,8 @@ import (
 )
 
 func TestSystemUserGates(t *testing.T) {
-	const optOut = "set spec.systemUser.enabled to false."
+	const discard = "Or back them up and delete them (can discard stream S)."
+	const optOut = "set spec.systemUser.enabled to false. " + discard
 	for name, tc := range map[string]struct {
 		has, wants, lockout string
 		inMemory            bool
@@ -20,7 +21,7 @@ func TestSystemUserGates(t *testing.T) {
 		"added":                    {wants: "A"},
 		"added, locks out":         {wants: "A", lockout: "a client", ending: "a client"},
 		"added, memory stream":     {wants: "A", inMemory: true, ending: optOut},
-		"balancer's key, memory":   {has: "A B", wants: "A C", inMemory: true, ending: "delete them."},
+		"balancer's key, memory":   {has: "A B", wants: "A C", inMemory: true, ending: "streams. " + discard},
 		"unchanged, memory stream": {has: "A B", wants: "A B", inMemory: true},
 	} {
 		plan := Decide(newInput(func(in *Input) {

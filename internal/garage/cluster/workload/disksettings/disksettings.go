@@ -18,6 +18,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,7 +44,8 @@ var (
 		Name: "MigrationMembersPresent", Patience: wait.Brief, Reason: v1beta2.ReasonReconcileFailed,
 	}
 	// gateHistory waits for the user to check disks that were used before, but have no record of their history.
-	gateHistory = wait.Gate{Name: "HistoryAcknowledged", Reason: v1beta2.ReasonRecordsMissing}
+	// A restore that waits for the cluster has time to finish first.
+	gateHistory = wait.Gate{Name: "HistoryAcknowledged", Patience: 15 * time.Minute, Reason: v1beta2.ReasonRecordsMissing}
 )
 
 // Settings describe how Garage uses the disks of one node.
