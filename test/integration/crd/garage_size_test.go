@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // maxStorageRoles is the maximum number of storage nodes in a layout, one per partition.
@@ -63,7 +63,7 @@ func longest(t *testing.T, path string, schema map[string]any) any {
 		return "9223372036854775807"
 	}
 	if path == ".status.waits" { // the publisher limits their total size
-		return strings.Repeat("x", wait.MaxBytes)
+		return strings.Repeat("x", kitwait.MaxBytes)
 	}
 	if path == ".status.readyMembership.nodeLocalPools[].selector" { // as large as in the spec: 32 pools name 256 Nodes
 		return metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{

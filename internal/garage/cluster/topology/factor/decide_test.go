@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -178,14 +179,17 @@ func TestGatesBlockTheStart(t *testing.T) {
 			"zones":    func(in *Input) { in.Cluster.Spec.Replication.ZoneRedundancyMinZones = 2 },
 		},
 		"ClusterHealthy": {"down": all(force, unhealthy), "unknown": func(in *Input) { in.Unhealthy = fact.Fact[string]{} }},
-		"NoOtherOperation": {
-			"rollout": outdated, "no Pod": noPod,
-			"drain request": annotated(v1beta2.AnnotationDrain), "cycle": annotated(v1beta2.AnnotationCycle),
-			"deleted":  func(in *Input) { in.Nodes[0].GarageNode.DeletionTimestamp = &metav1.Time{} },
-			"drain":    func(in *Input) { in.Cluster.Status.StorageDrain.GarageNodeName = "a" },
-			"layout":   func(in *Input) { in.Layout.Wanted = true },
+		"PodsReady": {
+			"outdated": outdated, "no Pod": noPod,
 			"Pod spec": func(in *Input) { in.Nodes[0].Pod.Annotations = map[string]string{v1beta2.AnnotationPodSpecHash: "x"} },
-			"staged":   func(in *Input) { in.Layout.Foreign = []string{"x"} },
+		},
+		"NoOtherOperation": {
+			"rollout":       all(outdated, func(in *Input) { in.Cluster.Status.Waits = common.Waits{{Operation: "RollingRestart"}} }),
+			"drain request": annotated(v1beta2.AnnotationDrain), "cycle": annotated(v1beta2.AnnotationCycle),
+			"deleted": func(in *Input) { in.Nodes[0].GarageNode.DeletionTimestamp = &metav1.Time{} },
+			"drain":   func(in *Input) { in.Cluster.Status.StorageDrain.GarageNodeName = "a" },
+			"layout":  func(in *Input) { in.Layout.Wanted = true },
+			"staged":  func(in *Input) { in.Layout.Foreign = []string{"x"} },
 		},
 		"RolesAssigned": {
 			"no role":  noRole,
@@ -207,7 +211,8 @@ func TestGatesBlockTheStart(t *testing.T) {
 				plan.Factor != 1 || plan.TakeSnapshots || len(plan.Actions) > 0 {
 				t.Errorf("%s: want gate %q, got %+v", name, gate, plan)
 			}
-			canPass := slices.Contains([]string{"", "ClusterHealthy", "NoOtherOperation", "RolesAssigned", "BlocksMoved"}, gate)
+			canPass := slices.Contains(
+				[]string{"", "PodsReady", "ClusterHealthy", "NoOtherOperation", "RolesAssigned", "BlocksMoved"}, gate)
 			waits := wait.Publish(nil, nil, time.Unix(0, 0), plan.Waits(), nil)
 			waits = wait.Publish(nil, waits, time.Unix(60, 0), plan.Waits(), nil)
 			if len(waits) == 0 || (len(wait.Remedies(waits)) > 0) == canPass {
