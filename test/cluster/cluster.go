@@ -44,6 +44,8 @@ type Config struct {
 	Images []string
 	// PrivateDevices hides the host's block devices from the nodes, and enables InsertDisk.
 	PrivateDevices bool
+	// VolumeDisks puts each node's volumes on a loop device, and enables CutPower. It needs mkfs.ext4.
+	VolumeDisks bool
 	// Tools are the programs to run. By default, Up calls PrepareTools, which needs Go and the repository.
 	Tools *Tools
 }

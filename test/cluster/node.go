@@ -5,7 +5,11 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/initd"
 	"github.com/holdfast-dev/holdfast/test/cluster/provisioner"
@@ -26,10 +30,34 @@ func (c *Cluster) StopNode(ctx context.Context, node string) error {
 	return c.callHub(ctx, "Stop", node, &initd.None{})
 }
 
-// KillNode simulates a power loss: all processes die and no connection is closed. Unlike in a real power loss, unsynced
-// writes survive in the host's page cache. It returns once the processes have exited.
+// KillNode kills all processes of a node without closing a connection, and returns once they have exited. Unlike with
+// CutPower, unflushed writes survive in the host's page cache.
 func (c *Cluster) KillNode(ctx context.Context, node string) error {
 	return c.callHub(ctx, "Kill", node, &initd.None{})
+}
+
+// CutPower is like KillNode for several nodes at once, and also discards the writes to their volumes that were not
+// flushed. The cluster needs VolumeDisks.
+func (c *Cluster) CutPower(ctx context.Context, nodes ...string) error {
+	return c.callHub(ctx, "CutPower", nodes, &initd.None{})
+}
+
+// FlushVolumes writes the cached data of the nodes' volumes to disk, as the kernel does after about 30 seconds.
+func (c *Cluster) FlushVolumes(nodes ...string) error {
+	for _, node := range nodes {
+		path, err := c.VolumeDir(node, "")
+		if err != nil {
+			return err
+		}
+		dir, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // StartNode boots a stopped or killed node with its existing disk. It does not wait for the node to be Ready.
@@ -54,17 +82,43 @@ func (c *Cluster) VarLib(node string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if c.state.VolumeDisks { // only the hub has them mounted
+		return fmt.Sprintf("/proc/%d/root%s", c.state.HubPID, n.Dir("var-lib")), nil
+	}
 	return n.Dir("var-lib"), nil
+}
+
+// VolumeDir returns the host directory of a PersistentVolume. It is also accessible while the node is off.
+func (c *Cluster) VolumeDir(node, volume string) (string, error) {
+	dir, err := c.VarLib(node)
+	return filepath.Join(dir, provisioner.VolumesDir, volume), err
+}
+
+// DamageFile inverts length bytes of a file, starting at offset, and flushes the result.
+func DamageFile(path string, offset int64, length int) error {
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_SYNC, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	content := make([]byte, length)
+	if _, err := file.ReadAt(content, offset); err != nil {
+		return fmt.Errorf("reading %s: %w", path, err)
+	}
+	for i := range content {
+		content[i] = ^content[i]
+	}
+	_, err = file.WriteAt(content, offset)
+	return err
 }
 
 // SwapVolume replaces a volume with an empty directory, simulating a disk replacement. A second call restores the
 // original. Stop the node first, because open files are unaffected.
 func (c *Cluster) SwapVolume(node, volume string) error {
-	n, err := c.state.Node(node)
+	place, err := c.VolumeDir(node, volume)
 	if err != nil {
 		return err
 	}
-	place := n.Dir("var-lib", provisioner.VolumesDir, volume)
 	aside := place + ".aside"
 	about, err := os.Stat(place)
 	if err != nil {

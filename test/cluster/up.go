@@ -41,6 +41,7 @@ func Up(ctx context.Context, config Config) (*Cluster, error) {
 		return nil, err
 	}
 	wanted.NodeMonitorGrace, wanted.PrivateDevices = config.NodeMonitorGrace, config.PrivateDevices
+	wanted.VolumeDisks = config.VolumeDisks
 	if err := preflight.Check(ctx, wanted.Dir, config.Nodes, config.Progress); err != nil {
 		return nil, err
 	}

@@ -44,6 +44,8 @@ type Shard struct {
 	Name string
 	// Nodes is the number of Kubernetes nodes, by default cluster.DefaultNodes.
 	Nodes int
+	// VolumeDisks enables power cuts that lose unflushed writes.
+	VolumeDisks bool
 	// Bare loads the system's images, but leaves the installation to the shard's only test.
 	Bare bool
 	// Concurrency is how many tests that called StartConcurrent run at a time, by default 2.
@@ -113,7 +115,8 @@ func (s *Shard) acquire(system System) (*Env, error) {
 	s.running++
 	if s.env == nil {
 		// Progress does not go to the test's log, because the cluster outlives the test that starts it.
-		env, err := Up(runCtx, cluster.Config{Name: s.Name, Nodes: s.Nodes, Progress: os.Stdout}, system)
+		config := cluster.Config{Name: s.Name, Nodes: s.Nodes, VolumeDisks: s.VolumeDisks, Progress: os.Stdout}
+		env, err := Up(runCtx, config, system)
 		if err != nil {
 			return nil, err
 		}

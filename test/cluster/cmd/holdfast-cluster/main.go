@@ -74,6 +74,7 @@ func up(name *string) *cobra.Command {
 	c.Flags().IntVar(&config.Nodes, "nodes", cluster.DefaultNodes, "the number of nodes")
 	c.Flags().DurationVar(&config.NodeMonitorGrace, "node-monitor-grace", 0,
 		"time without heartbeats after which a node is NotReady (default 50s, minimum 4s)")
+	c.Flags().BoolVar(&config.VolumeDisks, "volume-disks", false, "put the volumes on loop devices, for node cut-power")
 	c.Flags().StringArrayVar(&config.Images, "image", nil, "an OCI archive to load into every node (repeat for more)")
 	return c
 }
@@ -159,7 +160,13 @@ func node(name *string) *cobra.Command {
 	c.AddCommand(
 		subcommand("stop", "Shut a node down cleanly", (*cluster.Cluster).StopNode),
 		subcommand("start", "Start a stopped node", (*cluster.Cluster).StartNode),
-		subcommand("kill", "Kill every process on a node, simulating a power loss", (*cluster.Cluster).KillNode),
+		subcommand("kill", "Kill every process on a node, keeping unflushed writes", (*cluster.Cluster).KillNode),
+		&cobra.Command{
+			Use: "cut-power NODE...", Short: "Kill nodes at once and discard unflushed writes", Args: cobra.MinimumNArgs(1),
+			RunE: withCluster(name, func(c *cobra.Command, opened *cluster.Cluster, nodes []string) error {
+				return opened.CutPower(c.Context(), nodes...)
+			}),
+		},
 		cut,
 		subcommand("join", "Reconnect a node after cut", (*cluster.Cluster).JoinNode),
 	)

@@ -89,6 +89,9 @@ func runHub(args []string) error {
 	if err := hub.nft("list tables"); err != nil {
 		return fmt.Errorf("this kernel has no nf_tables, which kube-proxy needs: %w", err)
 	}
+	if err := hub.createDisks(); err != nil {
+		return fmt.Errorf("creating the disks of the nodes: %w", err)
+	}
 	go forward(os.NewFile(listenerFD, "listener"), net.JoinHostPort(layout.HubIP, fmt.Sprint(layout.APIPort)))
 	return hub.serve()
 }
@@ -227,7 +230,7 @@ func (h *Hub) output(ctx context.Context, program string, args ...string) ([]byt
 	defer os.Remove(file.Name())
 	defer file.Close()
 	name := filepath.Base(file.Name())
-	p, err := h.start(components.Process{Name: name, Path: program, Args: args, Log: file.Name()}, true,
+	p, err := h.start(components.Process{Name: name, Path: program, As: program, Args: args, Log: file.Name()}, true,
 		&syscall.SysProcAttr{Setsid: true})
 	if err != nil {
 		return nil, err

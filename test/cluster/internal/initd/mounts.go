@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/components"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
+	"github.com/holdfast-dev/holdfast/test/cluster/provisioner"
 )
 
 // nodeMounts gives the node the host's file system with a private /proc, /run, /tmp, /var/lib and /var/log. /run is
@@ -46,6 +47,12 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 			return fmt.Errorf("hiding the host's devices: %w", err)
 		}
 		sources["/run/udev"] = n.Dir("udev")
+	}
+	if c.VolumeDisks {
+		if err := detachOtherDisks(c, n); err != nil {
+			return fmt.Errorf("detaching the disks of other nodes: %w", err)
+		}
+		sources["/var/lib/"+provisioner.VolumesDir] = volumesDir(n)
 	}
 	return mountDirectories(n, sources)
 }

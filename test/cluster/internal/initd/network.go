@@ -3,12 +3,10 @@
 package initd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"syscall"
 	"time"
 
@@ -211,16 +209,8 @@ func (h *Hub) join(n layout.Node) error {
 func table(n layout.Node) string { return "cut-" + n.Name }
 
 func (h *Hub) nft(rule string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	program, err := exec.LookPath("nft")
-	if err != nil {
-		return err
-	}
-	if out, err := h.output(ctx, program, rule); err != nil {
-		return fmt.Errorf("nft %s: %w\n%s", rule, err, out)
-	}
-	return nil
+	_, err := h.command("nft", rule)
+	return err
 }
 
 func (h *Hub) cutOf(n layout.Node) Direction {

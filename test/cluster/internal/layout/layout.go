@@ -42,6 +42,8 @@ type Cluster struct {
 	NodeMonitorGrace time.Duration
 	// PrivateDevices mounts each node's "dev" and "udev" directories as its /dev and /run/udev.
 	PrivateDevices bool
+	// VolumeDisks puts each node's volumes on a loop device.
+	VolumeDisks bool
 	// HubPID and HubStart identify the hub process on the host. The start time guards against PID reuse.
 	HubPID   int
 	HubStart uint64

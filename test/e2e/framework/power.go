@@ -1,0 +1,57 @@
+//go:build linux
+
+package framework
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Without cordons Kubernetes nodes while create runs. A Pod with a PVC then stays away from them for good.
+func (f *Test) Without(nodes []string, create func()) {
+	f.Helper()
+	_, err := f.Kubectl(f.Context(), append([]string{"cordon"}, nodes...)...)
+	f.Must(err)
+	create()
+	_, err = f.Kubectl(f.Context(), append([]string{"uncordon"}, nodes...)...)
+	f.Must(err)
+}
+
+// PowerCycle cuts the power of Kubernetes nodes at once and starts them again. It returns once the system's servers
+// have restarted, so that no Pod status is left from before the cut. The nodes must run all servers of the namespace,
+// and the shard needs VolumeDisks.
+func (f *Test) PowerCycle(nodes ...string) {
+	f.Helper()
+	f.Must(f.Cluster.CutPower(f.Context(), nodes...))
+	cutAt := time.Now()
+	for _, node := range nodes {
+		f.Must(f.Cluster.StartNode(f.Context(), node))
+	}
+	f.Must(Until(f.Context(), 3*time.Minute, "the servers to restart", func(ctx context.Context) (bool, string) {
+		var pods corev1.PodList
+		err := f.Client.List(ctx, &pods, client.InNamespace(f.Namespace), client.HasLabels{f.System.server})
+		for _, pod := range pods.Items {
+			if !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+				return c.State.Running != nil && c.State.Running.StartedAt.After(cutAt)
+			}) {
+				return false, fmt.Sprintf("%s has not restarted: %+v", pod.Name, pod.Status.ContainerStatuses)
+			}
+		}
+		return len(pods.Items) > 0, fmt.Sprint("no Pods: ", err)
+	}))
+}
+
+// VolumeDir returns the host directory of a PVC, in which a test can truncate a file or call cluster.DamageFile.
+func (f *Test) VolumeDir(pvcName string) string {
+	f.Helper()
+	var pvc corev1.PersistentVolumeClaim
+	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Namespace: f.Namespace, Name: pvcName}, &pvc))
+	dir, err := f.Cluster.VolumeDir(pvc.Annotations["volume.kubernetes.io/selected-node"], pvc.Spec.VolumeName)
+	f.Must(err)
+	return dir
+}
