@@ -116,6 +116,7 @@ nav:
       - how-to/monitoring.md
       - runbooks.md
       - how-to/gitops.md
+      - how-to/power-cuts.md
       - how-to/backups.md
       - how-to/disaster-recovery.md
       - troubleshooting/backup.md

@@ -995,9 +995,9 @@ spec:
                     type: object
                   syncInterval:
                     description: |-
-                      syncInterval is the time between flushes to disk, such as 10s. A power failure can lose messages acknowledged
-                      since the last flush. "always" flushes before each acknowledgement, which slows publishers. Defaults to 2m.
-                      Changing it restarts the servers one at a time.
+                      syncInterval is "always", which flushes to disk before each acknowledgement, or the time between flushes, such
+                      as 2m. A time speeds up publishers, but a power cut can lose the messages acknowledged since the last flush.
+                      Defaults to "always" with a volumeClaimTemplate, and to 2m without. Changing it restarts the servers one at a time.
                     maxLength: 7
                     pattern: ^(always|[1-9][0-9]{0,4}(ms|s|m))?$
                     type: string

@@ -42,11 +42,11 @@ type NodeStorage struct {
 	// +optional
 	DataFsync *bool `json:"dataFsync,omitempty"`
 	// metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
-	// Defaults to the GarageCluster setting. Changing it restarts the node.
+	// "never" disables them. Defaults to the GarageCluster setting. Changing it restarts the node.
 	// +optional
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=63
-	// +kubebuilder:validation:Pattern=`^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$`
+	// +kubebuilder:validation:Pattern=`^(never|(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+)$`
 	MetadataAutoSnapshotInterval string `json:"metadataAutoSnapshotInterval,omitempty"`
 	// metadataSnapshotsDir is the container directory for metadata snapshots. It must be on one of the node's volumes.
 	// Defaults to the GarageCluster setting. Changing it restarts the node.

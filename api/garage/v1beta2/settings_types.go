@@ -73,7 +73,7 @@ const (
 // +kubebuilder:validation:XValidation:rule="!has(self.lmdbMapSize) || self.engine == 'lmdb'",message="lmdbMapSize requires engine lmdb"
 type DatabaseSpec struct {
 	// engine is lmdb (the default), sqlite or fjall. fjall is experimental, requires Garage 2.1 and does not support
-	// drains. Immutable once a layout exists.
+	// drains. Only lmdb flushes each write to disk. Immutable once a layout exists.
 	// +optional
 	// +kubebuilder:default=lmdb
 	Engine DatabaseEngine `json:"engine,omitempty"`

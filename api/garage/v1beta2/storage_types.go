@@ -7,6 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
+// SnapshotsNever is the metadataAutoSnapshotInterval that disables automatic snapshots.
+const SnapshotsNever = "never"
+
 // StorageSpec configures the storage nodes.
 type StorageSpec struct {
 	// replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
@@ -59,27 +62,29 @@ type StorageSpec struct {
 	// +kubebuilder:validation:Maximum=50
 	CapacityReservePercent *int32 `json:"capacityReservePercent,omitempty"`
 
-	// metadataFsync flushes metadata to disk before a write is acknowledged. Without it, a power failure can corrupt
-	// the database. Defaults to true if the replication factor is 1 or 2 and the engine is not fjall, and to false
-	// otherwise. Changing it restarts the nodes one at a time.
+	// metadataFsync flushes metadata to disk before a write is acknowledged. Without it, a power cut can lose objects
+	// and corrupt the database. Defaults to true, except with the engine fjall, which cannot flush. Changing it restarts
+	// the nodes one at a time.
 	// +optional
 	MetadataFsync *bool `json:"metadataFsync,omitempty"`
 
-	// dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to false. Changing it restarts the
-	// nodes one at a time.
+	// dataFsync flushes data blocks to disk before a write is acknowledged. Without it, a power cut can lose the
+	// contents of objects. Defaults to true. Changing it restarts the nodes one at a time.
 	// +optional
 	DataFsync *bool `json:"dataFsync,omitempty"`
 
 	// metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
-	// Garage keeps the two newest snapshots. Disabled by default. Changing it restarts the nodes one at a time.
+	// "never" disables them. Garage keeps the two newest snapshots. Defaults to 6h. Changing it restarts the nodes one
+	// at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=63
-	// +kubebuilder:validation:Pattern=`^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$`
+	// +kubebuilder:validation:Pattern=`^(never|(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+)$`
 	MetadataAutoSnapshotInterval string `json:"metadataAutoSnapshotInterval,omitempty"`
 
 	// metadataSnapshotsDir is the container directory for metadata snapshots. It must be on one of the node's volumes.
-	// Defaults to /data/metadata/snapshots. Changing it restarts the nodes one at a time.
+	// Defaults to the directory snapshots on the first writable data volume, so that snapshots cannot fill the metadata
+	// volume. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=255

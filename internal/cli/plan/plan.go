@@ -21,6 +21,7 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -39,6 +40,8 @@ type Object struct {
 	// Changes describes each changed field of an existing object.
 	Changes []string      `json:"changes,omitempty"`
 	Steps   preview.Steps `json:"steps"`
+	// Risks states what the object's settings can lose later, such as in a power cut.
+	Risks []string `json:"risks,omitempty"`
 }
 
 // Has reports whether any step has one of the actions.
@@ -104,6 +107,7 @@ func (p Planner) plan(ctx context.Context, manifest *unstructured.Unstructured) 
 	}
 	typed, err := toTyped(manifest)
 	if err == nil {
+		object.Risks = append(risks.OfServers(typed), risks.OfStream(manifest)...)
 		object.Steps, err = p.Preview(ctx, typed)
 	}
 	if len(object.Steps) == 0 {
@@ -177,6 +181,9 @@ func (r *Result) Print(p *view.Printer) {
 			p.Field(view.Plain, "Change", change)
 		}
 		PrintSteps(p, object.Steps)
+		for _, risk := range object.Risks {
+			p.Field(view.Yellow, "Risk", risk+".")
+		}
 	}
 	if !r.Has(preview.Discard) {
 		return

@@ -79,6 +79,13 @@ func (p *Plan) Print(out *view.Printer) {
 	p.PrintRemarks(out)
 }
 
+// NoteRisks adds a note for each risk of the settings that a GarageCluster keeps.
+func (p *Plan) NoteRisks(cluster string, risks []string) {
+	for _, risk := range risks {
+		p.Note("GarageCluster %s keeps a risky setting. %s. See docs/how-to/power-cuts.md", cluster, risk)
+	}
+}
+
 // PrintRemarks writes the notes, what is dropped and the blockers.
 func (p *Plan) PrintRemarks(out *view.Printer) {
 	for _, text := range p.Notes {

@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
 // Without cordons Kubernetes nodes while create runs. A Pod with a PVC then stays away from them for good.
@@ -54,4 +56,15 @@ func (f *Test) VolumeDir(pvcName string) string {
 	dir, err := f.Cluster.VolumeDir(pvc.Annotations["volume.kubernetes.io/selected-node"], pvc.Spec.VolumeName)
 	f.Must(err)
 	return dir
+}
+
+// ExpectLoss stops the load generator and fails the test unless acknowledged writes are missing.
+func (f *Test) ExpectLoss(load *ledger.Client) {
+	f.Helper()
+	report, err := load.Finish(f.Context())
+	f.Must(err)
+	f.Logf("faults: %v", report.Faults)
+	if report.Faults[ledger.Lost] == 0 {
+		f.Errorf("no acknowledged write was lost: %v", report.Reasons)
+	}
 }

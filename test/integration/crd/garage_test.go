@@ -151,7 +151,8 @@ func TestGarageCreate(t *testing.T) {
 		"reserve above maximum": {
 			fields{"storage.capacityReservePercent": int64(51)}, "spec.storage.capacityReservePercent",
 		},
-		"snapshots": {changes: fields{"storage.metadataAutoSnapshotInterval": "1d 12h"}},
+		"snapshots":    {changes: fields{"storage.metadataAutoSnapshotInterval": "1d 12h"}},
+		"no snapshots": {changes: fields{"storage.metadataAutoSnapshotInterval": "never"}},
 		"snapshots, no unit": {
 			fields{"storage.metadataAutoSnapshotInterval": "600"}, "spec.storage.metadataAutoSnapshotInterval",
 		},

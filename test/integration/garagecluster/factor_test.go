@@ -61,7 +61,7 @@ func (l *drainFixture) expectMigrated(factor, blocks int) {
 	l.Expect(l.cluster.Status.ReplicationFactor).To(gomega.BeEquivalentTo(factor))
 	l.Eventually(l.replicaCounts).Should(gomega.And(gomega.HaveLen(blocks), gomega.HaveEach(factor)))
 	for ordinal := range int(*l.cluster.Spec.Storage.Replicas) {
-		l.Expect(l.files(ordinal, "/data/metadata", "snapshots/*")).NotTo(gomega.BeEmpty())
+		l.Expect(l.files(ordinal, "/data/data", "snapshots/*")).NotTo(gomega.BeEmpty())
 		l.expectReadable(ordinal)
 	}
 }

@@ -298,9 +298,9 @@ type JetStream struct {
 	// is reloaded if there is a system user. Other changes restart the servers one at a time.
 	// +optional
 	Limits JetStreamLimits `json:"limits,omitzero"`
-	// syncInterval is the time between flushes to disk, such as 10s. A power failure can lose messages acknowledged
-	// since the last flush. "always" flushes before each acknowledgement, which slows publishers. Defaults to 2m.
-	// Changing it restarts the servers one at a time.
+	// syncInterval is "always", which flushes to disk before each acknowledgement, or the time between flushes, such
+	// as 2m. A time speeds up publishers, but a power cut can lose the messages acknowledged since the last flush.
+	// Defaults to "always" with a volumeClaimTemplate, and to 2m without. Changing it restarts the servers one at a time.
 	// +optional
 	// +kubebuilder:validation:MaxLength=7
 	// +kubebuilder:validation:Pattern=`^(always|[1-9][0-9]{0,4}(ms|s|m))?$`

@@ -178,7 +178,8 @@ type StreamConfig struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self || !oldSelf",message="allowMsgSchedules cannot be disabled"
 	AllowMsgSchedules *bool `json:"allowMsgSchedules,omitempty" nats:"allow_msg_schedules"`
-	// persistMode can be Async to acknowledge messages before they are flushed, with one replica only. Immutable.
+	// persistMode can be Async to acknowledge messages before they are flushed, with one replica only. A power cut
+	// can then lose them, whatever the cluster's syncInterval is. Immutable.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="persistMode is immutable"
 	PersistMode PersistMode `json:"persistMode,omitempty" nats:"persist_mode"`

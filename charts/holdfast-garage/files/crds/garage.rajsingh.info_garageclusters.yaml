@@ -318,7 +318,7 @@ spec:
                     default: lmdb
                     description: |-
                       engine is lmdb (the default), sqlite or fjall. fjall is experimental, requires Garage 2.1 and does not support
-                      drains. Immutable once a layout exists.
+                      drains. Only lmdb flushes each write to disk. Immutable once a layout exists.
                     enum:
                     - lmdb
                     - sqlite
@@ -3473,8 +3473,8 @@ spec:
                         || has(self.annotations))'
                   dataFsync:
                     description: |-
-                      dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to false. Changing it restarts the
-                      nodes one at a time.
+                      dataFsync flushes data blocks to disk before a write is acknowledged. Without it, a power cut can lose the
+                      contents of objects. Defaults to true. Changing it restarts the nodes one at a time.
                     type: boolean
                   env:
                     description: |-
@@ -3836,21 +3836,23 @@ spec:
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
-                      Garage keeps the two newest snapshots. Disabled by default. Changing it restarts the nodes one at a time.
+                      "never" disables them. Garage keeps the two newest snapshots. Defaults to 6h. Changing it restarts the nodes one
+                      at a time.
                     maxLength: 63
                     minLength: 2
-                    pattern: ^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$
+                    pattern: ^(never|(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+)$
                     type: string
                   metadataFsync:
                     description: |-
-                      metadataFsync flushes metadata to disk before a write is acknowledged. Without it, a power failure can corrupt
-                      the database. Defaults to true if the replication factor is 1 or 2 and the engine is not fjall, and to false
-                      otherwise. Changing it restarts the nodes one at a time.
+                      metadataFsync flushes metadata to disk before a write is acknowledged. Without it, a power cut can lose objects
+                      and corrupt the database. Defaults to true, except with the engine fjall, which cannot flush. Changing it restarts
+                      the nodes one at a time.
                     type: boolean
                   metadataSnapshotsDir:
                     description: |-
                       metadataSnapshotsDir is the container directory for metadata snapshots. It must be on one of the node's volumes.
-                      Defaults to /data/metadata/snapshots. Changing it restarts the nodes one at a time.
+                      Defaults to the directory snapshots on the first writable data volume, so that snapshots cannot fill the metadata
+                      volume. Changing it restarts the nodes one at a time.
                     maxLength: 255
                     minLength: 2
                     pattern: ^(/[A-Za-z0-9._@%+=,-]+)+$

@@ -1795,10 +1795,10 @@ spec:
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
-                      Defaults to the GarageCluster setting. Changing it restarts the node.
+                      "never" disables them. Defaults to the GarageCluster setting. Changing it restarts the node.
                     maxLength: 63
                     minLength: 2
-                    pattern: ^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$
+                    pattern: ^(never|(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+)$
                     type: string
                   metadataFsync:
                     description: |-

@@ -368,8 +368,9 @@ spec:
                   false.
                 type: boolean
               persistMode:
-                description: persistMode can be Async to acknowledge messages before
-                  they are flushed, with one replica only. Immutable.
+                description: |-
+                  persistMode can be Async to acknowledge messages before they are flushed, with one replica only. A power cut
+                  can then lose them, whatever the cluster's syncInterval is. Immutable.
                 enum:
                 - Default
                 - Async

@@ -271,7 +271,26 @@ func (c *cluster) pinAll(plan *takeover.Plan) {
 		m.node, c.GarageCluster = as[v1beta1.GarageNode](m.pinned), as[v1beta2.GarageCluster](c.pinned)
 		addManifest(plan, own, m.pinned)
 	}
+	if c.Spec.ConnectTo == nil {
+		c.pinDurability(plan)
+	}
 	addManifest(plan, before, c.pinned)
+}
+
+// pinDurability keeps Garage's own defaults for flushing and snapshots, as garage-operator does.
+func (c *cluster) pinDurability(plan *takeover.Plan) {
+	before := fieldsOf(&c.Spec.Storage)
+	render.KeepGarageDefaults(&c.Spec.Storage)
+	for name, value := range fieldsOf(&c.Spec.Storage) {
+		if before[name] == nil {
+			_ = unstructured.SetNestedField(c.pinned.Object, value, "spec", "storage", name) // the parents are objects
+		}
+	}
+	var nodes []*v1beta1.GarageNode
+	for _, m := range c.members {
+		nodes = append(nodes, m.node)
+	}
+	plan.NoteRisks(c.Namespace+"/"+c.Name, render.Risks(c.GarageCluster, nodes...))
 }
 
 // pin sets the image and the security contexts where Holdfast's defaults would replace those of the running Pod.

@@ -178,6 +178,8 @@ func (c *conversion) convertDirectories() {
 		}
 	}
 	c.spec.Storage.MetadataSnapshotsDir = snapshots
+	render.KeepGarageDefaults(&c.spec.Storage)
+	c.plan.NoteRisks(c.set.Name, render.Risks(c.cluster()))
 }
 
 func (c *conversion) claimAt(dir string) string {

@@ -246,7 +246,7 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 	}
 	refusal := &UnsupportedError{
 		Path:    "spec.storage.metadataSnapshotsDir",
-		Message: fmt.Sprintf("%q is not inside a volume of %s; choose a directory under %s", dir, node.Name, dirMetadata),
+		Message: fmt.Sprintf("%q is not inside a volume of %s; remove it to use the data volume", dir, node.Name),
 	}
 	if own != "" {
 		refusal.Node = node.Name

@@ -10,7 +10,6 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
 // config is garage.toml. Secrets are passed as environment variables instead of files, because Garage rejects
@@ -93,7 +92,7 @@ func (c config) encode() []byte {
 
 // sharedConfig returns the settings common to all nodes.
 func (p *Plan) sharedConfig() config {
-	spec, storage := p.cluster.Spec, p.cluster.Spec.Storage
+	spec := p.cluster.Spec
 	c := config{
 		MetadataDir:                   dirMetadata,
 		DBEngine:                      string(p.settings.engine),
@@ -101,9 +100,7 @@ func (p *Plan) sharedConfig() config {
 		FjallBlockCacheSize:           p.settings.fjallBlockCacheSize,
 		ReplicationFactor:             Factor(p.cluster),
 		ConsistencyMode:               string(Consistency(p.cluster)),
-		MetadataFsync:                 p.metadataFsync(nil),
-		DataFsync:                     isTrue(storage.DataFsync),
-		MetadataSnapshotsDir:          storage.MetadataSnapshotsDir,
+		MetadataFsync:                 p.settings.durability.metadataFsync,
 		BlockSize:                     p.settings.blockSize,
 		BlockRAMBufferMax:             p.settings.ramBufferMax,
 		BlockMaxConcurrentReads:       spec.Blocks.MaxConcurrentReads,
@@ -118,9 +115,6 @@ func (p *Plan) sharedConfig() config {
 		RPCTimeoutMsec:                p.settings.rpcTimeout.Milliseconds(),
 		S3API:                         s3Config{APIBindAddr: p.listeners.s3.address, S3Region: "garage"},
 		Admin:                         adminConfig{APIBindAddr: p.listeners.admin.address},
-	}
-	if interval := p.settings.snapshotInterval; interval > 0 {
-		c.MetadataAutoSnapshotInterval = inSeconds(interval)
 	}
 	p.addListeners(&c)
 	if network := spec.Network; network != nil {
@@ -162,39 +156,29 @@ var urlCredentials = regexp.MustCompile(`^(https?://)(?:.*@)?([^?#]*).*$`)
 // exporter does not authenticate with them.
 func withoutCredentials(url string) string { return urlCredentials.ReplaceAllString(url, "$1$2") }
 
-// metadataFsync defaults to true below replication factor 3, where one database corrupted by a power loss costs quorum
-// or the data itself. Fjall is excluded, because Garage does not start with that combination.
-func (p *Plan) metadataFsync(own *v1beta1.NodeStorage) bool {
-	set := p.cluster.Spec.Storage.MetadataFsync
-	if own != nil {
-		set = cmp.Or(own.MetadataFsync, set)
+// storageConfig adds the settings of a storage node to sharedConfig. d must have passed its check.
+func (p *Plan) storageConfig(d durability, disks volumes) config {
+	c := p.sharedConfig()
+	c.DataDir, c.MetadataSnapshotsDir = dataDirOf(disks), d.snapshotsIn(disks)
+	c.MetadataFsync, c.DataFsync = d.metadataFsync, d.dataFsync
+	if interval, _ := snapshotInterval(d.snapshotInterval); interval > 0 {
+		c.MetadataAutoSnapshotInterval = inSeconds(interval)
 	}
-	if set == nil {
-		return Factor(p.cluster) < defaultFactor && p.settings.engine != v1beta2.DatabaseFjall
-	}
-	return *set
+	return c
 }
 
 // nodeConfig returns a node's garage.toml. Its own settings override the storage group's.
 func (p *Plan) nodeConfig(node *v1beta1.GarageNode, disks volumes) (config, error) {
 	c := p.sharedConfig()
-	c.DataDir = dataDirOf(disks)
+	c.DataDir = dirGatewayData
+	if !node.IsGateway() {
+		d := durabilityOf(p.cluster, *node.Spec.Storage)
+		if err := d.check(node.Name); err != nil {
+			return c, err
+		}
+		c = p.storageConfig(d, disks)
+	}
 	c.RPCPublicAddr, _ = p.publicAddr(node)
-	if node.IsGateway() {
-		c.DataDir, c.MetadataSnapshotsDir, c.MetadataAutoSnapshotInterval = dirGatewayData, "", ""
-		return c, nil
-	}
-	own, group := node.Spec.Storage, p.cluster.Spec.Storage
-	c.MetadataFsync = p.metadataFsync(own)
-	c.DataFsync = isTrue(cmp.Or(own.DataFsync, group.DataFsync))
-	c.MetadataSnapshotsDir = cmp.Or(own.MetadataSnapshotsDir, group.MetadataSnapshotsDir)
-	interval, why := snapshotInterval(own.MetadataAutoSnapshotInterval)
-	if why != "" {
-		return c, &UnsupportedError{Node: node.Name, Path: "spec.storage.metadataAutoSnapshotInterval", Message: why}
-	}
-	if interval > 0 {
-		c.MetadataAutoSnapshotInterval = inSeconds(interval)
-	}
 	return c, nil
 }
 
@@ -203,8 +187,7 @@ func (p *Plan) groupConfig() (config, bool) {
 	if p.cluster.Spec.Storage.Data == nil {
 		return config{}, false
 	}
-	c := p.sharedConfig()
-	c.DataDir = dataDirOf(volumes{data: disksOfGroup(p.cluster.Spec.Storage.Data)})
+	c := p.storageConfig(p.settings.durability, volumes{data: disksOfGroup(p.cluster.Spec.Storage.Data)})
 	c.RPCPublicAddr, _ = p.publicAddr(&v1beta1.GarageNode{})
 	return c, true
 }

@@ -70,15 +70,14 @@ func TestConfig(t *testing.T) {
 			"s3_web.bind_addr":   "[::]:3902",
 			"s3_web.root_domain": ".demo.objects.svc", "admin.api_bind_addr": "[::]:3903",
 			"k2v_api.api_bind_addr": nil, "rpc_public_addr": nil,
-			"compression_level": nil, "admin.admin_token": nil, "rpc_secret_file": nil, "metadata_fsync": nil,
+			"compression_level": nil, "admin.admin_token": nil, "rpc_secret_file": nil, "metadata_fsync": true,
+			"data_fsync": true, "metadata_auto_snapshot_interval": "21600s", "metadata_snapshots_dir": "/data/data/snapshots",
 		}},
-		"factor 2 enables fsync": {
-			spec(func(s *v1beta2.GarageClusterSpec) { s.Replication.Factor = 2 }),
-			map[string]any{"metadata_fsync": true, "data_fsync": nil},
-		},
-		"factor 2 with fsync disabled": {spec(func(s *v1beta2.GarageClusterSpec) {
-			s.Replication.Factor, s.Storage.MetadataFsync = 2, new(false)
-		}), map[string]any{"metadata_fsync": nil}},
+		"Garage's own defaults": {spec(func(s *v1beta2.GarageClusterSpec) {
+			render.KeepGarageDefaults(&s.Storage)
+		}), map[string]any{
+			"metadata_fsync": nil, "data_fsync": nil, "metadata_auto_snapshot_interval": nil,
+		}},
 		"factor 2 with Fjall": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Replication.Factor, s.Database = 2, &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseFjall}
 		}), map[string]any{"metadata_fsync": nil}},

@@ -168,8 +168,7 @@ func (p *Plan) renderPool(pool v1beta2.NodeLocalPoolSpec) (Node, error) {
 		return Node{}, err
 	}
 	// rpc_public_addr stays unset: the members share this file, and an RPC address must lead to exactly one of them.
-	config := p.sharedConfig()
-	config.DataDir = dataDirOf(disks)
+	config := p.storageConfig(p.settings.durability, disks)
 	out := Node{Config: config.encode(), Shared: true, DaemonSet: p.daemonSet(pool, t, disks), PodMetadata: t.metadata()}
 	set := out.DaemonSet
 	if err := poolExtras(p.cluster, pool).AddTo(&set.Spec.Template.Spec); err != nil {

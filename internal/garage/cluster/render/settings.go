@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
@@ -31,7 +32,7 @@ type settings struct {
 	engine                                                    v1beta2.DatabaseEngine
 	lmdbMapSize, fjallBlockCacheSize, blockSize, ramBufferMax int64 // bytes; 0 uses Garage's default
 	pingTimeout, rpcTimeout                                   time.Duration
-	snapshotInterval                                          int64 // seconds; 0 is never
+	durability                                                durability
 }
 
 // Factor returns the replication factor that the nodes must use. It lags behind the spec until a migration has stopped
@@ -55,7 +56,7 @@ func Engine(cluster *v1beta2.GarageCluster) v1beta2.DatabaseEngine {
 
 func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 	spec := cluster.Spec
-	out := settings{engine: Engine(cluster)}
+	out := settings{engine: Engine(cluster), durability: durabilityOf(cluster, v1beta1.NodeStorage{})}
 	var database v1beta2.DatabaseSpec
 	if spec.Database != nil {
 		database = *spec.Database
@@ -92,11 +93,7 @@ func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 			return settings{}, err
 		}
 	}
-	var why string
-	if out.snapshotInterval, why = snapshotInterval(spec.Storage.MetadataAutoSnapshotInterval); why != "" {
-		return settings{}, refuse("spec.storage.metadataAutoSnapshotInterval", "%s", why)
-	}
-	return out, nil
+	return out, out.durability.check("")
 }
 
 // bytesOf rounds a quantity up to bytes. It returns false if the quantity is not positive or exceeds maxBytes.
@@ -126,9 +123,9 @@ var (
 	}
 )
 
-// snapshotInterval parses an interval into seconds, or explains why it is invalid. An empty interval is 0.
+// snapshotInterval parses an interval into seconds, or explains why it is invalid. SnapshotsNever is 0.
 func snapshotInterval(text string) (interval int64, why string) {
-	if text == "" {
+	if text == v1beta2.SnapshotsNever {
 		return 0, ""
 	}
 	seconds, rest := 0.0, text

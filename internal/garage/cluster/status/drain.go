@@ -75,7 +75,7 @@ func (r Report) drainCaveats() string {
 	}
 	message += fmt.Sprintf("With replication factor %d, run a scrub and a blockRc repair first: a drain does not "+
 		"verify block contents. ", factor)
-	if !ptr.Deref(r.Cluster.Spec.Storage.DataFsync, false) {
+	if !ptr.Deref(r.Cluster.Spec.Storage.DataFsync, true) {
 		message += "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
 	}
 	return message

@@ -107,7 +107,7 @@ func configFor(p plan, ordinal int) config {
 			Domain:         p.cluster.Spec.JetStream.Domain,
 			MaxMemoryStore: p.limits.memory,
 			MaxFileStore:   p.limits.file,
-			SyncInterval:   p.cluster.Spec.JetStream.SyncInterval,
+			SyncInterval:   syncInterval(p.cluster.Spec.JetStream),
 		}
 	}
 	if p.trust != nil {

@@ -105,7 +105,7 @@ func changeOne(t *rapid.T, in *render.Input) {
 		"requests":  func() { spec.Resources.Requests = quantities("cpu", "1") },
 		"tags":      func() { spec.ServerTags = map[string]string{"another": ""} },
 		"limit":     func() { spec.JetStream.Limits.MaxFileStore = new(resource.MustParse("1Gi")) },
-		"sync":      func() { spec.JetStream.SyncInterval = "always" },
+		"sync":      func() { spec.JetStream.SyncInterval = "10s" },
 		"duration":  func() { spec.LameDuck.DurationSeconds = 30 },
 		"grace":     func() { spec.LameDuck.GracePeriodSeconds = 1 },
 		"emptyDir":  func() { spec.JetStream.VolumeClaimTemplate = nil },

@@ -117,6 +117,10 @@ data:
     db_engine = 'lmdb'
     replication_factor = 3
     consistency_mode = 'consistent'
+    metadata_fsync = true
+    data_fsync = true
+    metadata_snapshots_dir = '/data/data/snapshots'
+    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
     rpc_public_addr = 'node0.example.com:3901'
 
@@ -137,7 +141,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: c9b19741a428a4bc
+    garage.rajsingh.info/config-hash: 1372d06b6448f8aa
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -147,14 +151,14 @@ metadata:
     garage.rajsingh.info/node: demo-storage-0
     garage.rajsingh.info/storage-group: default
     garage.rajsingh.info/tier: storage
-  name: demo-nodecfg-demo-storage-0-8c4fadf0-c9b19741a428a4bc
+  name: demo-nodecfg-demo-storage-0-8c4fadf0-1372d06b6448f8aa
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: c9b19741a428a4bc
+    garage.rajsingh.info/config-hash: 1372d06b6448f8aa
     garage.rajsingh.info/pod-spec-hash: de9879f583ea3e14
   labels:
     app.kubernetes.io/component: storage
@@ -181,7 +185,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: c9b19741a428a4bc
+        garage.rajsingh.info/config-hash: 1372d06b6448f8aa
         garage.rajsingh.info/pod-spec-hash: de9879f583ea3e14
       labels:
         app.kubernetes.io/component: storage
@@ -285,7 +289,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-nodecfg-demo-storage-0-8c4fadf0-c9b19741a428a4bc
+          name: demo-nodecfg-demo-storage-0-8c4fadf0-1372d06b6448f8aa
         name: config
   updateStrategy:
     type: OnDelete

@@ -118,6 +118,10 @@ data:
     db_engine = 'lmdb'
     replication_factor = 3
     consistency_mode = 'consistent'
+    metadata_fsync = true
+    data_fsync = true
+    metadata_snapshots_dir = '/data/hdd1/snapshots'
+    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
 
     [[data_dir]]
@@ -146,7 +150,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 01129e8af0608304
+    garage.rajsingh.info/config-hash: e9b6c20d26908dba
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -154,14 +158,14 @@ metadata:
     app.kubernetes.io/name: garage
     garage.rajsingh.info/cluster: demo
     garage.rajsingh.info/tier: storage
-  name: demo-config-01129e8af0608304
+  name: demo-config-e9b6c20d26908dba
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 01129e8af0608304
+    garage.rajsingh.info/config-hash: e9b6c20d26908dba
     garage.rajsingh.info/pod-spec-hash: 56536616bd2963c7
   labels:
     app.kubernetes.io/component: storage
@@ -188,7 +192,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: 01129e8af0608304
+        garage.rajsingh.info/config-hash: e9b6c20d26908dba
         garage.rajsingh.info/pod-spec-hash: 56536616bd2963c7
       labels:
         app.kubernetes.io/component: storage
@@ -285,7 +289,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-config-01129e8af0608304
+          name: demo-config-e9b6c20d26908dba
         name: config
   updateStrategy:
     type: OnDelete

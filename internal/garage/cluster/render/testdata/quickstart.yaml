@@ -110,6 +110,10 @@ data:
     db_engine = 'lmdb'
     replication_factor = 3
     consistency_mode = 'consistent'
+    metadata_fsync = true
+    data_fsync = true
+    metadata_snapshots_dir = '/data/data/snapshots'
+    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
 
     [s3_api]
@@ -126,7 +130,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 710362abae06975c
+    garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -134,14 +138,14 @@ metadata:
     app.kubernetes.io/name: garage
     garage.rajsingh.info/cluster: demo
     garage.rajsingh.info/tier: storage
-  name: demo-config-710362abae06975c
+  name: demo-config-64da15fc9bf8b43a
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 710362abae06975c
+    garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
     garage.rajsingh.info/pod-spec-hash: fa0254c6808b9f6c
   labels:
     app.kubernetes.io/component: storage
@@ -168,7 +172,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: 710362abae06975c
+        garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
         garage.rajsingh.info/pod-spec-hash: fa0254c6808b9f6c
       labels:
         app.kubernetes.io/component: storage
@@ -261,7 +265,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-config-710362abae06975c
+          name: demo-config-64da15fc9bf8b43a
         name: config
   updateStrategy:
     type: OnDelete

@@ -127,7 +127,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "ea99e73475"
+        "config_revision": "8f950c0cc4"
       },
       "cluster": {
         "name": "demo",
@@ -146,13 +146,14 @@ data:
       "jetstream": {
         "store_dir": "/data/jetstream",
         "max_memory_store": 3221225472,
-        "max_file_store": 20401094656
+        "max_file_store": 20401094656,
+        "sync_interval": "always"
       }
     }
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: ea99e73475
+    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -169,7 +170,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: ea99e73475
+    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -189,7 +190,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: ea99e73475
+        cluster.nats.mikluko.io/config-revision: 8f950c0cc4
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -361,7 +362,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "ea99e73475"
+        "config_revision": "8f950c0cc4"
       },
       "cluster": {
         "name": "demo",
@@ -380,13 +381,14 @@ data:
       "jetstream": {
         "store_dir": "/data/jetstream",
         "max_memory_store": 3221225472,
-        "max_file_store": 20401094656
+        "max_file_store": 20401094656,
+        "sync_interval": "always"
       }
     }
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: ea99e73475
+    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -403,7 +405,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: ea99e73475
+    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -423,7 +425,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: ea99e73475
+        cluster.nats.mikluko.io/config-revision: 8f950c0cc4
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -595,7 +597,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "ea99e73475"
+        "config_revision": "8f950c0cc4"
       },
       "cluster": {
         "name": "demo",
@@ -614,13 +616,14 @@ data:
       "jetstream": {
         "store_dir": "/data/jetstream",
         "max_memory_store": 3221225472,
-        "max_file_store": 20401094656
+        "max_file_store": 20401094656,
+        "sync_interval": "always"
       }
     }
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: ea99e73475
+    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -637,7 +640,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: ea99e73475
+    cluster.nats.mikluko.io/config-revision: 8f950c0cc4
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -657,7 +660,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: ea99e73475
+        cluster.nats.mikluko.io/config-revision: 8f950c0cc4
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo

@@ -84,7 +84,7 @@ data:
         "zone:b"
       ],
       "server_metadata": {
-        "config_revision": "4e9c18e276"
+        "config_revision": "56af0ffde6"
       },
       "tls": {
         "cert_file": "/etc/nats-client-tls/tls.crt",
@@ -93,7 +93,8 @@ data:
       "jetstream": {
         "store_dir": "/data/jetstream",
         "max_memory_store": 3221225472,
-        "max_file_store": 20401094656
+        "max_file_store": 20401094656,
+        "sync_interval": "always"
       }
     }
 kind: ConfigMap
@@ -101,7 +102,7 @@ metadata:
   annotations:
     cluster.nats.mikluko.io/client-certificate: c11e
     cluster.nats.mikluko.io/client-certificate-ends: "0001-01-01T00:00:00Z"
-    cluster.nats.mikluko.io/config-revision: 4e9c18e276
+    cluster.nats.mikluko.io/config-revision: 56af0ffde6
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -115,7 +116,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 4e9c18e276
+    cluster.nats.mikluko.io/config-revision: 56af0ffde6
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -136,7 +137,7 @@ spec:
     metadata:
       annotations:
         cluster.nats.mikluko.io/client-certificate: c11e
-        cluster.nats.mikluko.io/config-revision: 4e9c18e276
+        cluster.nats.mikluko.io/config-revision: 56af0ffde6
       labels:
         app.kubernetes.io/instance: demo
         app.kubernetes.io/managed-by: cluster-controller

@@ -1,0 +1,123 @@
+package render
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+const (
+	// defaultSnapshotInterval keeps both snapshots within the 24 hours for which Garage remembers deletions.
+	defaultSnapshotInterval = "6h"
+	// snapshotsSubdir is safe in a data directory, where Garage ignores names that are not hexadecimal.
+	snapshotsSubdir = "/snapshots"
+)
+
+// durability has the settings that decide what a node keeps in a power cut, with defaults.
+type durability struct {
+	engine                   v1beta2.DatabaseEngine
+	metadataFsync, dataFsync bool
+	snapshotInterval         string
+	// snapshotsDir is empty by default, because it depends on the node's volumes.
+	snapshotsDir string
+}
+
+// durabilityOf returns the cluster's settings, overridden by those of a node.
+func durabilityOf(cluster *v1beta2.GarageCluster, own v1beta1.NodeStorage) durability {
+	group, engine := cluster.Spec.Storage, Engine(cluster)
+	return durability{
+		engine: engine,
+		// With Fjall, Garage does not start if metadata_fsync is set.
+		metadataFsync: ptr.Deref(cmp.Or(own.MetadataFsync, group.MetadataFsync), engine != v1beta2.DatabaseFjall),
+		dataFsync:     ptr.Deref(cmp.Or(own.DataFsync, group.DataFsync), true),
+		snapshotInterval: cmp.Or(own.MetadataAutoSnapshotInterval, group.MetadataAutoSnapshotInterval,
+			defaultSnapshotInterval),
+		snapshotsDir: cmp.Or(own.MetadataSnapshotsDir, group.MetadataSnapshotsDir),
+	}
+}
+
+// check refuses the settings with which Garage does not start. node is empty for the cluster's own settings.
+func (d durability) check(node string) error {
+	if _, why := snapshotInterval(d.snapshotInterval); why != "" {
+		return &UnsupportedError{Node: node, Path: "spec.storage.metadataAutoSnapshotInterval", Message: why}
+	}
+	if d.metadataFsync && d.engine == v1beta2.DatabaseFjall {
+		return &UnsupportedError{
+			Node: node, Path: "spec.storage.metadataFsync", Message: "cannot be true with the engine fjall; remove it",
+		}
+	}
+	return nil
+}
+
+// snapshotsIn returns the snapshot directory of a storage node. It defaults to the first writable data volume: Garage
+// needs room for three copies of the database, and never removes the partial copy of an attempt that ran out of space.
+func (d durability) snapshotsIn(disks volumes) string {
+	if d.snapshotsDir != "" || len(disks.data) == 0 {
+		return d.snapshotsDir
+	}
+	writable := slices.IndexFunc(disks.data, func(disk disk) bool { return !disk.readOnly })
+	return disks.data[max(writable, 0)].mount + snapshotsSubdir
+}
+
+func (d durability) risks() (found []string) {
+	switch {
+	case d.engine == v1beta2.DatabaseFjall:
+		found = append(found, "The engine fjall cannot flush metadata, so a power cut can lose acknowledged objects")
+	case !d.metadataFsync:
+		found = append(found,
+			"With storage.metadataFsync off, a power cut can lose acknowledged objects and corrupt the metadata database")
+	case d.engine == v1beta2.DatabaseSQLite:
+		found = append(found,
+			"The engine sqlite flushes only at checkpoints, so a power cut can lose the objects of the last 30 seconds")
+	}
+	if !d.dataFsync {
+		found = append(found, "With storage.dataFsync off, a power cut can lose the contents of acknowledged objects")
+	}
+	if d.snapshotInterval == v1beta2.SnapshotsNever {
+		found = append(found, "With storage.metadataAutoSnapshotInterval set to never, a damaged metadata database "+
+			"can only be rebuilt from intact replicas")
+	} else if within(d.snapshotsDir, dirMetadata) {
+		found = append(found, "With storage.metadataSnapshotsDir on the metadata volume, snapshots can fill that volume")
+	}
+	return found
+}
+
+// Risks states what the cluster's settings can lose, followed by what the overrides of the given nodes add.
+func Risks(cluster *v1beta2.GarageCluster, nodes ...*v1beta1.GarageNode) (found []string) {
+	if cluster.Spec.ConnectTo == nil { // handles and edge gateways store nothing
+		found = durabilityOf(cluster, v1beta1.NodeStorage{}).risks()
+	}
+	affected := map[string][]string{}
+	for _, node := range nodes {
+		if !IsStatefulStorage(node) {
+			continue
+		}
+		for _, risk := range durabilityOf(cluster, *node.Spec.Storage).risks() {
+			if !slices.Contains(found, risk) {
+				affected[risk] = append(affected[risk], node.Name)
+			}
+		}
+	}
+	for _, risk := range slices.Sorted(maps.Keys(affected)) {
+		found = append(found, risk+" (on "+msgfmt.Names(affected[risk])+")")
+	}
+	return found
+}
+
+// KeepGarageDefaults sets the unset durability settings to Garage's own defaults, which an installation has before a
+// takeover.
+func KeepGarageDefaults(storage *v1beta2.StorageSpec) {
+	storage.MetadataFsync = cmp.Or(storage.MetadataFsync, new(false))
+	storage.DataFsync = cmp.Or(storage.DataFsync, new(false))
+	if storage.MetadataAutoSnapshotInterval == "" {
+		storage.MetadataAutoSnapshotInterval = v1beta2.SnapshotsNever
+	} else if storage.MetadataSnapshotsDir == "" {
+		storage.MetadataSnapshotsDir = dirMetadata + snapshotsSubdir
+	}
+}

@@ -1,0 +1,121 @@
+//go:build integration
+
+package flush
+
+import (
+	"crypto/rand"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+const (
+	rounds    = 3
+	roundTime = 2 * time.Second
+)
+
+// A writer stores a body and waits for the acknowledgement.
+type writer func(body []byte) error
+
+// BenchmarkFlushNATS publishes to a stream with three replicas.
+func BenchmarkFlushNATS(b *testing.B) {
+	flushed, cached := startNATS(b, "always"), startNATS(b, "2m")
+	for _, clients := range []int{1, 16, 128} {
+		compare(b, flushed, cached, clients, 1<<10)
+	}
+}
+
+// BenchmarkFlushGarage uploads to a single node. The smallest objects are stored in the metadata database.
+func BenchmarkFlushGarage(b *testing.B) {
+	flushed, cached := startGarage(b, true), startGarage(b, false)
+	for _, size := range []int{1 << 10, 64 << 10, 8 << 20} {
+		compare(b, flushed, cached, 4, size)
+	}
+}
+
+// compare alternates between the servers, so that other load on the machine affects both.
+func compare(b *testing.B, flushed, cached writer, clients, size int) {
+	b.Helper()
+	b.Run(fmt.Sprintf("clients=%d/KiB=%d", clients, size>>10), func(b *testing.B) {
+		var with, without float64
+		for range rounds {
+			with += rate(b, flushed, clients, size) / rounds
+			without += rate(b, cached, clients, size) / rounds
+		}
+		b.ReportMetric(with, "flushed/s")
+		b.ReportMetric(without, "cached/s")
+		b.ReportMetric(with/without, "ratio")
+	})
+}
+
+func rate(b *testing.B, write writer, clients, size int) float64 {
+	b.Helper()
+	var done atomic.Int64
+	var group sync.WaitGroup
+	started := time.Now()
+	for range clients {
+		group.Go(func() {
+			body := make([]byte, size)
+			for time.Since(started) < roundTime {
+				_, _ = rand.Read(body) // Garage stores equal blocks once
+				if err := write(body); err != nil {
+					b.Error(err)
+					return
+				}
+				done.Add(1)
+			}
+		})
+	}
+	group.Wait()
+	return float64(done.Load()) / time.Since(started).Seconds()
+}
+
+func startNATS(b *testing.B, syncInterval string) writer {
+	b.Helper()
+	g := gomega.NewWithT(b)
+	program, err := realnats.Program()
+	g.Expect(err).To(gomega.Succeed())
+	servers, err := realnats.Make(program, b.TempDir(), 3, func(dir string) map[string]any {
+		return map[string]any{"jetstream": map[string]any{"store_dir": dir, "sync_interval": syncInterval}}
+	})
+	g.Expect(err).To(gomega.Succeed())
+	for _, server := range servers {
+		g.Expect(server.Start()).To(gomega.Succeed())
+		b.Cleanup(func() { _ = server.Kill() })
+	}
+	conn, err := nats.Connect(servers[0].Client, nats.RetryOnFailedConnect(true))
+	g.Expect(err).To(gomega.Succeed())
+	b.Cleanup(conn.Close)
+	js, err := jetstream.New(conn)
+	g.Expect(err).To(gomega.Succeed())
+	g.Eventually(func() error {
+		_, err := js.CreateStream(b.Context(), jetstream.StreamConfig{Name: "orders", Replicas: 3})
+		return err
+	}, time.Minute, time.Second).Should(gomega.Succeed())
+	return func(body []byte) error {
+		_, err := js.Publish(b.Context(), "orders", body)
+		return err
+	}
+}
+
+func startGarage(b *testing.B, fsync bool) writer {
+	b.Helper()
+	g := gomega.NewWithT(b)
+	program, err := realgarage.ShortDelay()
+	g.Expect(err).To(gomega.Succeed())
+	server := realgarage.StartSingle(b, program, map[string]any{
+		"db_engine": "lmdb", "metadata_fsync": fsync, "data_fsync": fsync,
+	})
+	bucket, err := realgarage.NewBucket(b.Context(), server, "bucket")
+	g.Expect(err).To(gomega.Succeed())
+	return func(body []byte) error { return bucket.Put(b.Context(), server, rand.Text(), body) }
+}
