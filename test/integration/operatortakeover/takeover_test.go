@@ -173,6 +173,9 @@ func (f *fixture) checkBlockers() {
 		gomega.ContainSubstring("adminTokenSecretRef.optional")))
 	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("stay valid: of-the-user"))
 	f.Expect(plan.Manifests).To(gomega.HaveLen(1), "the manual GarageNode inherits the settings")
+	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("With storage.dataFsync off"))
+	f.Expect(plan.Manifests[0].Spec).To(gomega.HaveKeyWithValue("storage", gomega.And(
+		gomega.HaveKeyWithValue("dataFsync", false), gomega.HaveKeyWithValue("metadataAutoSnapshotInterval", "never"))))
 }
 
 func (f *fixture) checkSurroundings(expect func(blocker string)) {

@@ -167,3 +167,24 @@ func TestPlanPredictsGarage(t *testing.T) {
 	f.checkEdits("garage", current, edit{`"replicas":4`, `"replicas":3`, "Drain", nil})
 	f.Expect(f.await("status garage", 0).stdout).NotTo(gomega.ContainSubstring("share Node"))
 }
+
+func TestPlanStatesWhatAPowerCutCanLose(t *testing.T) {
+	f := newFixture(t)
+	f.install("holdfast-garage", "operator.image.repository=a")
+	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a")
+	for _, c := range []struct{ kind, spec, faster, want string }{
+		{
+			"NatsCluster", `version: 2.15.3, replicas: 3,
+			jetstream: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}, MORE}`,
+			"syncInterval: 2m", "jetstream.syncInterval",
+		},
+		{"NatsStream", "connectionRef: {name: a}, MORE", "persistMode: Async", "persistMode Async"},
+		{"GarageCluster", "storage: {metadata: {size: 1Gi}, data: {size: 1Gi}, MORE}", "dataFsync: false", "storage.data"},
+	} {
+		output := func(more string) string {
+			return f.run("plan -f " + f.file(manifest(c.kind, "a", strings.Replace(c.spec, "MORE", more, 1)))).String()
+		}
+		f.Expect(output("")).NotTo(gomega.ContainSubstring("Risk"))
+		f.Expect(output(c.faster)).To(gomega.MatchRegexp(`Risk\W+With ` + c.want))
+	}
+}

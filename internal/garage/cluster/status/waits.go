@@ -140,7 +140,11 @@ func (r Report) finish(next *v1beta2.GarageClusterStatus, now time.Time, conditi
 
 func (r Report) warnings(ready metav1.Condition) (warnings []string) {
 	const maxWarnings, maxLength = 16, 2048
-	all := append([]string{r.stranded()}, r.Warnings...)
+	var nodes []*v1beta1.GarageNode
+	for _, node := range r.nodes() {
+		nodes = append(nodes, node.GarageNode)
+	}
+	all := slices.Concat([]string{r.stranded()}, render.Risks(r.Cluster, nodes...), r.Warnings)
 	if ready.Status == metav1.ConditionTrue && len(r.Expansion.Waits) == 0 { // such as a PVC that is too large
 		all = append(all, msgfmt.Clauses(r.Expansion.Stuck))
 	}

@@ -145,3 +145,14 @@ func TestNodeJoinsOnlyUntilItsFirstRole(t *testing.T) {
 		before = next
 	}
 }
+
+func TestWarningsStateWhatAPowerCutCanLose(t *testing.T) {
+	r := healthyReport()
+	r.Complete, r.Cluster.Spec.Storage.MetadataFsync = true, new(false)
+	(*r.Nodes)[1].GarageNode.Spec.Storage = &v1beta1.NodeStorage{DataFsync: new(false)}
+	r.store(now)
+	got := r.Cluster.Status.Warnings
+	if len(got) != 2 || !strings.Contains(got[0], "metadataFsync") || !strings.Contains(got[1], name(1)) {
+		t.Errorf("got %q", got)
+	}
+}
