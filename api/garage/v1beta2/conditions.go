@@ -6,7 +6,7 @@ const (
 	ConditionReady = "Ready"
 	// ConditionQuorumAtRisk reports whether any partition, or the tables of buckets and keys, have lost quorum.
 	ConditionQuorumAtRisk = "QuorumAtRisk"
-	// ConditionDiskPressure reports whether a volume of any node is at least 90% full.
+	// ConditionDiskPressure reports whether a volume of any node is at least 90% full, or lacks room for snapshots.
 	ConditionDiskPressure = "DiskPressure"
 	// ConditionReplicasColocated warns that replicas of the same data can be on one Kubernetes Node. It is absent
 	// otherwise.
@@ -82,7 +82,7 @@ const (
 
 // Reasons for the DiskPressure condition.
 const (
-	// ReasonLowDiskSpace (True) means that a volume is at least 90% full.
+	// ReasonLowDiskSpace (True) means that a volume is at least 90% full, or lacks room for metadata snapshots.
 	ReasonLowDiskSpace = "LowDiskSpace"
 	// ReasonSufficientDiskSpace (False) means that no node reports a volume that is 90% full.
 	ReasonSufficientDiskSpace = "SufficientDiskSpace"

@@ -97,7 +97,7 @@ func (p Planner) plan(ctx context.Context, manifest *unstructured.Unstructured) 
 		object.Steps = preview.Only(preview.Rejected, hideSecrets(boilerplate.ReplaceAllString(err.Error(), ""), manifest))
 		return object, nil
 	case apierrors.IsNotFound(err): // the namespace, which may be applied together with the object
-		object.Steps = preview.Only(preview.Unknown, err.Error())
+		object.Steps, object.Risks = preview.Only(preview.Unknown, err.Error()), risksOf(manifest)
 		return object, nil
 	case err != nil:
 		return object, err
@@ -107,13 +107,21 @@ func (p Planner) plan(ctx context.Context, manifest *unstructured.Unstructured) 
 	}
 	typed, err := toTyped(manifest)
 	if err == nil {
-		object.Risks = append(risks.OfServers(typed), risks.OfStream(manifest)...)
+		object.Risks = risksOf(manifest)
 		object.Steps, err = p.Preview(ctx, typed)
 	}
 	if len(object.Steps) == 0 {
 		object.Steps = defaultSteps(live.GetUID() != "", object)
 	}
 	return object, err
+}
+
+func risksOf(manifest *unstructured.Unstructured) []string {
+	typed, err := toTyped(manifest)
+	if err != nil { // the API server will reject it
+		return nil
+	}
+	return append(risks.OfServers(typed), risks.OfStream(manifest)...)
 }
 
 func defaultSteps(exists bool, object Object) preview.Steps {

@@ -181,10 +181,13 @@ func TestPlanStatesWhatAPowerCutCanLose(t *testing.T) {
 		{"NatsStream", "connectionRef: {name: a}, MORE", "persistMode: Async", "persistMode Async"},
 		{"GarageCluster", "storage: {metadata: {size: 1Gi}, data: {size: 1Gi}, MORE}", "dataFsync: false", "storage.data"},
 	} {
-		output := func(more string) string {
-			return f.run("plan -f " + f.file(manifest(c.kind, "a", strings.Replace(c.spec, "MORE", more, 1)))).String()
+		for _, namespace := range []string{f.Namespace, "not-created-yet"} {
+			output := func(more string) string {
+				text := manifest(c.kind, "a, namespace: "+namespace, strings.Replace(c.spec, "MORE", more, 1))
+				return f.run("plan -f " + f.file(text)).String()
+			}
+			f.Expect(output("")).NotTo(gomega.ContainSubstring("Risk"))
+			f.Expect(output(c.faster)).To(gomega.MatchRegexp(`Risk\W+With ` + c.want))
 		}
-		f.Expect(output("")).NotTo(gomega.ContainSubstring("Risk"))
-		f.Expect(output(c.faster)).To(gomega.MatchRegexp(`Risk\W+With ` + c.want))
 	}
 }

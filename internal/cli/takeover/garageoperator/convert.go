@@ -279,16 +279,16 @@ func (c *cluster) pinAll(plan *takeover.Plan) {
 
 // pinDurability keeps Garage's own defaults for flushing and snapshots, as garage-operator does.
 func (c *cluster) pinDurability(plan *takeover.Plan) {
+	var nodes []*v1beta1.GarageNode
+	for _, m := range c.members {
+		nodes = append(nodes, m.node)
+	}
 	before := fieldsOf(&c.Spec.Storage)
-	render.KeepGarageDefaults(&c.Spec.Storage)
+	render.KeepGarageDefaults(&c.Spec.Storage, nodes...)
 	for name, value := range fieldsOf(&c.Spec.Storage) {
 		if before[name] == nil {
 			_ = unstructured.SetNestedField(c.pinned.Object, value, "spec", "storage", name) // the parents are objects
 		}
-	}
-	var nodes []*v1beta1.GarageNode
-	for _, m := range c.members {
-		nodes = append(nodes, m.node)
 	}
 	plan.NoteRisks(c.Namespace+"/"+c.Name, render.Risks(c.GarageCluster, nodes...))
 }

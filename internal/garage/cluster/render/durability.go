@@ -65,6 +65,12 @@ func (d durability) snapshotsIn(disks volumes) string {
 	return disks.data[max(writable, 0)].mount + snapshotsSubdir
 }
 
+// SnapshotsOnData reports whether a storage node writes automatic snapshots to a data volume.
+func SnapshotsOnData(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	d := durabilityOf(cluster, deref(node.Spec.Storage))
+	return !node.IsGateway() && d.snapshotInterval != v1beta2.SnapshotsNever && !within(d.snapshotsDir, dirMetadata)
+}
+
 func (d durability) risks() (found []string) {
 	switch {
 	case d.engine == v1beta2.DatabaseFjall:
@@ -112,12 +118,14 @@ func Risks(cluster *v1beta2.GarageCluster, nodes ...*v1beta1.GarageNode) (found 
 
 // KeepGarageDefaults sets the unset durability settings to Garage's own defaults, which an installation has before a
 // takeover.
-func KeepGarageDefaults(storage *v1beta2.StorageSpec) {
+func KeepGarageDefaults(storage *v1beta2.StorageSpec, nodes ...*v1beta1.GarageNode) {
+	hasInterval := func(node *v1beta1.GarageNode) bool {
+		return deref(node.Spec.Storage).MetadataAutoSnapshotInterval != ""
+	}
+	if storage.MetadataAutoSnapshotInterval != "" || slices.ContainsFunc(nodes, hasInterval) {
+		storage.MetadataSnapshotsDir = cmp.Or(storage.MetadataSnapshotsDir, dirMetadata+snapshotsSubdir)
+	}
+	storage.MetadataAutoSnapshotInterval = cmp.Or(storage.MetadataAutoSnapshotInterval, v1beta2.SnapshotsNever)
 	storage.MetadataFsync = cmp.Or(storage.MetadataFsync, new(false))
 	storage.DataFsync = cmp.Or(storage.DataFsync, new(false))
-	if storage.MetadataAutoSnapshotInterval == "" {
-		storage.MetadataAutoSnapshotInterval = v1beta2.SnapshotsNever
-	} else if storage.MetadataSnapshotsDir == "" {
-		storage.MetadataSnapshotsDir = dirMetadata + snapshotsSubdir
-	}
 }

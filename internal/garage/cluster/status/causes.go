@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -10,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -55,8 +57,11 @@ func (r Report) fullDisk(node observe.Node) wait.Wait {
 
 // diskPressure builds the DiskPressure condition from the usage in the node statuses, which does not flap.
 func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
-	var volumes []string
+	var volumes, cramped []string
 	for _, node := range r.nodes() {
+		if r.lacksSnapshotRoom(node, nodes[node.Name()].DataPartition) {
+			cramped = append(cramped, node.Name())
+		}
 		check := func(volume string, usage *v1beta1.Partition) {
 			if usage != nil && ptr.Deref(usage.UsedPercent, 0) >= pressurePercent {
 				volumes = append(volumes, node.Name()+" ("+volume+")")
@@ -65,10 +70,26 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 		check("metadata", nodes[node.Name()].MetadataPartition)
 		check("data", nodes[node.Name()].DataPartition)
 	}
+	var problems []string
 	if len(volumes) > 0 {
-		return condition(v1beta2.ConditionDiskPressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
+		problems = append(problems,
 			fmt.Sprintf("At least %d%% full: %s. %s", pressurePercent, msgfmt.Names(volumes), freeSpaceHint))
+	}
+	if len(cramped) > 0 {
+		problems = append(problems, "Metadata snapshots may fill the data volume of "+msgfmt.Names(cramped)+
+			". Expand it, or set storage.metadataAutoSnapshotInterval to never.")
+	}
+	if len(problems) > 0 {
+		return condition(v1beta2.ConditionDiskPressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
+			strings.Join(problems, " "))
 	}
 	return condition(v1beta2.ConditionDiskPressure, metav1.ConditionFalse, v1beta2.ReasonSufficientDiskSpace,
 		fmt.Sprintf("No node reports a volume that is %d%% full.", pressurePercent))
+}
+
+// lacksSnapshotRoom reports whether two more snapshots might not fit. Garage does not check that: it keeps the partial
+// copy of a failed snapshot and tries again.
+func (r Report) lacksSnapshotRoom(node observe.Node, data *v1beta1.Partition) bool {
+	return data != nil && data.Available != nil && render.SnapshotsOnData(r.Cluster, node.GarageNode) &&
+		data.Available.Value()/2 < rollout.MetadataUsage(node)
 }

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -14,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
@@ -154,5 +157,27 @@ func TestWarningsStateWhatAPowerCutCanLose(t *testing.T) {
 	got := r.Cluster.Status.Warnings
 	if len(got) != 2 || !strings.Contains(got[0], "metadataFsync") || !strings.Contains(got[1], name(1)) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestDiskPressureComesBeforeSnapshotsFillTheDataVolume(t *testing.T) {
+	size := func(text string) *resource.Quantity { return new(resource.MustParse(text)) }
+	for _, c := range []struct {
+		free, interval string
+		want           bool
+	}{{"9Gi", "", true}, {"11Gi", "", false}, {"9Gi", "never", false}} {
+		r := healthyReport()
+		node := &(*r.Nodes)[0]
+		node.GarageNode.Spec.Storage = &v1beta1.NodeStorage{MetadataAutoSnapshotInterval: c.interval}
+		node.GarageNode.Status.MetadataPartition = &v1beta1.Partition{Total: size("10Gi"), Available: size("5Gi")}
+		pvc := corev1.PersistentVolumeClaim{}
+		pvc.Name, pvc.Status.Capacity = render.MetadataPVCOf(node.GarageNode), corev1.ResourceList{"storage": *size("10Gi")}
+		node.PVCs = append(node.PVCs[:0], pvc)
+		got := r.diskPressure(map[string]v1beta1.GarageNodeStatus{
+			node.Name(): {DataPartition: &v1beta1.Partition{Available: size(c.free)}},
+		})
+		if strings.Contains(got.Message, "snapshots may fill") != c.want {
+			t.Errorf("%+v: got %+v", c, got)
+		}
 	}
 }
