@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 )
 
@@ -39,6 +40,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 		v1beta1.ConditionSettingsIgnored)
 	c.warnIf(conditions, metav1.ConditionFalse,
 		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady)
+	c.Warnings = append(c.Warnings, risks.OfServers(cluster)...)
 	return c.warnOfDeletedPVCs(ctx, reader, cluster.Status.Removals)
 }
 

@@ -25,6 +25,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -33,7 +34,7 @@ type Resources struct {
 	Kind  string `json:"kind"`
 	Total int    `json:"total"`
 	Ready int    `json:"ready"`
-	// Problems has each object that is not ready or waits for something.
+	// Problems has each object that is not ready, waits for something or has a risky setting.
 	Problems []Problem `json:"problems,omitempty"`
 	// Origins has the lag and the last contact of each mirror and source.
 	Origins []string `json:"origins,omitempty"`
@@ -124,7 +125,7 @@ func count(kind string, objects []unstructured.Unstructured, trusted accountSet)
 		for _, operation := range operationsOf(waits) {
 			causes = append(causes, operation.Causes...)
 		}
-		if message := cmp.Or(msgfmt.Clauses(causes), why); message != "" {
+		if message := cmp.Or(msgfmt.Clauses(causes), why, msgfmt.Clauses(risks.OfStream(&object))); message != "" {
 			found.Problems = append(found.Problems,
 				Problem{Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits})
 		}

@@ -214,3 +214,16 @@ func objectWith(t *testing.T, id, fields string) client.Object {
 	object.SetName(name)
 	return object
 }
+
+func TestStatusStatesWhatAPowerCutCanLose(t *testing.T) {
+	objects := withLast(settledNATS(t, "Any", up), func(c *nats.NatsCluster) {
+		c.Spec.JetStream = &nats.JetStream{SyncInterval: "2m", VolumeClaimTemplate: &nats.VolumeClaimTemplate{}}
+	})
+	s := sessionWith(t, append(objects, objectWith(t, "NatsStream demo/fast",
+		"spec: {persistMode: Async}, status: {conditions: [{type: Ready, status: 'True'}]}")))
+	report, err := Read(t.Context(), s, "nats/")
+	if err := cmp.Or(err, report.AddResources(t.Context(), s)); err != nil {
+		t.Fatal(err)
+	}
+	expectText(t, report, "acknowledged in the last 2m", "Warning NatsStream demo/fast: With persistMode Async")
+}
