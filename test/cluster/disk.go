@@ -16,6 +16,8 @@ import (
 type Disk struct {
 	// Path is the device node, such as /dev/loop3.
 	Path string
+	// PutBack reverses Pull.
+	PutBack func() error
 
 	backing, loop *os.File
 	files         []string
@@ -50,11 +52,14 @@ func (c *Cluster) InsertDisk(node string, options DiskOptions) (*Disk, error) {
 	link := "disk/by-path/" + options.Bay
 	udev := n.Dir("udev", "data", fmt.Sprintf("b%d:%d", unix.Major(stat.Rdev), unix.Minor(stat.Rdev)))
 	d.files = []string{n.Dir(d.Path), n.Dir("dev", link), udev}
-	return d, errors.Join(
-		os.WriteFile(udev, []byte("S:"+link+"\n"), 0o644),
-		os.Symlink("../../"+filepath.Base(d.Path), n.Dir("dev", link)),
-		unix.Mknod(n.Dir(d.Path), unix.S_IFBLK|0o660, int(stat.Rdev)),
-	)
+	d.PutBack = func() error {
+		return errors.Join(
+			os.WriteFile(udev, []byte("S:"+link+"\n"), 0o644),
+			os.Symlink("../../"+filepath.Base(d.Path), n.Dir("dev", link)),
+			unix.Mknod(n.Dir(d.Path), unix.S_IFBLK|0o660, int(stat.Rdev)),
+		)
+	}
+	return d, d.PutBack()
 }
 
 func newDisk(options DiskOptions) (*Disk, error) {
@@ -93,10 +98,13 @@ func (d *Disk) Fail() error {
 	return errors.Join(d.backing.Truncate(0), unix.IoctlSetInt(int(d.loop.Fd()), unix.LOOP_SET_CAPACITY, 0))
 }
 
-// Remove takes the disk out of its node.
-func (d *Disk) Remove() (err error) {
+// Pull takes the disk out of its node, and keeps its data.
+func (d *Disk) Pull() (err error) {
 	for _, file := range d.files {
 		err = errors.Join(err, os.RemoveAll(file))
 	}
-	return errors.Join(err, d.loop.Close(), d.backing.Close())
+	return err
 }
+
+// Remove takes the disk out of its node for good.
+func (d *Disk) Remove() error { return errors.Join(d.Pull(), d.loop.Close(), d.backing.Close()) }

@@ -24,6 +24,9 @@ func (s *Session) Toolbox(ctx context.Context, namespace string) (ceph.Client, e
 		if len(toolboxes.Items) == 0 {
 			return nil, errors.New("the Rook toolbox (rook-ceph-tools) is not running")
 		}
-		return run(ctx, &toolboxes.Items[0], append([]string{"ceph"}, args...))
+		if args[0] != ceph.Rados {
+			args = append([]string{"ceph"}, args...)
+		}
+		return run(ctx, &toolboxes.Items[0], args)
 	}, nil
 }

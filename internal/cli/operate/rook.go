@@ -60,15 +60,11 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 
 // describeDegraded adds the loss. It names the pools only if the toolbox can read them, and if they have no room now.
 func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *appsv1.Deployment) error {
-	if rookapi.IsNative(d) {
-		return fmt.Errorf("%w: this Rook replaces OSDs itself, and only after a drain; omit --degraded and remove any "+
-			"annotation %s", ErrRefused, rookapi.AnnotationAllowDegraded)
-	}
 	id, _ := rookapi.IDOf(d)
-	r.Effect = "Ceph moves the data that has another place. For the rest, the OSD is destroyed without a drain, once " +
-		"every PG has at least two complete replicas, or a spare shard, on other OSDs."
-	r.Danger = "Until the new disk is filled, one more failure can stop I/O, and two can lose data. " +
-		"You can cancel only until the OSD is destroyed."
+	r.Effect = "Ceph moves the data that has another place, and the OSD is stopped. It is destroyed without a drain " +
+		"once you have swapped the disk, and the new disk and the other replicas are verified."
+	r.Danger = "Until the new disk is filled, another failure can stop I/O or lose data. Keep the old disk: " +
+		"until the OSD is destroyed, you can put it back and cancel."
 	r.Loss = loss.Loss{loss.AtMost("each pool on", ceph.Name(id), 1, "replica")}
 	toolbox, err := s.Toolbox(ctx, d.Namespace)
 	if err != nil {
@@ -85,22 +81,23 @@ func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *apps
 // osdOutcome reports whether the disk can be swapped or, after a cancellation, whether the request is gone.
 func osdOutcome(member *status.Member, cancelled bool) (bool, error) {
 	d := member.Object.(*appsv1.Deployment)
-	switch osd := rookapi.Describe(d); {
-	case cancelled && (osd.ReadyForSwap || member.Activity == replace.ReasonCancelRefused):
-		return false, fmt.Errorf("%w: %s is already destroyed", ErrRefused, member.Name)
-	case cancelled:
-		return !rookapi.HasRequest(d), nil
+	osd := rookapi.Describe(d)
+	if cancelled {
+		isDestroyed := osd.ReadyForSwap && !replace.CanCancel(d)
+		if isDestroyed || member.Activity == replace.ReasonCancelRefused {
+			return false, fmt.Errorf("%w: %s is already destroyed", ErrRefused, member.Name)
+		}
+		return !rookapi.HasRequest(d) && member.Activity != replace.ReasonRestoring, nil
+	}
+	switch {
 	case member.Activity == replace.ReasonRejected:
 		return false, fmt.Errorf("%w: the controller rejected the request; withdraw it with --cancel", ErrRefused)
-	case member.Activity == replace.ReasonNoRoom && rookapi.IsNative(d):
-		return false, fmt.Errorf("%w: the data has nowhere to go, but Rook drains the OSD until you make room or "+
-			"withdraw the request with --cancel", ErrRefused)
 	case member.Activity == replace.ReasonNoRoom && !osd.AllowDegraded:
 		return false, fmt.Errorf("%w: the data has nowhere to go; the request waits until you make room, "+
 			"repeat it with --degraded, or withdraw it with --cancel", ErrRefused)
 	case !rookapi.HasRequest(d):
 		return false, errors.New("the request was withdrawn")
 	default:
-		return osd.ReadyForSwap, nil
+		return osd.ReadyForSwap || member.Activity == replace.ReasonReadyForSwap, nil
 	}
 }

@@ -47,6 +47,10 @@ const (
 	CommandRelease = "release"
 	// CommandPrepare takes a PrepareRequest.
 	CommandPrepare = "prepare"
+	// CommandTest takes the ID of a blank disk, runs the write test and prints a Result.
+	CommandTest = "test"
+	// CommandKeepKey takes the UUID of an encrypted OSD, and copies its passphrase to ceph.KeptKey.
+	CommandKeepKey = "keep-key"
 	// CommandWipe is for the user. It takes a device and the UUIDs of the OSDs on it, and makes the disk blank.
 	CommandWipe = "wipe"
 )
@@ -75,11 +79,11 @@ func Main(ctx context.Context, argv []string) error {
 		<-ctx.Done()
 		return nil
 	case CommandScan:
-		inventory, err := h.scan(ctx)
-		if err != nil {
-			return err
-		}
-		return json.NewEncoder(os.Stdout).Encode(inventory)
+		return printJSON(h.scan(ctx))
+	case CommandTest:
+		return printJSON(h.test(ctx, string(request)))
+	case CommandKeepKey:
+		return h.keepKey(ctx, string(request))
 	case CommandRelease:
 		return handle(ctx, request, h.release)
 	case CommandPrepare:
@@ -88,6 +92,13 @@ func Main(ctx context.Context, argv []string) error {
 		return h.wipe(ctx, argv[2:])
 	}
 	return fmt.Errorf("unknown command %q", argv[1])
+}
+
+func printJSON(value any, err error) error {
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(value)
 }
 
 func handle[T any](ctx context.Context, encoded []byte, handler func(context.Context, T) error) error {

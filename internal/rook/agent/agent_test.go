@@ -144,3 +144,13 @@ func TestKeysAreMaskedInTheJobLog(t *testing.T) {
 		t.Errorf("got %q, want %q", log.String(), want)
 	}
 }
+
+func TestKeptKeyStaysOffTheCommandLine(t *testing.T) {
+	var last string
+	h := host{exec: func(_ context.Context, stdin []byte, argv ...string) ([]byte, error) {
+		last = strings.Join(argv[1:], " ") + " < " + string(stdin)
+		return []byte("secret"), nil
+	}}
+	err := h.keepKey(t.Context(), "u")
+	gomega.NewWithT(t).Expect(last, err).To(gomega.Equal("config-key set holdfast/dm-crypt/osd/u/luks -i - < secret"))
+}

@@ -66,13 +66,9 @@ func (h host) prepare(ctx context.Context, request PrepareRequest) (Result, erro
 	if err := h.checkSlot(ctx, request); err != nil {
 		return Result{}, err
 	}
-	inventory, err := h.scan(ctx)
+	disk, inventory, err := h.blankDisk(ctx, request.Disk)
 	if err != nil {
 		return Result{}, err
-	}
-	disk, _ := inventory.Disk(request.Disk)
-	if !disk.Blank {
-		return Result{}, fmt.Errorf("disk %s is missing or no longer blank", request.Disk)
 	}
 	db, err := h.freeDB(ctx, request, inventory)
 	if err != nil {
@@ -93,6 +89,27 @@ func (h host) prepare(ctx context.Context, request PrepareRequest) (Result, erro
 		return Result{}, errors.Join(err, h.undo(ctx, request))
 	}
 	return result, nil
+}
+
+func (h host) blankDisk(ctx context.Context, id string) (disks.Disk, disks.Inventory, error) {
+	inventory, err := h.scan(ctx)
+	disk, _ := inventory.Disk(id)
+	if err == nil && !disk.Blank {
+		err = fmt.Errorf("disk %s is missing or no longer blank", id)
+	}
+	return disk, inventory, err
+}
+
+// test returns the zero Result if the disk passes, and an error if it could not be tested.
+func (h host) test(ctx context.Context, id string) (Result, error) {
+	disk, _, err := h.blankDisk(ctx, id)
+	if err == nil {
+		err = h.testDisk(ctx, disk)
+	}
+	if errors.Is(err, errFaulty) {
+		return Result{Error: err.Error(), Faulty: true}, nil
+	}
+	return Result{}, err
 }
 
 func (h host) checkSlot(ctx context.Context, request PrepareRequest) error {

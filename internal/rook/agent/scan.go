@@ -60,6 +60,7 @@ func (h host) scan(ctx context.Context) (disks.Inventory, error) {
 			Media: disks.MediaOf(device.KName, device.Rota != 0), Links: links[device.KName],
 		}
 		disk.Unavailable = device.unavailable(listing.BlockDevices)
+		disk.Unread = disk.Unavailable != "" && device.Size > 0
 		if disk.Unavailable == "" {
 			disk.Unavailable, disk.OSDs = h.probe(ctx, disk.Path())
 		}

@@ -15,6 +15,7 @@ import (
 
 const (
 	cephCLI    = "/usr/bin/ceph"
+	radosCLI   = "/usr/bin/rados"
 	cephVolume = "ceph-volume"
 	configFile = Dir + "/ceph.conf"
 )
@@ -30,7 +31,7 @@ func execCeph(args []string) error {
 	if err != nil {
 		return err
 	}
-	return syscall.Exec(cephCLI, argv, os.Environ())
+	return syscall.Exec(argv[0], argv, os.Environ())
 }
 
 // cephCommandLine adds the connection settings to args, and changes two things for calls from ceph-volume.
@@ -44,8 +45,12 @@ func cephCommandLine(monitors string, args []string) ([]string, error) {
 	}
 	argv := []string{
 		cephCLI, "--conf=/dev/null", "--mon-host=" + monitors, "--name=client.admin",
-		"--keyring=" + ConfigDir + "/keyring", "--connect-timeout=60", "--rados-mon-op-timeout=60",
+		"--keyring=" + ConfigDir + "/keyring", "--rados-mon-op-timeout=60",
 	}
+	if len(args) > 0 && args[0] == ceph.Rados {
+		return slices.Concat([]string{radosCLI}, argv[1:], args[1:]), nil
+	}
+	argv = append(argv, "--connect-timeout=60")
 	for i := 0; i < len(args); i++ {
 		if args[i] == "--name" || args[i] == "--keyring" {
 			i++
@@ -60,6 +65,17 @@ func (h host) ceph() ceph.Client {
 	return func(ctx context.Context, args ...string) ([]byte, error) {
 		return h.exec(ctx, nil, append([]string{Ceph}, args...)...)
 	}
+}
+
+// keepKey copies the passphrase here, so that it passes neither the controller nor a command line.
+func (h host) keepKey(ctx context.Context, uuid string) error {
+	key, err := h.ceph().LUKSKey(ctx, uuid)
+	if err == nil {
+		_, err = h.exec(ctx, key, Ceph, "config-key", "set", ceph.KeptKey(uuid), "-i", "-")
+	} else if strings.Contains(err.Error(), "ENOENT") {
+		return nil // the destroy has no key to delete
+	}
+	return err
 }
 
 // writeConfig writes the ceph.conf for ceph-volume. It includes Rook's override, because some BlueStore settings apply

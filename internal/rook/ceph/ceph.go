@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// A Client runs the ceph CLI with the given arguments and returns its standard output.
+// A Client runs the ceph CLI with the given arguments and returns its standard output. If the first
+// argument is Rados, it runs that program instead.
 type Client func(ctx context.Context, args ...string) ([]byte, error)
 
 // A Slot is the entry for one OSD ID in the OSD map. The zero value is an ID that does not exist.
@@ -29,16 +31,18 @@ type Slot struct {
 type OSDMap struct {
 	FSID  string
 	Slots map[int]Slot
+	// Flags has the cluster-wide flags, such as "nobackfill".
+	Flags []string
 }
 
-// Has reports whether an OSD has the UUID.
-func (m OSDMap) Has(uuid string) bool {
-	for _, slot := range m.Slots {
-		if slot.UUID == uuid {
-			return true
+// Owner returns the name of an OSD that has one of the UUIDs and is not destroyed, or "".
+func (m OSDMap) Owner(uuids []string) string {
+	for _, id := range slices.Sorted(maps.Keys(m.Slots)) {
+		if slot := m.Slots[id]; !slot.Destroyed && slices.Contains(uuids, slot.UUID) {
+			return Name(id)
 		}
 	}
-	return false
+	return ""
 }
 
 // Name returns Ceph's name for an OSD, such as "osd.5".
@@ -63,8 +67,9 @@ func (c Client) command(ctx context.Context, args ...string) error {
 // OSDMap returns the current OSD map.
 func (c Client) OSDMap(ctx context.Context) (OSDMap, error) {
 	var dump struct {
-		FSID string
-		OSDs []struct {
+		FSID  string
+		Flags []string `json:"flags_set"`
+		OSDs  []struct {
 			OSD, Up, In int
 			UUID        string
 			State       []string
@@ -76,7 +81,7 @@ func (c Client) OSDMap(ctx context.Context) (OSDMap, error) {
 	if dump.FSID == "" || dump.OSDs == nil {
 		return OSDMap{}, fmt.Errorf("ceph osd dump returned no OSD list for cluster %q", dump.FSID)
 	}
-	found := OSDMap{FSID: dump.FSID, Slots: map[int]Slot{}}
+	found := OSDMap{FSID: dump.FSID, Slots: map[int]Slot{}, Flags: dump.Flags}
 	for _, osd := range dump.OSDs {
 		found.Slots[osd.OSD] = Slot{
 			Exists: true, Up: osd.Up == 1, In: osd.In == 1, UUID: osd.UUID,
@@ -104,6 +109,8 @@ type Usage struct {
 	Class  string  `json:"device_class"`
 	Weight float64 `json:"crush_weight"`
 	PGs    int     `json:"pgs"`
+	// Reweight is the override of the weight, from 0 to 1.
+	Reweight float64 `json:"reweight"`
 }
 
 // Usage returns the OSD's row of "ceph osd df".
@@ -240,5 +247,15 @@ func (c Client) RemoveKey(ctx context.Context, id int) error {
 
 // LUKSKey returns the passphrase of the encrypted OSD with the given UUID.
 func (c Client) LUKSKey(ctx context.Context, uuid string) ([]byte, error) {
-	return c(ctx, "config-key", "get", "dm-crypt/osd/"+uuid+"/luks")
+	return c(ctx, "config-key", "get", luksKey(uuid))
+}
+
+func luksKey(uuid string) string { return "dm-crypt/osd/" + uuid + "/luks" }
+
+// KeptKey returns the name of the config-key that keeps an OSD's passphrase beyond its destroy.
+func KeptKey(uuid string) string { return "holdfast/" + luksKey(uuid) }
+
+// DropKeptKey deletes the KeptKey if it exists.
+func (c Client) DropKeptKey(ctx context.Context, uuid string) error {
+	return c.command(ctx, "config-key", "rm", KeptKey(uuid))
 }

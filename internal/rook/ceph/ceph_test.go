@@ -34,7 +34,7 @@ func TestParsesRecordedOutput(t *testing.T) {
 	g.Expect(recorded("not-safe").SafeToDestroy(ctx, 1)).To(gomega.BeFalse())
 	g.Expect(recorded("pg-stat").UncleanPGs(ctx)).To(gomega.BeZero())
 	g.Expect(recorded("osd-df").Usage(ctx, 1)).To(
-		gomega.Equal(ceph.Usage{ID: 1, Class: "hdd", Weight: 0.005889892578125, PGs: 6}))
+		gomega.Equal(ceph.Usage{ID: 1, Class: "hdd", Weight: 0.005889892578125, PGs: 6, Reweight: 1}))
 	g.Expect(recorded("osd-metadata").Metadata(ctx, 1)).To(
 		gomega.Equal(ceph.Metadata{ID: 1, Hostname: "node-0",
 			Disk: "loop1", DataPath: "/dev/loop1", Bytes: 6 << 30, Rotational: 1}))

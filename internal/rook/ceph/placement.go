@@ -24,6 +24,13 @@ type Placement struct {
 	NoDown bool
 }
 
+// IsMoving reports whether any PG is recovering or backfilling.
+func (p Placement) IsMoving() bool {
+	return slices.ContainsFunc(p.Pools, func(pool Pool) bool {
+		return slices.ContainsFunc(pool.PGs, func(pg PG) bool { return pg.Is("recovering") || pg.Is("backfilling") })
+	})
+}
+
 // An OSD is the state and utilization of one OSD. The sizes are zero if the OSD does not report them.
 type OSD struct {
 	Up, In bool
@@ -81,6 +88,9 @@ type PG struct {
 	Bytes int64
 	// Unfound counts the objects whose newest version is on no running OSD.
 	Unfound int
+	// Scrubbed identifies the last scrub. Shallow is true if it did not look for the deep errors that the PG has.
+	Scrubbed string
+	Shallow  bool
 }
 
 // Is reports whether the PG has the state, such as "active".
@@ -91,11 +101,14 @@ type pgStat struct {
 	Epoch       int `json:"reported_epoch"`
 	Up, Acting  []int
 	// Available has entries such as "3", or "3(1)" for a shard.
-	Available []string `json:"avail_no_missing"`
-	Sum       struct {
-		Bytes   int64 `json:"num_bytes"`
-		Omap    int64 `json:"num_omap_bytes"`
-		Unfound int   `json:"num_objects_unfound"`
+	Available    []string `json:"avail_no_missing"`
+	Scrubbed     string   `json:"last_scrub_stamp"`
+	DeepScrubbed string   `json:"last_deep_scrub_stamp"`
+	Sum          struct {
+		DeepErrors int   `json:"num_deep_scrub_errors"`
+		Bytes      int64 `json:"num_bytes"`
+		Omap       int64 `json:"num_omap_bytes"`
+		Unfound    int   `json:"num_objects_unfound"`
 	} `json:"stat_sum"`
 }
 
@@ -103,6 +116,7 @@ func (s pgStat) parse() PG {
 	pg := PG{
 		ID: s.PGID, States: strings.Split(s.State, "+"), Epoch: s.Epoch, Up: members(s.Up), Acting: members(s.Acting),
 		Bytes: s.Sum.Bytes + s.Sum.Omap, Unfound: s.Sum.Unfound,
+		Scrubbed: s.Scrubbed, Shallow: s.Sum.DeepErrors > 0 && s.Scrubbed != s.DeepScrubbed,
 	}
 	// Ceph maintains the list of available OSDs only for a degraded PG.
 	pg.Complete = slices.DeleteFunc(slices.Clone(pg.Acting), func(id int) bool {

@@ -38,6 +38,9 @@ func (o *operation) act(ctx context.Context, plan replace.Plan) error {
 
 // run performs the part of an action that is not an edit of the Deployment.
 func (o *operation) run(ctx context.Context, plan replace.Plan) error {
+	if plan.DropsKey() {
+		return o.ceph().DropKeptKey(ctx, plan.Record.UUID)
+	}
 	switch record := plan.Record; plan.Action {
 	case replace.MarkOut:
 		return o.ceph().MarkOut(ctx, o.id)
@@ -49,6 +52,8 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 		return o.ceph().UnsetNoOut(ctx, o.id)
 	case replace.Destroy, replace.ForceDestroy:
 		return o.destroy(ctx, plan)
+	case replace.TestAndDestroy:
+		return o.testAndDestroy(ctx, plan)
 	case replace.Announce:
 		o.deactivate(ctx, record)
 		return nil
@@ -66,14 +71,14 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 }
 
 func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
-	record, force := plan.Record, plan.Action == replace.ForceDestroy
+	record, force := plan.Record, plan.Action != replace.Destroy
 	if record.Layout.Encrypted {
 		if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), DB: record.Layout.DB}); err != nil {
 			return fmt.Errorf("closing the dm-crypt mappings: %w", err)
 		}
 	}
 	if force {
-		if err := o.confirmForce(ctx, record); err != nil {
+		if err := o.confirmForce(ctx, plan); err != nil {
 			return err
 		}
 	}
@@ -102,21 +107,26 @@ func (o *operation) deactivate(ctx context.Context, record replace.Record) {
 	}
 }
 
+func announce(d *appsv1.Deployment) {
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReadyForSwap, "true")
+}
+
+func retract(d *appsv1.Deployment) { delete(d.Annotations, rookapi.AnnotationReadyForSwap) }
+
 // deploymentChange returns the plan's edit of the Deployment, or nil.
 func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 	return map[replace.Action]func(*appsv1.Deployment){
-		replace.Mark:   rookapi.Mark,
-		replace.Stop:   func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) },
-		replace.Start:  func(d *appsv1.Deployment) { d.Spec.Replicas = &plan.Record.Replicas },
-		replace.Forget: rookapi.Tidy,
-		replace.Announce: func(d *appsv1.Deployment) {
-			metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReadyForSwap, "true")
-		},
+		replace.Mark:     rookapi.Mark,
+		replace.Stop:     func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) },
+		replace.Start:    func(d *appsv1.Deployment) { d.Spec.Replicas = &plan.Record.Replicas },
+		replace.Forget:   rookapi.Tidy,
+		replace.Announce: announce,
+		replace.Offer:    announce,
 		replace.HandBack: func(d *appsv1.Deployment) {
 			rookapi.SetDisk(d, plan.Record.Prepared.UUID, plan.Record.Prepared.BlockPath)
 			rookapi.Unmark(d, 1)
 		},
-		replace.Retract: func(d *appsv1.Deployment) { delete(d.Annotations, rookapi.AnnotationReadyForSwap) },
+		replace.Retract: retract,
 		replace.Restore: func(d *appsv1.Deployment) { rookapi.Unmark(d, plan.Record.Replicas) },
 	}[plan.Action]
 }
@@ -134,7 +144,8 @@ func (o *operation) patchDeployment(ctx context.Context, waits common.Waits, cha
 		change(next)
 	}
 	// A Rook with its own flow can drop a request if the Deployment changes before it has accepted it.
-	if mayWrite := rookapi.Describe(next).InProgress || o.support == rookapi.Supported; mayWrite && len(waits) > 0 {
+	isUnaccepted := rookapi.HasRequest(next) && !rookapi.Describe(next).InProgress
+	if mayWrite := !isUnaccepted || o.support == rookapi.Supported; mayWrite && len(waits) > 0 {
 		rookapi.SetWaits(next, waits)
 	}
 	if equality.Semantic.DeepEqual(next, o.deployment) {

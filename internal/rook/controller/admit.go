@@ -106,6 +106,10 @@ func (o *operation) validate(ctx context.Context) (record replace.Record, reject
 			return d.Labels[rookapi.LabelOSD] == strconv.Itoa(o.id) && d.Name != o.deployment.Name
 		}),
 	}
+	// The only entry is the hostname label, whose key is configurable in Rook.
+	for _, hostname := range o.deployment.Spec.Template.Spec.NodeSelector {
+		request.Hostname = hostname
+	}
 	if o.cluster != nil {
 		request.Cluster = &o.cluster.Cluster
 	}
@@ -114,10 +118,7 @@ func (o *operation) validate(ctx context.Context) (record replace.Record, reject
 	}
 	record = replace.Record{
 		OSD: o.id, Cluster: o.cluster.object.GetName(), Node: nodes[0].Name, Pod: jobs.SettingsOf(o.deployment),
-	}
-	// The only entry is the hostname label, whose key is configurable in Rook.
-	for _, hostname := range o.deployment.Spec.Template.Spec.NodeSelector {
-		record.Hostname = hostname
+		Hostname: request.Hostname,
 	}
 	if o.toolbox == nil {
 		if err := o.startJobs(ctx, record); err != nil {
@@ -134,7 +135,7 @@ func (o *operation) inspect(
 	if err != nil {
 		return record, "", err
 	}
-	if rejection := replace.SlotRejection(osd, osdMap.Slots[o.id]); rejection != "" {
+	if rejection := replace.SlotRejection(o.regarding(), osd, osdMap.Slots[o.id]); rejection != "" {
 		return record, rejection, nil
 	}
 	metadata, err := o.ceph().AllMetadata(ctx)
@@ -143,7 +144,8 @@ func (o *operation) inspect(
 	}
 	hardware := replace.NewHardware(o.id, metadata, osdMap)
 	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
-	hardware.Inventory, err = o.scan(ctx, record)
+	hardware.Resumed = o.isResumed()
+	hardware.Inventory, err = o.scan(ctx, record, osdMap)
 	if _, hung := errors.AsType[hungDiskError](err); hung && !osd.InProgress || errors.Is(err, errPreview) {
 		hardware.Unscanned, record.Uninspected = true, true // a drain needs nothing from the node
 	} else if err != nil {
@@ -159,6 +161,11 @@ func (o *operation) inspect(
 		rejection = o.cluster.Hazard(record.Layout)
 	}
 	return record, rejection, nil
+}
+
+// isResumed does not rely on the in-progress annotation alone, which Rook's own flow can set before the validation.
+func (o *operation) isResumed() bool {
+	return rookapi.Describe(o.deployment).InProgress && len(rookapi.Waits(o.deployment)) > 0
 }
 
 func runsOn(d *appsv1.Deployment, node *corev1.Node) bool {

@@ -1,11 +1,18 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"reflect"
+	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -14,24 +21,37 @@ var errStateChanged = errors.New("the Deployment or Ceph changed during the step
 
 // observeDrain reads where the OSD's data is, as far as the next decision needs it.
 func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err error) {
-	if in.NeedsDrain() {
-		if in.Drain, err = o.readDrain(ctx); err != nil {
-			return err
+	switch {
+	case in.NeedsDrain():
+		in.Drain, err = o.readDrain(ctx)
+	case in.IsReplaced():
+		in.Usage, err = o.ceph().Usage(ctx, o.id)
+	}
+	switch {
+	case err != nil:
+		return err
+	case in.NeedsPlacement():
+		return o.observeReplicas(ctx, in)
+	case in.ReportsRedundancy():
+		if in.Placement, err = o.ceph().Placement(ctx); err != nil { // a manager that is down must not delay the new disk
+			in.Placement = ceph.Placement{}
+			log.FromContext(ctx).Error(err, "Could not count the remaining replicas", "osd", o.id)
 		}
 	}
-	if !in.NeedsPlacement() && !in.ReportsRedundancy() {
-		return nil
-	}
-	placement, err := o.ceph().Placement(ctx)
-	switch {
-	case err == nil:
-		in.Placement = placement
-	case in.NeedsPlacement():
-		return err
-	default: // a manager that is down must not delay the new disk
-		log.FromContext(ctx).Error(err, "Could not count the remaining replicas", "osd", o.id)
-	}
 	return nil
+}
+
+// observeReplicas reads the placement and, for a degraded replacement, queries the OSDs themselves.
+func (o *operation) observeReplicas(ctx context.Context, in *replace.Input) (err error) {
+	if in.Placement, err = o.ceph().Placement(ctx); err != nil || !in.NeedsEvidence() {
+		return err
+	}
+	rule := in.Rule()
+	in.Answered, err = o.ceph().Answering(ctx, rule.Survivors())
+	if err == nil && slices.Equal(in.Answered, rule.Survivors()) { // otherwise the query could hang, and the rule refuses
+		in.Record.Scrubs, err = o.ceph().Scrubs(ctx, rule.Judged(), in.Record.Scrubs)
+	}
+	return err
 }
 
 func (o *operation) readDrain(ctx context.Context) (drain replace.Drain, err error) {
@@ -67,15 +87,40 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 		in.Hazard = rejection
 	default:
 		in.Record.Disk, in.Record.Layout, in.Record.Uninspected = inspected.Disk, inspected.Layout, false
+		in.Record.Known = inspected.Known
 	}
 	return err
 }
 
 // confirmForce observes and decides again, because Ceph does not check a forced destroy.
-func (o *operation) confirmForce(ctx context.Context, record replace.Record) error {
-	again, err := o.plan(ctx, record)
-	if err == nil && again.Action != replace.ForceDestroy {
+func (o *operation) confirmForce(ctx context.Context, plan replace.Plan) error {
+	again, err := o.plan(ctx, plan.Record)
+	isSame := again.Action == plan.Action && reflect.DeepEqual(again.Record.NewDisk, plan.Record.NewDisk)
+	if err == nil && !isSame {
 		return errStateChanged
 	}
 	return err
+}
+
+// testAndDestroy records a faulty disk instead of destroying the OSD.
+func (o *operation) testAndDestroy(ctx context.Context, plan replace.Plan) error {
+	var result agent.Result
+	record, disk := plan.Record, *plan.Record.NewDisk
+	o.deactivate(ctx, record) // the old disk has left, and could not return under its stale mappings
+	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandTest, disk.ID)
+	if err := cmp.Or(err, json.Unmarshal(out, &result)); err != nil {
+		return fmt.Errorf("testing %s: %w", disk, err)
+	}
+	if result.Faulty {
+		failed := replace.Failed(record, disk, result, disk.String()+" is faulty. The OSD is not destroyed.")
+		o.emit(NoticeAction, failed.Notice)
+		_, err := o.journal.save(ctx, failed.Record)
+		return cmp.Or(err, errStateChanged)
+	}
+	if record.Layout.Encrypted {
+		if _, err := o.execIn(ctx, o.builder.Ceph().Name, agent.Program, agent.CommandKeepKey, record.UUID); err != nil {
+			return fmt.Errorf("keeping the dm-crypt key: %w", err)
+		}
+	}
+	return o.destroy(ctx, plan)
 }

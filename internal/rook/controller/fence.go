@@ -65,10 +65,11 @@ func (s *scope) needsFence(node *corev1.Node) bool {
 
 // hasUnrecordedReplacement reports whether the node has an OSD whose lost record has not been rebuilt yet.
 func (s *scope) hasUnrecordedReplacement(node *corev1.Node) bool {
-	return s.support != rookapi.Native && slices.ContainsFunc(s.deployments, func(d appsv1.Deployment) bool {
+	return slices.ContainsFunc(s.deployments, func(d appsv1.Deployment) bool {
 		id, isOSD := rookapi.IDOf(&d)
 		_, recorded := s.journal.records[id]
-		return isOSD && !recorded && rookapi.Describe(&d).InProgress && runsOn(&d, node)
+		usesFence := s.support != rookapi.Native || rookapi.Describe(&d).AllowDegraded
+		return isOSD && usesFence && !recorded && rookapi.Describe(&d).InProgress && runsOn(&d, node)
 	})
 }
 

@@ -167,7 +167,9 @@ func (e hungDiskError) Error() string { return replace.HungDisk(e.record).Cause 
 // timedOut matches the time limit of a command in the agent, and that of the whole exec, which kills the agent.
 var timedOut = regexp.MustCompile(`context deadline exceeded|exit code 137`)
 
-func (o *operation) scan(ctx context.Context, record replace.Record) (inventory disks.Inventory, err error) {
+func (o *operation) scan(
+	ctx context.Context, record replace.Record, osdMap ceph.OSDMap,
+) (inventory disks.Inventory, err error) {
 	if o.toolbox != nil {
 		return inventory, errPreview
 	}
@@ -175,6 +177,9 @@ func (o *operation) scan(ctx context.Context, record replace.Record) (inventory 
 	switch {
 	case err == nil:
 		err = json.Unmarshal(out, &inventory)
+		for i, disk := range inventory.Disks {
+			inventory.Disks[i].Owner = osdMap.Owner(disk.OSDs)
+		}
 	case ctx.Err() == nil && timedOut.MatchString(err.Error()):
 		log.FromContext(ctx).Error(err, "The disk scan timed out", "node", record.Node)
 		err = hungDiskError{record}

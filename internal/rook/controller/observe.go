@@ -28,10 +28,13 @@ type cluster struct {
 }
 
 func (c *cluster) hazard(record replace.Record) string {
-	if record.Assisted {
-		return c.NativeHazard(record.Layout)
+	switch {
+	case !record.Assisted:
+		return c.Hazard(record.Layout)
+	case record.Degraded: // needs the fence too
+		return cmp.Or(c.NativeHazard(record.Layout), c.Hazard(record.Layout))
 	}
-	return c.Hazard(record.Layout)
+	return c.NativeHazard(record.Layout)
 }
 
 func (o *operation) readDeployment(ctx context.Context) (*appsv1.Deployment, error) {
@@ -79,16 +82,32 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if err != nil || osdMap.FSID != record.FSID {
 		return end, err
 	}
-	in.Slot = osdMap.Slots[o.id]
+	return o.decide(ctx, in, osdMap)
+}
+
+// decide scans the node before it queries the other OSDs, so that their answers are as recent as possible.
+func (o *operation) decide(ctx context.Context, in replace.Input, osdMap ceph.OSDMap) (replace.Plan, error) {
+	record := in.Record
+	in.Slot, in.Flags = osdMap.Slots[o.id], osdMap.Flags
 	if err := o.completeInspection(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
 	in.Hazard = cmp.Or(in.Hazard, o.cluster.hazard(in.Record))
 	in.Selector, in.Agent = o.cluster.Selector(record.Node, record.Hostname), o.agentCommand()
-	if err := errors.Join(o.observeDrain(ctx, &in), o.observeDisks(ctx, &in, osdMap)); err != nil {
+	scanErr := o.observeDisks(ctx, &in, osdMap)
+	if isGone := in.Slot.Destroyed || in.Slot.UUID != record.UUID; isGone && scanErr != nil {
+		return replace.Plan{}, scanErr
+	}
+	// A failed scan must not keep the rule from starting the OSD again.
+	in.Hung = in.Hung || scanErr != nil
+	if err := o.observeDrain(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
-	return replace.Decide(in), nil
+	plan := replace.Decide(in)
+	if _, hung := errors.AsType[hungDiskError](scanErr); !hung && plan.Wait.Gate == replace.HungDisk(record).Gate {
+		return plan, scanErr
+	}
+	return plan, nil
 }
 
 // observeKubernetes reads the node, then the CephCluster, then Rook's Jobs. If Rook has caught up at that point, it
@@ -122,6 +141,7 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 		}
 	}
 	in.Tainted, in.RookCaughtUp = fenceOwner(&node) == o.namespace, o.cluster.IsCaughtUp()
+	in.NodeGone = node.UID == ""
 	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
 	o.observeOthers(in)
 	if attempt := in.Record.Attempt; attempt != nil {
@@ -146,7 +166,7 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 	if !in.NeedsScan() && !in.NeedsNewDisk() {
 		return nil
 	}
-	inventory, err := o.scan(ctx, in.Record)
+	inventory, err := o.scan(ctx, in.Record, osdMap)
 	if err != nil {
 		return err
 	}
@@ -159,15 +179,13 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 	for id, other := range o.journal.records {
 		if id != o.id && other.Node == record.Node {
 			osd := o.cachedOSD(id)
-			vacancies = append(vacancies, other.Vacancy(osd.ReadyForSwap && other.Prepared == nil, osd.AllowSmaller))
+			isAnnounced := osd.ReadyForSwap || other.Offered
+			vacancies = append(vacancies, other.Vacancy(isAnnounced && other.Prepared == nil, osd.AllowSmaller))
 		}
 	}
 	in.Match = disks.Pair(vacancies, inventory.Disks, in.Selector)[o.id]
-	if disk := in.Match.Leftover; disk != nil && slices.ContainsFunc(disk.OSDs, osdMap.Has) {
-		in.Match.Leftover = nil // never suggest wiping an existing OSD whose first block is damaged
-	}
-	_, hasDB := inventory.Volume(record.Layout.DB)
-	in.DBMissing = record.Layout.DB != "" && !hasDB
+	db, _ := inventory.Volume(record.Layout.DB)
+	in.DBMissing = record.Layout.DB != "" && !db.IsDBOf(record.FSID, o.id)
 	return nil
 }
 

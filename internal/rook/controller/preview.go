@@ -34,7 +34,8 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	in := replace.Input{Namespace: d.Namespace, OSD: rookapi.Describe(d)}
 	record, rejection, err := o.validate(ctx)
 	if err == nil && rejection == "" {
-		in.Placement, err = toolbox.Placement(ctx)
+		in.Record = record
+		err = o.observeReplicas(ctx, &in)
 	}
 	switch {
 	case err != nil:
@@ -42,8 +43,8 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	case rejection != "":
 		return previewRejection(o, record, rejection), nil
 	}
-	record.Assisted = o.support == rookapi.Native
-	in.Record, in.Hazard, in.Selector = record, o.cluster.hazard(record), o.cluster.Selector(record.Node, record.Hostname)
+	in.Record.Assisted, in.Record.Degraded = o.support == rookapi.Native, in.NeedsEvidence()
+	in.Hazard, in.Selector = o.cluster.hazard(in.Record), o.cluster.Selector(record.Node, record.Hostname)
 	o.observeOthers(&in)
 	return replace.Preview(in), nil
 }

@@ -135,6 +135,8 @@ type operation struct {
 	builder    jobs.Builder
 	// toolbox is set only in a preview, which starts no Jobs and so cannot scan the node.
 	toolbox ceph.Client
+	// onError is the edit of the Deployment that accompanies the report of a failed step, or nil.
+	onError func(*appsv1.Deployment)
 }
 
 // step returns the delay before the next step, or zero if only a change to the Deployment can lead to one.
@@ -149,6 +151,9 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 	}
 	plan, err := o.plan(ctx, record)
 	if err != nil {
+		if record.Offered && !record.Assisted {
+			o.onError = retract // the rule is no longer known to hold
+		}
 		return 0, err
 	}
 	changed, err := o.journal.save(ctx, plan.Record)
@@ -190,6 +195,6 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	}
 	waits := o.publish(w)
 	o.report(waits)
-	_ = o.patchDeployment(ctx, waits, nil) // the event has the same text, and the next step writes the status again
+	_ = o.patchDeployment(ctx, waits, o.onError) // the event has the same text, and the next step writes this again
 	return o.pollPeriod(w)
 }

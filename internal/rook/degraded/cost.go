@@ -2,6 +2,7 @@ package degraded
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
@@ -18,11 +19,11 @@ func kept(v room.Verdict, pool room.Pool) int {
 
 // Shortfall returns a clause that names a pool for which the rule cannot hold, however long Ceph recovers. It returns
 // "" if there is none.
-func Shortfall(v room.Verdict) string {
-	for _, pool := range v.Pools {
-		if left := kept(v, pool); left < Required(pool.Pool) {
+func (r Request) Shortfall() string {
+	for _, pool := range r.Room.Pools {
+		if left := kept(r.Room, pool); r.Health != Dead && left < r.required(pool.Pool) {
 			return fmt.Sprintf("pool %s would keep %d of %d %ss, and needs %d",
-				pool.Name, left, pool.Size, pool.Unit(), Required(pool.Pool))
+				pool.Name, left, pool.Size, pool.Unit(), r.required(pool.Pool))
 		}
 	}
 	return ""
@@ -36,6 +37,21 @@ func Loss(v room.Verdict) (lost loss.Loss) {
 		}
 	}
 	return lost
+}
+
+// Unfilled counts the PGs that are not known to have their data on the new OSD and on the others that are up and in.
+func Unfilled(v room.Verdict, id int) (count int) {
+	for _, pool := range v.Pools {
+		count += max(0, pool.PGCount-len(pool.PGs))
+		for _, pg := range pool.PGs {
+			hasPeered := pg.Is("active") || pg.Is("peered")
+			awaitsOSD := slices.Contains(pg.Up, id) && !slices.Contains(pg.Complete, id)
+			if !hasPeered || doubt(pg) != "" || awaitsOSD || len(pg.Complete) < pool.PlacesWithOSD {
+				count++
+			}
+		}
+	}
+	return count
 }
 
 // Redundancy is the state of an OSD's pools until its backfill ends.
@@ -62,7 +78,7 @@ func RedundancyOf(v room.Verdict) (r Redundancy) {
 			}
 			r.Short++
 			if spare := left - pool.K; r.Summary == "" || spare < fewest {
-				fewest, r.Summary = spare, fmt.Sprintf("Pool %s has %d of %d %ss until the backfill ends.",
+				fewest, r.Summary = spare, fmt.Sprintf("Pool %s has %d of %d %ss.",
 					pool.Name, left, pool.Size, pool.Unit())
 			}
 		}

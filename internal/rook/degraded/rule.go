@@ -1,16 +1,16 @@
 // Package degraded holds the rule under which an OSD is destroyed while Ceph still needs it. It does no I/O.
 //
 // The destroy is forced, so this rule replaces Ceph's own check. It counts only replicas that are on another OSD, serve
-// their PG and miss no object, and it allows nothing on a report that is missing or out of date.
+// their PG, miss no object and have no scrub error. It allows nothing on a report that is missing or out of date, or
+// while an OSD that a report lists does not answer.
 package degraded
 
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
@@ -19,19 +19,40 @@ var (
 	// steadyStates do not put a complete replica in doubt. A backfill that has no room copies nothing.
 	steadyStates = []string{
 		"active", "clean", "remapped", "undersized", "degraded", "scrubbing", "deep", "snaptrim", "snaptrim_wait",
-		"backfill_toofull",
+		"backfill_toofull", "peered", "inconsistent", "failed_repair",
 	}
 	// passingStates normally end without help.
 	passingStates = []string{
-		"peering", "activating", "creating", "premerge", "stale", "unknown", "laggy", "wait", "repair",
+		"peering", "activating", "creating", "premerge", "laggy", "wait", "repair",
 		"recovering", "recovery_wait", "forced_recovery", "backfilling", "backfill_wait", "forced_backfill",
 	}
+)
+
+// Health is the best state in which the OSD has been since the request. Stopping it or pulling its disk does not lower
+// that.
+type Health string
+
+// The values of Health. The zero value is the strictest.
+const (
+	Running Health = ""
+	// Down is an OSD whose disk may be readable.
+	Down Health = "Down"
+	// Dead is an OSD that is down and whose label cannot be read. Its destroy removes no replica.
+	Dead Health = "Dead"
 )
 
 // A Request is the state that the rule judges.
 type Request struct {
 	ceph.Placement
-	OSD int
+	OSD    int
+	Health Health
+	// Room is the result of room.Check.
+	Room room.Verdict
+	// NoSpare is the consent to keep only min_size replicas.
+	NoSpare bool
+	// Answered has the Survivors that have just answered, and Scrubs the scrub errors of the Judged pools.
+	Answered []int
+	Scrubs   map[string]ceph.Scrub
 	// Others has the IDs of the other OSDs whose replacement has begun to drain or degrade, and has no new disk yet.
 	Others []int
 	// Stopped is true once the OSD has no Pod.
@@ -43,111 +64,188 @@ type Request struct {
 
 // A Verdict is the result of the rule. The zero value allows nothing.
 type Verdict struct {
-	// Allowed permits stopping the OSD or, if the request is Stopped, destroying it.
+	// Allowed permits stopping the OSD or, if the request is Stopped, swapping its disk and destroying it.
 	Allowed bool
 	// Refusal is a cause that needs the user, and Pending is one that should pass. Each is a clause, and at most one is
 	// set.
 	Refusal, Pending string
+	// Remedy is set if the refusal has a specific one.
+	Remedy wait.Remedy
 }
 
-// Required returns the number of complete replicas or shards that each PG of the pool must keep.
-func Required(pool ceph.Pool) int { return max(pool.MinSize, pool.K+1) }
-
-// Conflict returns a clause that names the other OSDs or the flag that prevent a degraded replacement, or "".
-func (r Request) Conflict() string {
-	var replaced, absent []string
-	for _, id := range slices.Sorted(maps.Keys(r.OSDs)) {
-		switch osd := r.OSDs[id]; {
-		case id == r.OSD:
-		case slices.Contains(r.Others, id):
-			replaced = append(replaced, ceph.Name(id))
-		case !osd.Up || !osd.In:
-			absent = append(absent, ceph.Name(id))
-		}
-	}
+// required returns the number of replicas or shards that each PG of the pool must keep.
+func (r Request) required(pool ceph.Pool) int {
 	switch {
-	case len(replaced) > 0:
-		return "the replacement of " + msgfmt.Names(replaced) + " must be completed or cancelled first"
-	case r.NoDown:
-		return "the nodown flag can hide a failed OSD, and must be unset"
-	case len(absent) == 0:
-		return ""
-	case r.needsAbsentOSDs():
-		return msgfmt.Names(absent) + " must be up and in"
+	case r.Health == Dead:
+		return pool.K
+	case r.NoSpare:
+		return max(pool.MinSize, pool.K)
 	}
-	return msgfmt.Names(absent) + " must be up and in, or purged"
+	return max(pool.MinSize, pool.K+1)
 }
 
-// needsAbsentOSDs reports whether the other OSDs that are down or out may have replicas that the rule depends on.
-func (r Request) needsAbsentOSDs() bool {
-	isAbsent := func(id int) bool { return id != r.OSD && (!r.OSDs[id].Up || !r.OSDs[id].In) }
-	for _, pool := range r.Pools {
-		if slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return slices.ContainsFunc(pg.Acting, isAbsent) }) {
-			return true
+// Judged returns the pools that can use the OSD, or still do after a change of their rule.
+func (r Request) Judged() []ceph.Pool {
+	return slices.DeleteFunc(slices.Clone(r.Pools), func(pool ceph.Pool) bool {
+		canUse := slices.ContainsFunc(r.Room.Pools, func(p room.Pool) bool { return p.Name == pool.Name })
+		return !canUse && !slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return slices.Contains(pg.Acting, r.OSD) })
+	})
+}
+
+// Survivors returns the other OSDs that serve the Judged pools and are listed as up, in order.
+func (r Request) Survivors() (ids []int) {
+	for _, pool := range r.Judged() {
+		for _, pg := range pool.PGs {
+			ids = append(ids, pg.Acting...)
 		}
 	}
-	return !r.checkPGs().Allowed
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id int) bool { return id == r.OSD || !r.OSDs[id].Up })
 }
 
-// Check applies the rule to every PG of the cluster.
+// Check applies the rule. A refusal takes precedence over a cause that is pending.
 func (r Request) Check() Verdict {
-	if conflict := r.Conflict(); conflict != "" {
-		return Verdict{Refusal: conflict}
+	verdicts := []Verdict{r.checkOSDs()}
+	for _, pool := range r.Pools {
+		verdicts = append(verdicts, checkReports(pool)...)
 	}
-	return r.checkPGs()
+	for _, pool := range r.Judged() {
+		for _, pg := range pool.PGs {
+			verdicts = append(verdicts, r.checkPG(pool, pg))
+		}
+	}
+	pending := ""
+	for _, verdict := range verdicts {
+		if verdict.Refusal != "" {
+			return verdict
+		}
+		pending = cmp.Or(pending, verdict.Pending)
+	}
+	return Verdict{Allowed: pending == "", Pending: pending}
 }
 
 // Forecast predicts Check for the time when the data that has another place has moved there. It never allows a step.
-func (r Request) Forecast(v room.Verdict) Verdict {
+func (r Request) Forecast() Verdict {
 	r.places = map[string]int{}
-	for _, pool := range v.Pools {
-		r.places[pool.Name] = kept(v, pool)
+	for _, pool := range r.Room.Pools {
+		r.places[pool.Name] = kept(r.Room, pool)
 	}
 	verdict := r.Check()
 	verdict.Allowed = false
 	return verdict
 }
 
-func (r Request) checkPGs() Verdict {
-	pending := ""
-	if osd, exists := r.OSDs[r.OSD]; !exists || r.Stopped && osd.Up {
-		pending = "Ceph has not marked the OSD down yet"
-	}
-	for _, pool := range r.Pools {
-		if len(pool.PGs) < pool.PGCount {
-			pending = cmp.Or(pending, "some PGs of pool "+pool.Name+" have not reported")
+func (r Request) checkOSDs() Verdict {
+	for _, id := range r.Room.Peers {
+		if r.Health != Dead && slices.Contains(r.Others, id) {
+			return Verdict{Refusal: "the replacement of " + ceph.Name(id) + " must be completed or cancelled first"}
 		}
-		for _, pg := range pool.PGs {
-			verdict := r.checkPG(pool, pg)
-			if verdict.Refusal != "" {
-				return verdict
+	}
+	for _, id := range r.Survivors() {
+		if !slices.Contains(r.Answered, id) {
+			return Verdict{
+				Refusal: ceph.Name(id) + " does not answer, although Ceph lists it as up",
+				Remedy:  wait.Do("Check its Pod and its host. If it has failed, tell Ceph", "ceph", "osd", "down", ceph.Name(id)),
 			}
-			pending = cmp.Or(pending, verdict.Pending)
 		}
 	}
-	return Verdict{Allowed: pending == "", Pending: pending}
+	osd, exists := r.OSDs[r.OSD]
+	lingers := r.Stopped && osd.Up
+	switch {
+	case r.NoDown:
+		return Verdict{Refusal: "the nodown flag can hide a failed OSD, and must be unset"}
+	case r.Shortfall() != "":
+		return Verdict{Refusal: r.Shortfall(), Remedy: wait.Do("Bring back the OSDs that are down or out, or add one")}
+	case !exists || lingers:
+		return Verdict{Pending: "Ceph has not marked the OSD down yet"}
+	}
+	return Verdict{}
 }
 
+func nameOf(pool ceph.Pool, pg ceph.PG) string { return "PG " + pg.ID + " of pool " + pool.Name }
+
+// doubt returns why the only copy of the PG's data could be on an OSD that is down, or "".
+func doubt(pg ceph.PG) string {
+	if pg.Unfound > 0 {
+		return " has unfound objects"
+	}
+	for _, state := range []string{"stale", "unknown", "down", "incomplete"} {
+		if pg.Is(state) {
+			return " is " + state
+		}
+	}
+	return ""
+}
+
+// checkReports applies to every pool, because the rule of a pool does not show where its data was earlier.
+func checkReports(pool ceph.Pool) (verdicts []Verdict) {
+	if len(pool.PGs) < pool.PGCount {
+		verdicts = append(verdicts, Verdict{Pending: "some PGs of pool " + pool.Name + " have not reported"})
+	}
+	for _, pg := range pool.PGs {
+		if isUnreported(pg) {
+			verdicts = append(verdicts, Verdict{Pending: nameOf(pool, pg) + doubt(pg)})
+		} else if doubt(pg) != "" {
+			verdicts = append(verdicts, Verdict{Refusal: nameOf(pool, pg) + doubt(pg)})
+		}
+	}
+	return verdicts
+}
+
+// isUnreported is briefly true whenever a primary OSD or the manager stops.
+func isUnreported(pg ceph.PG) bool { return pg.Is("stale") || pg.Is("unknown") }
+
 func (r Request) checkPG(pool ceph.Pool, pg ceph.PG) Verdict {
-	name := fmt.Sprintf("PG %s of pool %s", pg.ID, pool.Name)
+	name := nameOf(pool, pg)
 	passing, other := classify(pg)
-	left := r.countOthers(pg.Complete) + max(0, r.places[pool.Name]-r.countOthers(pg.Acting))
+	canRecover := r.Health == Dead && pg.Is("peered")
+	hasFailed := func(id int) bool { return id != r.OSD && !r.OSDs[id].Up }
 	switch {
-	case pg.Unfound > 0:
-		return Verdict{Refusal: name + " has unfound objects"}
+	case r.Health != Dead && slices.ContainsFunc(pg.Acting, hasFailed): // no newer report may come without this OSD
+		return Verdict{Refusal: name + " has lost another OSD"}
+	case isUnreported(pg):
+		return Verdict{} // checkReports waits for it
 	case other != "":
 		return Verdict{Refusal: name + " is " + other}
 	case passing != "":
 		return Verdict{Pending: name + " is " + passing}
-	case !pg.Is("active"):
+	case !pg.Is("active") && !canRecover:
 		return Verdict{Refusal: name + " is not active"}
 	case r.isOutdated(pg):
 		return Verdict{Pending: name + " has not reported since the last change"}
-	case left < Required(pool):
-		return Verdict{Refusal: fmt.Sprintf("%s would keep %d of %d %ss, and needs %d",
-			name, left, pool.Size, pool.Unit(), Required(pool))}
 	}
-	return Verdict{}
+	return r.checkReplicas(pool, pg)
+}
+
+func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
+	scrub, recorded := r.Scrubs[pg.ID]
+	hasErrors := recorded || pg.Is("inconsistent")
+	if hasErrors && !scrub.Located && !r.acceptsUnlocatedErrors() {
+		return Verdict{
+			Refusal: nameOf(pool, pg) + " has scrub errors on unknown OSDs",
+			Remedy: wait.Do("With all its OSDs up, locate them. If that does not help, repair the PG",
+				"ceph", "pg", "deep-scrub", pg.ID),
+		}
+	}
+	good := slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool { return slices.Contains(scrub.OSDs, id) })
+	left := r.countOthers(good) + max(0, r.places[pool.Name]-r.countOthers(pg.Acting))
+	if left >= r.required(pool) {
+		return Verdict{}
+	}
+	verdict.Refusal = fmt.Sprintf("%s would keep %d of %d %ss, and needs %d",
+		nameOf(pool, pg), left, pool.Size, pool.Unit(), r.required(pool))
+	if r.countOthers(scrub.OSDs) > 0 {
+		verdict.Remedy = wait.Do("Repair its scrub errors on the other OSDs", "ceph", "pg", "repair", pg.ID)
+	}
+	return verdict
+}
+
+// acceptsUnlocatedErrors is true only for an OSD that is down, because Ceph does not scrub a degraded PG.
+func (r Request) acceptsUnlocatedErrors() bool {
+	if r.Health == Down {
+		return r.NoSpare
+	}
+	return r.Health == Dead
 }
 
 func (r Request) countOthers(osds []int) int {
@@ -182,5 +280,5 @@ func (r Request) isOutdated(pg ceph.PG) bool {
 		// A clean PG on other OSDs is not affected by the stop, and does not report again because of it.
 		return true
 	}
-	return slices.ContainsFunc(pg.Acting, func(id int) bool { return pg.Epoch < r.OSDs[id].UpFrom })
+	return slices.ContainsFunc(pg.Acting, func(id int) bool { return !r.OSDs[id].Up || pg.Epoch < r.OSDs[id].UpFrom })
 }

@@ -2,6 +2,7 @@ package degraded_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -47,6 +48,19 @@ func both(a, b change) change { return func(r *degraded.Request) { a(r); b(r) } 
 
 func running(r *degraded.Request) { r.Stopped = false }
 
+// request returns a request for osd.1, in which every OSD answers.
+func request(t *testing.T, scenario cephfake.Scenario, changes ...change) degraded.Request {
+	t.Helper()
+	r := degraded.Request{Placement: placement(t, scenario), OSD: 1, Stopped: true, Answered: []int{0, 2, 3}}
+	for _, change := range changes {
+		if change != nil {
+			change(&r)
+		}
+	}
+	r.Room = room.Check(r.Placement, 1)
+	return r
+}
+
 func TestRule(t *testing.T) {
 	const short = "active+undersized+degraded+"
 	// In the scenario Dead, osd.1 went down in epoch 19, and osd.2 came up in epoch 13.
@@ -64,9 +78,9 @@ func TestRule(t *testing.T) {
 		"scrubbing":           {cephfake.Dead, state(short + "scrubbing+deep"), "allowed"},
 		"waits for room":      {cephfake.Dead, state(short + "backfill_wait+backfill_toofull"), "allowed"},
 
-		"second OSD down": {cephfake.SecondDown, nil, "refused: osd.2 must be up and in"},
-		"second OSD out":  {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "refused: osd.2 must be up"},
-		"PGs do not know": {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.Up = false }), "refused: osd.2 must be up"},
+		"second OSD down": {cephfake.SecondDown, nil, "refused: pool test would keep 1"},
+		"second OSD out":  {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "would keep 1"},
+		"PGs do not know": {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.Up = false }), "would keep 1"},
 		"other replacement": {
 			cephfake.Dead, func(r *degraded.Request) { r.Others = []int{2} }, "refused: the replacement of osd.2",
 		},
@@ -84,7 +98,7 @@ func TestRule(t *testing.T) {
 		"unfound count": {
 			cephfake.Dead, lastPG(func(pg *ceph.PG) { pg.Unfound = 1 }), "refused: PG 1.7 of pool test has unfound",
 		},
-		"scrub error":          {cephfake.Dead, state(short + "inconsistent"), "refused: PG 1.7 of pool test is inconsistent"},
+		"scrub error":          {cephfake.Dead, state(short + "inconsistent"), "refused: PG 1.7 of pool test has scrub"},
 		"future state":         {cephfake.Dead, state(short + "novel"), "refused"},
 		"below min_size":       {cephfake.Dead, state("undersized+degraded+peered"), "refused"},
 		"not active":           {cephfake.Dead, state("undersized"), "refused: PG 1.7 of pool test is not active"},
@@ -116,43 +130,27 @@ func TestRule(t *testing.T) {
 		"clean elsewhere":    {cephfake.Dead, both(state("active+clean"), reportedIn(18)), "allowed"},
 		"just marked out":    {cephfake.Healthy, both(running, osd(1, func(o *ceph.OSD) { o.In = false })), "pending"},
 	} {
-		request := degraded.Request{Placement: placement(t, tc.scenario), OSD: 1, Stopped: true}
-		if tc.change != nil {
-			tc.change(&request)
-		}
-		if got := describe(request.Check()); !strings.Contains(got, tc.want) || (got == "allowed") != (tc.want == "allowed") {
+		got := describe(request(t, tc.scenario, tc.change).Check())
+		if !strings.Contains(got, tc.want) || (got == "allowed") != (tc.want == "allowed") {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
 }
 
 func TestForecastCountsTheReplicasThatWillMove(t *testing.T) {
-	// second adds a pool with one PG. Without a rule, it cannot move.
-	second := func(movable bool, osds ...int) change {
-		return func(r *degraded.Request) {
-			added := ceph.Pool{Name: "second", Size: len(osds), MinSize: 1, K: 1, PGCount: 1, PGs: []ceph.PG{{
-				ID: "2.0", States: []string{"active", "clean"}, Epoch: 99, Up: osds, Acting: osds, Complete: osds,
-			}}}
-			if movable {
-				added.Rule = r.Pools[0].Rule
-			}
-			r.Pools = append(r.Pools, added)
-		}
-	}
 	for name, tc := range map[string]struct {
 		change change
 		want   string
 	}{
-		"moves":                 {second(true, 0, 1), ""},
-		"one replica elsewhere": {second(false, 0), "refused: PG 2.0 of pool second would keep 1 of 1 replicas, and needs 2"},
+		"moves":       {second(true, 0, 1), ""},
+		"cannot move": {second(false, 0, 1), "refused: PG 2.0 of pool second would keep 1 of 2 replicas, and needs 2"},
 		"incomplete survivor": {
 			lastPG(func(pg *ceph.PG) { pg.Complete = []int{0, 1} }),
 			"refused: PG 1.7 of pool test would keep 1 of 3 replicas, and needs 2",
 		},
 	} {
-		request := degraded.Request{Placement: placement(t, cephfake.Healthy), OSD: 1}
-		tc.change(&request)
-		if got := describe(request.Forecast(room.Check(request.Placement, 1))); got != tc.want {
+		request := request(t, cephfake.Healthy, running, tc.change)
+		if got := describe(request.Forecast()); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 		if request.Check().Allowed {
@@ -179,23 +177,95 @@ func TestNoDownFlagRefusesWhereverItIsSet(t *testing.T) {
 	}
 }
 
-func TestPurgeIsAdvisedOnlyForAnOSDThatNoPGNeeds(t *testing.T) {
-	down := func(o *ceph.OSD) { o.Up = false }
+func dead(r *degraded.Request) { r.Health = degraded.Dead }
+
+func readable(r *degraded.Request) { r.Health = degraded.Down }
+
+func silent(r *degraded.Request) { r.Answered = []int{0} }
+
+// errorsOn gives the last PG scrub errors, whose location is unknown without OSDs.
+func errorsOn(osds ...int) change {
+	return func(r *degraded.Request) {
+		r.Scrubs = map[string]ceph.Scrub{"1.7": {OSDs: osds, Located: len(osds) > 0}}
+	}
+}
+
+func TestRuleJudgesWhatTheReplacementRemoves(t *testing.T) {
+	const (
+		ok, repair, scrub = "allowed", "ceph pg repair 1.7", "ceph pg deep-scrub 1.7"
+		oneDown, twoDown  = cephfake.Dead, cephfake.SecondDown
+	)
+	behind := lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} })
+	down := func(id int) change { return osd(id, func(o *ceph.OSD) { o.Up = false }) }
+	others := func(id int) change { return func(r *degraded.Request) { r.Others = []int{id} } }
+	lost := func(r *degraded.Request) { r.Pools[1].PGs[0].States = []string{"down"} }
+	type cs = []change
 	for name, tc := range map[string]struct {
-		scenario cephfake.Scenario
-		change   change
-		want     string
+		scenario          cephfake.Scenario
+		changes           cs
+		want, wantNoSpare string
 	}{
-		"one replica left": {cephfake.SecondDown, running, "osd.2 must be up and in"},
-		"PGs do not know":  {cephfake.Dead, osd(2, down), "osd.2 must be up and in"},
-		"out, but serving": {cephfake.Dead, osd(2, func(o *ceph.OSD) { o.In = false }), "osd.2 must be up and in"},
-		"during recovery":  {cephfake.SurvivorBehind, osd(7, down), "osd.7 must be up and in"},
-		"not needed":       {cephfake.Dead, osd(7, down), "osd.7 must be up and in, or purged"},
+		"dead, two replicas":    {twoDown, cs{dead, pool(2, 1, 1)}, ok, ok},
+		"dead, unrelated pool":  {oneDown, cs{dead, second(false, 0)}, ok, ok},
+		"dead, unrelated OSD":   {oneDown, cs{dead, down(7)}, ok, ok},
+		"dead, min_size 3":      {oneDown, cs{dead, pool(3, 3, 1), state("undersized+degraded+peered")}, ok, ok},
+		"two dead":              {twoDown, cs{dead, others(2)}, ok, ok},
+		"dead, stale":           {oneDown, cs{dead, state("stale+active")}, "pending", "pending"},
+		"dead, down":            {oneDown, cs{dead, state("down")}, "refused", "refused"},
+		"dead, incomplete":      {oneDown, cs{dead, state("incomplete")}, "refused", "refused"},
+		"dead, not peered":      {oneDown, cs{dead, state("undersized")}, "refused", "refused"},
+		"dead, unfound":         {oneDown, cs{dead, lastPG(func(pg *ceph.PG) { pg.Unfound = 1 })}, "unfound", "unfound"},
+		"dead, other pool down": {oneDown, cs{dead, second(false, 0), lost}, "second is down", "second is down"},
+		"dead, report is old":   {oneDown, cs{dead, down(2)}, "pending", "pending"},
+		"survivor fails":        {cephfake.SiblingDead, cs{down(2)}, "lost another", "lost another"},
+		"readable, second down": {twoDown, cs{readable}, "refused", "refused"},
+		"unrelated, not dead":   {oneDown, cs{second(false, 0), down(7), others(7)}, ok, ok},
+
+		"2+1, dead":         {oneDown, cs{dead, pool(3, 2, 2)}, ok, ok},
+		"2+1, healthy":      {oneDown, cs{pool(3, 2, 2)}, "needs 3", ok},
+		"2+1, min_size 3":   {oneDown, cs{pool(3, 3, 2)}, "needs 3", "needs 3"},
+		"2+1, dead, behind": {oneDown, cs{dead, pool(3, 2, 2), behind}, "needs 2", "needs 2"},
+
+		"errors on the OSD":    {cephfake.Healthy, cs{running, state("active+clean+inconsistent"), errorsOn(1)}, ok, ok},
+		"and one is behind":    {oneDown, cs{errorsOn(1), behind}, "needs 2 []", "needs 2 []"},
+		"errors on a survivor": {cephfake.Healthy, cs{running, errorsOn(2)}, repair, repair},
+		"errors on both":       {cephfake.Healthy, cs{running, pool(3, 1, 1), errorsOn(0, 2)}, repair, repair},
+		"unlocated, running":   {cephfake.Healthy, cs{running, errorsOn()}, scrub, scrub},
+		"unlocated, stopped":   {oneDown, cs{errorsOn()}, scrub, scrub},
+		"unlocated, readable":  {oneDown, cs{readable, errorsOn()}, scrub, ok},
+		"unlocated, dead":      {oneDown, cs{dead, errorsOn()}, ok, ok},
+
+		"silent survivor":   {oneDown, cs{silent, state("active+laggy")}, "refused: osd.2 does not answer", "refused"},
+		"silent, and dead":  {oneDown, cs{dead, silent}, "ceph osd down osd.2", "refused"},
+		"down is not asked": {twoDown, cs{dead, silent}, ok, ok},
 	} {
-		request := degraded.Request{Placement: placement(t, tc.scenario), OSD: 1}
-		tc.change(&request)
-		if got := request.Conflict(); got != tc.want {
-			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		for noSpare, want := range map[bool]string{false: tc.want, true: tc.wantNoSpare} {
+			r := request(t, tc.scenario, tc.changes...)
+			r.NoSpare = noSpare
+			if got := fmt.Sprint(describe(r.Check()), " ", r.Check().Remedy.Command); !strings.Contains(got, want) {
+				t.Errorf("%s, noSpare=%t: got %q, want %q", name, noSpare, got, want)
+			}
+		}
+	}
+}
+
+func TestUnfilled(t *testing.T) {
+	complete := func(osds ...int) change { return lastPG(func(pg *ceph.PG) { pg.Complete = osds }) }
+	twoUp := osd(2, func(o *ceph.OSD) { o.Up = false })
+	for name, tc := range map[string]struct {
+		change change
+		want   int
+	}{
+		"filled":              {nil, 0},
+		"another OSD is dead": {both(twoUp, both(state("peered"), complete(0, 1))), 0},
+		"only on the others":  {both(twoUp, complete(0, 2)), 1},
+		"a survivor lags":     {complete(0, 1), 1},
+		"peering":             {state("peering"), 1},
+		"stale":               {state("stale+active"), 1},
+		"no reports":          {func(r *degraded.Request) { r.Pools[0].PGCount++; r.Pools = append(r.Pools, r.Pools[0]) }, 2},
+	} {
+		if got := degraded.Unfilled(request(t, cephfake.Healthy, tc.change).Room, 1); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}
 }
@@ -214,7 +284,7 @@ func describe(v degraded.Verdict) (text string) {
 }
 
 func TestCost(t *testing.T) {
-	const two = "Pool test has 2 of 3 replicas until the backfill ends."
+	const two = "Pool test has 2 of 3 replicas."
 	for name, tc := range map[string]struct {
 		scenario                 cephfake.Scenario
 		change                   change
@@ -233,11 +303,11 @@ func TestCost(t *testing.T) {
 		"more replicas than hosts": {cephfake.Healthy, pool(4, 2, 1), "1 replica of pool test", "", "", 0},
 		"worst PG": {
 			cephfake.Dead, lastPG(func(pg *ceph.PG) { pg.Complete = []int{0} }), "1 replica of pool test", "",
-			"Pool test has 1 of 3 replicas until the backfill ends.", 8,
+			"Pool test has 1 of 3 replicas.", 8,
 		},
 		"erasure": {
 			cephfake.Erasure, nil, "1 replica of pool test, 1 shard of pool ec",
-			"pool ec would keep 2 of 3 shards, and needs 3", "Pool ec has 2 of 3 shards until the backfill ends.", 18,
+			"pool ec would keep 2 of 3 shards, and needs 3", "Pool ec has 2 of 3 shards.", 18,
 		},
 		"stale":   {cephfake.Healthy, state("stale+active"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
 		"unknown": {cephfake.Healthy, state("unknown"), "1 replica of pool test", "", degraded.Unknown.Summary, 1},
@@ -254,15 +324,24 @@ func TestCost(t *testing.T) {
 			degraded.Unknown.Summary, 2,
 		},
 	} {
-		request := degraded.Request{Placement: placement(t, tc.scenario)}
-		if tc.change != nil {
-			tc.change(&request)
-		}
-		verdict := room.Check(request.Placement, 1)
-		lost, shortfall, redundancy := degraded.Loss(verdict), degraded.Shortfall(verdict), degraded.RedundancyOf(verdict)
+		r := request(t, tc.scenario, tc.change)
+		lost, shortfall, redundancy := degraded.Loss(r.Room), r.Shortfall(), degraded.RedundancyOf(r.Room)
 		if lost.String() != tc.lost || shortfall != tc.shortfall ||
 			redundancy != (degraded.Redundancy{Short: tc.short, Summary: tc.summary}) {
 			t.Errorf("%s: got %q, %q, %+v", name, lost, shortfall, redundancy)
 		}
+	}
+}
+
+// second adds a pool with one PG. Without a rule, it cannot move.
+func second(movable bool, osds ...int) change {
+	return func(r *degraded.Request) {
+		added := ceph.Pool{Name: "second", Size: len(osds), MinSize: 1, K: 1, PGCount: 1, PGs: []ceph.PG{{
+			ID: "2.0", States: []string{"active", "clean"}, Epoch: 99, Up: osds, Acting: osds, Complete: osds,
+		}}}
+		if movable {
+			added.Rule = r.Pools[0].Rule
+		}
+		r.Pools = append(r.Pools, added)
 	}
 }

@@ -33,6 +33,10 @@ type Disk struct {
 	OSDs []string `json:"osds,omitempty"`
 	// Leftover is true if the disk has no signature, but still has copies of the BlueStore labels of OSDs.
 	Leftover bool `json:"leftover,omitempty"`
+	// Unread is true if the scan did not look for the label of a raw OSD, as on a disk that seems to have partitions.
+	Unread bool `json:"unread,omitempty"`
+	// Owner is the name of the existing OSD of this Ceph cluster that is on the disk. The controller sets it.
+	Owner string `json:"-"`
 }
 
 // MediaOf returns the Media of a disk.
@@ -91,6 +95,12 @@ func (d Disk) Details() string {
 		details = append(details, bay)
 	}
 	return strings.Join(details, ", ")
+}
+
+// Label is Details without the bay, which may hold another disk by now.
+func (d Disk) Label() string {
+	d.Links = nil
+	return d.Details()
 }
 
 // The roles of a Volume.

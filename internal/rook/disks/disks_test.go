@@ -223,3 +223,26 @@ func TestMediaOf(t *testing.T) {
 		}
 	}
 }
+
+func TestUsedDiskIsReportedIfItIsNew(t *testing.T) {
+	v := vacancy(1, 100)
+	v.Known = []string{"system", "osd.0"}
+	owned := func(d Disk, owner string) Disk { d.Owner = owner; return used(d, "uuid") }
+	for name, tc := range map[string]struct {
+		disk Disk
+		want string
+	}{
+		"one partition":          {used(blank("a", 8, 100)), "/dev/a is unavailable"},
+		"OSD of another cluster": {used(blank("a", 8, 100), "foreign"), "/dev/a is unavailable"},
+		"new OSD in another bay": {owned(blank("a", 8, 100), "osd.3"), "holds osd.3 of this cluster"},
+		"new OSD in the bay":     {owned(blank("a", 1, 100), "osd.3"), "holds osd.3 of this cluster"},
+		"replaced sibling":       {owned(blank("a", 8, 100), "osd.0"), ""},
+		"was there before":       {used(blank("system", 8, 100)), ""},
+		"not selected":           {used(blank("z", 8, 100)), ""},
+	} {
+		got := strings.Join(Pair([]Vacancy{v}, []Disk{tc.disk}, list("a", "system"))[1].Refused, "")
+		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}

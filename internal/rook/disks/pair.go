@@ -19,6 +19,8 @@ type Vacancy struct {
 	// StaleUUIDs are the UUIDs that the OSD ID has had. No disk may still carry one, because Rook would find two OSDs
 	// with the same ID.
 	StaleUUIDs []string
+	// Known has the IDs and the owners of the disks that the node had at the time of the request.
+	Known []string
 	// Faulty lists the IDs of disks on which provisioning has failed for good.
 	Faulty       []string
 	AllowSmaller bool
@@ -38,6 +40,8 @@ type Match struct {
 	Refused []string
 	// Smaller is true if AllowSmaller would accept one of them.
 	Smaller bool
+	// Owner names the OSD that is on one of them.
+	Owner string
 }
 
 // Pair assigns blank, selected disks to the open vacancies of one Kubernetes node, and returns the matches by OSD ID.
@@ -52,7 +56,7 @@ func Pair(vacancies []Vacancy, present []Disk, selector Selector) map[int]Match 
 		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Bay(), b.Bay()), cmp.Compare(a.Name, b.Name))
 	})
 	free = slices.DeleteFunc(free, func(d Disk) bool {
-		return !d.Blank && !d.Leftover || slices.ContainsFunc(vacancies, func(v Vacancy) bool { return v.isInBay(d) })
+		return slices.ContainsFunc(vacancies, func(v Vacancy) bool { return v.isInBay(d) })
 	})
 	matches := map[int]Match{}
 	for _, v := range vacancies {
@@ -72,6 +76,7 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	if stale, found := find(present, v.isStale); found {
 		return Match{Stale: &stale}
 	}
+	free = slices.DeleteFunc(slices.Clone(free), func(d Disk) bool { return !v.isCandidate(d, selector) })
 	if inBay, found := find(present, v.isInBay); found {
 		free = append([]Disk{inBay}, free...)
 	}
@@ -84,12 +89,26 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 		}
 		match.Refused = append(match.Refused, d.Path()+" "+refusal)
 		match.Smaller = match.Smaller || lenient.refusal(d, selector) == ""
-		if match.Leftover == nil && d.Leftover && v.misfit(d, selector) == "" &&
-			(v.isInBay(d) || selector.Selects(d)) {
+		match.Owner = cmp.Or(match.Owner, d.Owner)
+		if match.Leftover == nil && v.needsOnlyAWipe(d, selector) {
 			match.Leftover = &d
 		}
 	}
 	return match
+}
+
+// isCandidate reports whether a disk in another bay looks like a replacement.
+func (v Vacancy) isCandidate(d Disk, selector Selector) bool {
+	if d.Blank || d.Leftover {
+		return true
+	}
+	return v.Known != nil && !slices.Contains(v.Known, d.ID) && !slices.Contains(v.Known, d.Owner) && selector.Selects(d)
+}
+
+// needsOnlyAWipe excludes an existing OSD whose first block is damaged.
+func (v Vacancy) needsOnlyAWipe(d Disk, selector Selector) bool {
+	isMeant := v.isInBay(d) || selector.Selects(d)
+	return isMeant && d.Leftover && d.Owner == "" && v.misfit(d, selector) == ""
 }
 
 func (v Vacancy) isInBay(d Disk) bool { return slices.Contains(d.Links, v.Old.Bay()) }
@@ -104,6 +123,8 @@ func (v Vacancy) isStale(d Disk) bool {
 // refusal returns the reason why the disk cannot fill the vacancy, or "" if it can.
 func (v Vacancy) refusal(d Disk, selector Selector) string {
 	switch misfit := v.misfit(d, selector); {
+	case d.Owner != "":
+		return "holds " + d.Owner + " of this cluster, and must stay as it is"
 	case slices.Contains(v.Faulty, d.ID):
 		return "failed provisioning"
 	case !d.Blank:

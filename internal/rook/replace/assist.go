@@ -1,13 +1,13 @@
 package replace
 
 import (
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
 const (
@@ -23,7 +23,7 @@ var (
 	gateLeftToRook = wait.Gate{Name: "LeftToRook", Reason: ReasonLeftToRook}
 	// gateRookResponded waits for Rook 1.21 or later to accept or cancel the request.
 	gateRookResponded = wait.Gate{Name: "RookResponded", Patience: rookRetry, Reason: ReasonWaitingForRook}
-	// gateRookDestroyed waits for Rook 1.21 or later to destroy the stopped OSD.
+	// gateRookDestroyed waits for Rook 1.21 or later to stop and destroy the drained OSD.
 	gateRookDestroyed = wait.Gate{Name: "RookDestroyed", Patience: wait.Startup, Reason: ReasonStopping}
 	// gateScaledDown waits for you to stop the Deployment of an OSD that Rook has destroyed.
 	gateScaledDown = wait.Gate{Name: "ScaledDown", Reason: ReasonBlocked}
@@ -42,14 +42,17 @@ func LeftToRook(d *appsv1.Deployment, rejection string) wait.Wait {
 
 // Assist returns a new record as that of a replacement that Rook carries out.
 func (r Record) Assist() Record {
-	r.Assisted, r.Fenced, r.Degraded, r.KeepIn, r.SetNoOut = true, false, false, false, false
+	wasStopped := r.Degraded && r.Fenced // by the controller, before it lost the record
+	r.Assisted, r.Fenced, r.Degraded, r.KeepIn, r.SetNoOut = true, wasStopped, wasStopped, false, false
 	return r
 }
 
-// assist follows a replacement that Rook carries out. It changes neither the OSD nor Rook's markers: its only actions
-// are Trigger and Forget. It offers no degraded replacement, which would make two controllers drive the OSD.
+// assist follows a replacement that Rook carries out. It never sets Rook's markers, and changes the OSD only in a
+// degraded replacement. Rook then waits for a drain that cannot end, and continues once it finds the OSD destroyed.
 func (in Input) assist() Plan {
-	in.Record.Fenced = false
+	if !in.isIntact() {
+		in.Record.Fenced = in.Record.Degraded && in.Slot.Destroyed && !in.isAnnounced()
+	}
 	if in.Match.Disk == nil {
 		in.Record.Triggers = 0
 	}
@@ -65,31 +68,68 @@ func (in Input) assist() Plan {
 }
 
 func (in Input) followDrain() Plan {
-	switch verdict := room.Check(in.Placement, in.Record.OSD); {
-	case !in.OSD.Requested && !in.OSD.InProgress:
-		return in.cancelled()
-	case in.OSD.ReadyForSwap:
+	in.Record.Drained = !in.Slot.In && (in.Drain.Safe || in.Record.Drained)
+	switch rule := in.Rule(); {
+	case in.OSD.ReadyForSwap && in.OSD.InProgress:
 		return in.falselyAnnounced()
 	case !in.OSD.Requested:
-		return in.report(None, gateRookResponded, "Waiting for Rook to cancel the replacement.").with(readRookLog)
+		return in.followCancel()
 	case in.Hazard != "":
-		return in.hazard(None)
-	case verdict.Problem() != "":
-		return in.report(None, gateRoom, "%s Rook does not check this, and its drain does not end.", verdict.Problem()).
-			with(makeRoom, in.withdraw())
-	case !in.OSD.InProgress:
-		return in.report(None, gateRookResponded, "Waiting for Rook to accept the request for the disk on %s (%s).",
-			in.Record.Node, in.Record.Disk.Details()).with(readRookLog)
-	case in.Slot.In:
-		return in.report(None, gateStarted, "Rook is replacing a disk on %s (%s). Do not remove it yet.",
-			in.Record.Node, in.Record.Disk.Details()).with(readRookLog)
-	case in.OSD.Replicas == 0 && !in.Drain.Moving:
-		return in.report(None, gateRookDestroyed, "Rook has stopped the OSD, and destroys it once that is safe.").
-			with(checkCeph, readRookLog)
+		return in.hazard(in.restart())
+	case !in.isRetiring():
+		return in.waitForRook()
+	case in.cannotDrain(rule):
+		return in.degrade(rule)
+	case in.restart() == Start:
+		return in.do(Start)
 	}
-	// The message has nothing that changes after the drain, when a write could collide with Rook's.
-	return in.report(None, in.drainGate(), "%d PGs remain on the OSD, and Rook waits until it is safe to destroy.",
-		in.Drain.Stored).with(checkCeph, readRookLog, in.withdraw())
+	in.Record.Degraded, in.Record.Fenced = false, in.Record.Offered
+	if plan, pending := in.followAcceptance(); pending {
+		return plan
+	}
+	return in.followProgress()
+}
+
+// followCancel starts the OSD itself, because Rook skips a tainted node.
+func (in Input) followCancel() Plan {
+	switch {
+	case in.Record.Fenced && in.OSD.Exists && in.OSD.Replicas < in.Record.Replicas:
+		return in.await(Start, in.restoring())
+	case in.OSD.InProgress:
+		return in.report(None, gateRookResponded, "Waiting for Rook to cancel the replacement.").with(readRookLog)
+	}
+	return in.cancelled()
+}
+
+// followAcceptance returns the wait for Rook to mark the OSD out, and false once it has.
+func (in Input) followAcceptance() (Plan, bool) {
+	if in.isMarked() {
+		return in.report(None, gateStarted, "Rook is replacing a disk on %s (%s), and marks the OSD out in its next health "+
+			"check. Do not remove the disk yet.%s", in.Record.Node, in.Record.Disk.Details(), in.keptDB()).
+			with(readRookLog, restartRook), in.Slot.In
+	}
+	why := ""
+	switch {
+	case in.OSD.Paused:
+		why = " Another tool or user set the label " + rookapi.LabelDoNotReconcile + "."
+	case !in.RookCaughtUp:
+		why = " Rook has not finished its reconcile."
+	}
+	return in.report(None, gateRookResponded, "Waiting for Rook to accept the request for the disk on %s (%s).%s",
+		in.Record.Node, in.Record.Disk.Details(), why).with(readRookLog, restartRook), true
+}
+
+func (in Input) followProgress() Plan {
+	switch {
+	case !in.Drain.Safe:
+		return in.waitForDrain()
+	case in.OSD.Replicas == 0 && in.Pods > 0:
+		plan, _ := in.stop()
+		return plan
+	}
+	// The message does not change while Rook takes these steps, when a write could collide with Rook's.
+	return in.report(None, gateRookDestroyed, "The OSD is drained. Waiting for Rook to stop and destroy it.").
+		with(readRookLog, restartRook)
 }
 
 func (in Input) falselyAnnounced() Plan {
@@ -141,10 +181,8 @@ func (in Input) readPrepareLog() wait.Remedy {
 // followStart handles an OSD ID that a new disk has claimed.
 func (in Input) followStart() Plan {
 	switch {
-	case in.NeedsNewDisk():
-		return in.completed()
 	case in.OSD.UUID == in.Slot.UUID:
-		return in.starting(None)
+		return in.awaitNewOSD()
 	case in.OSD.ReadyForSwap && !in.Slot.New:
 		return in.falselyAnnounced()
 	}
@@ -155,5 +193,6 @@ func (in Input) followStart() Plan {
 // NeedsNewDisk reports whether Decide reads Record.NewDisk as the disk on which Rook has started the OSD. That can
 // differ from the disk that the controller found.
 func (in Input) NeedsNewDisk() bool {
-	return in.Record.Assisted && !in.isIntact() && in.OSD.UUID == in.Slot.UUID && in.Slot.Up && in.Slot.In
+	isKnown := in.Record.NewDisk != nil && slices.Contains(in.Record.NewDisk.OSDs, in.Slot.UUID)
+	return in.Record.Assisted && in.IsReplaced() && !isKnown
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -26,7 +27,7 @@ func assisted(base func() Input) func() Input {
 func TestAssistLeavesEveryStepToRook(t *testing.T) {
 	cases{
 		"stopped":         {nil, None, ReasonStopping},
-		"draining":        {func(in *Input) { in.OSD.Replicas = 1 }, None, ReasonDraining},
+		"draining":        {func(in *Input) { in.OSD.Replicas, in.Drain.Safe = 1, false }, None, ReasonDraining},
 		"still in":        {func(in *Input) { in.Slot.In = true }, None, ReasonStarted},
 		"not accepted":    {func(in *Input) { in.OSD.InProgress = false }, None, ReasonWaitingForRook},
 		"unsafe setting":  {func(in *Input) { in.Hazard = "x" }, None, ReasonBlocked},
@@ -70,15 +71,38 @@ func TestAssistTriggersThreeReconcilesPerDisk(t *testing.T) {
 	g.Expect(step(0).Action).To(gomega.Equal(Trigger))
 }
 
-func TestAssistNeverOffersOrStartsADegradedReplacement(t *testing.T) {
-	g, in := gomega.NewWithT(t), assisted(drained)()
-	var err error
-	in.Placement, err = cephfake.Dead.Placement(t.Context())
-	g.Expect(err).NotTo(gomega.HaveOccurred())
-	in.Record.OSD, in.Drain, in.OSD.AllowDegraded = 1, Drain{}, true
-	plan := Decide(in)
-	g.Expect(plan).To(gomega.And(gomega.HaveField("Action", None), gomega.HaveField("Wait.Gate.Reason", ReasonNoRoom)))
-	g.Expect(message(plan)).NotTo(gomega.ContainSubstring("degraded"))
+func TestDegradedReplacementBesideRooksOwnFlow(t *testing.T) {
+	unaccepted := func(in *Input) { in.OSD.InProgress, in.OSD.Paused = false, false }
+	cases{
+		"healthy":           {nil, TestAndDestroy, ReasonDestroyed},
+		"dead":              {dead, TestAndDestroy, ReasonDestroyed},
+		"not accepted":      {all(started, unaccepted, see(cephfake.Healthy)), None, ReasonWaitingForRook},
+		"still in":          {all(started, see(cephfake.Sibling)), None, ReasonStarted},
+		"out":               {all(started, see(cephfake.LiveOut)), Stop, ReasonStopping},
+		"no taint":          {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
+		"no disk":           {noDisk, None, ReasonReadyForSwap},
+		"no consent":        {func(in *Input) { in.OSD.AllowDegraded = false }, Start, ReasonNoRoom},
+		"second OSD down":   {see(cephfake.SecondDown), Start, ReasonBlocked},
+		"cancelled":         {func(in *Input) { in.OSD.Requested = false }, Start, ReasonRestoring},
+		"Rook was upgraded": {announced, Retract, ""},
+	}.check(t, assisted(stoppedWithData))
+}
+
+func TestAssistSaysWhyRookMakesNoProgress(t *testing.T) {
+	for want, change := range map[string]func(*Input){
+		"not finished its reconcile": func(in *Input) { in.OSD.InProgress, in.OSD.Paused = false, false },
+		"set the label":              func(in *Input) { in.OSD.InProgress = false },
+		"next health check":          func(in *Input) { in.Slot.In = true },
+		"none is moving":             func(in *Input) { in.Drain = Drain{Stored: 3} },
+		"ceph osd unset nobackfill":  func(in *Input) { in.Drain, in.Flags = Drain{Moving: true}, []string{"nobackfill"} },
+		"to stop and destroy it":     started,
+	} {
+		in := assisted(drained)()
+		change(&in)
+		w := Decide(in).Wait
+		later := Publish(1, Publish(1, nil, in.Now, w), in.Now.Add(time.Hour), w)
+		gomega.NewWithT(t).Expect(wait.Message(wait.ForUser(later))).To(gomega.ContainSubstring(want))
+	}
 }
 
 func TestPreview(t *testing.T) {
@@ -94,20 +118,23 @@ func TestPreview(t *testing.T) {
 		"not selected": {
 			cephfake.Dead, func(in *Input) { in.Selector.All = false }, actions{preview.Discard, preview.Replace, preview.Wait},
 		},
-		"no consent":      {cephfake.Healthy, func(in *Input) { in.OSD.AllowDegraded = false }, blocked},
-		"Rook's own flow": {cephfake.Healthy, func(in *Input) { in.Record.Assisted = true }, blocked},
+		"no consent": {cephfake.Healthy, func(in *Input) { in.OSD.AllowDegraded = false }, blocked},
+		"Rook's own flow": {
+			cephfake.Healthy, func(in *Input) { in.Record.Assisted = true }, actions{preview.Discard, preview.Replace},
+		},
+		"may be dead":     {cephfake.SecondDown, readable, actions{preview.Wait, preview.Discard, preview.Replace}},
 		"unsafe setting":  {cephfake.Healthy, func(in *Input) { in.Hazard = "x" }, blocked},
 		"another request": {cephfake.Healthy, func(in *Input) { in.Others = []int{0} }, blocked},
 		"second OSD down": {cephfake.SecondDown, func(*Input) {}, blocked},
-		"scrub error":     {cephfake.Dead, func(in *Input) { in.Placement.Pools[0].PGs[0].States[1] = "inconsistent" }, blocked},
+		"scrub error":     {cephfake.Dead, errorsOn(), blocked},
 		"recovering":      {cephfake.SurvivorBehind, func(*Input) {}, actions{preview.Wait, preview.Discard, preview.Replace}},
 	} {
 		g := gomega.NewWithT(t)
 		placement, err := tc.scenario.Placement(t.Context())
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		in := Input{
-			Record: Record{OSD: 1}, OSD: rookapi.OSD{AllowDegraded: true}, Placement: placement,
-			Selector: disks.Selector{All: true},
+			Record: Record{OSD: 1}, OSD: rookapi.OSD{AllowDegraded: true, Replicas: 1}, Placement: placement,
+			Selector: disks.Selector{All: true}, Answered: []int{0, 2},
 		}
 		tc.change(&in)
 		var got actions

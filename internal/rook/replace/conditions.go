@@ -26,6 +26,7 @@ const (
 	ReasonStarting         = "Starting"
 	ReasonBackfilling      = "Backfilling"
 	ReasonCompleted        = "Completed"
+	ReasonRestoring        = "Restoring"
 	ReasonCancelled        = "Cancelled"
 
 	ReasonRejected        = "Rejected"
@@ -78,4 +79,22 @@ func (in Input) withdraw() wait.Remedy { return withdraw(in.ref(), "Or cancel th
 
 func withdraw(d *appsv1.Deployment, text string) wait.Remedy {
 	return rookapi.Consent(d, rookapi.AnnotationReplace).Withdraw(text)
+}
+
+// CanCancel reports whether the published waits offer a cancellation.
+func CanCancel(d *appsv1.Deployment) bool {
+	cancels := func(r common.Remedy) bool { return slices.Equal(r.Command, withdraw(d, "").Command) }
+	return slices.ContainsFunc(rookapi.Waits(d), func(w common.Wait) bool {
+		return slices.ContainsFunc(w.Remedies, cancels)
+	})
+}
+
+// purge returns the steps that retire the OSD instead of replacing it.
+func (in Input) purge(condition string) []wait.Remedy {
+	name := ceph.Name(in.Record.OSD)
+	return []wait.Remedy{
+		wait.Do(condition+", mark "+name+" out", "ceph", "osd", "out", name),
+		wait.Do("Then purge it, which Ceph refuses while its data is needed", "ceph", "osd", "purge", name),
+		wait.Do("Then delete its Deployment", wait.Kubectl("delete", in.ref())...),
+	}
 }

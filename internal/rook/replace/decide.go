@@ -13,6 +13,12 @@ import (
 )
 
 var (
+	// gateWeighted waits for you to give the new OSD a CRUSH weight above zero.
+	gateWeighted = wait.Gate{Name: "Weighted", Reason: ReasonBlocked}
+	// gateNodeExists waits for you to bring back the OSD's Kubernetes node, or to purge the OSD.
+	gateNodeExists = wait.Gate{Name: "NodeExists", Reason: ReasonBlocked}
+	// gateBayFree waits for you to retire an OSD whose new disk has already become another OSD.
+	gateBayFree = wait.Gate{Name: "BayFree", Reason: ReasonBlocked}
 	// gateSafeSettings waits for you to correct a setting or a layout that makes the replacement unsafe.
 	gateSafeSettings = wait.Gate{Name: "SafeSettings", Reason: ReasonBlocked}
 	// gateOSDStopped waits for the OSD's Pods to terminate.
@@ -35,6 +41,10 @@ type Input struct {
 	Slot      ceph.Slot
 	// Pods is the number of the OSD's Pods that have not terminated.
 	Pods int
+	// NodeGone is true if the Kubernetes node has been deleted.
+	NodeGone bool
+	// Flags has the flags of the OSD map.
+	Flags []string
 	// Tainted is true if the node has the fence taint of this CephCluster.
 	Tainted bool
 	// RookCaughtUp is the result of rookapi.Cluster.IsCaughtUp. It must be read after OSD and Tainted.
@@ -43,12 +53,16 @@ type Input struct {
 	RookJob string
 	// Hazard is the result of rookapi.Cluster.Hazard.
 	Hazard string
-	// Hung is true if the inspection that precedes the stop has just timed out.
+	// Hung is true if a scan of the node has just failed before the destroy.
 	Hung bool
 	// Drain is set if NeedsDrain returns true.
 	Drain Drain
 	// Placement is set if NeedsPlacement returns true. If ReportsRedundancy returns true, it is set if Ceph answered.
 	Placement ceph.Placement
+	// Answered is set, and Record.Scrubs is updated, if NeedsEvidence returns true.
+	Answered []int
+	// Usage is set if IsReplaced returns true.
+	Usage ceph.Usage
 	// Others has the IDs of the other OSDs for which Record.IsWithdrawn returns true.
 	Others []int
 	// Job is the state of the current attempt.
@@ -94,6 +108,10 @@ const (
 	Destroy Action = "Destroy"
 	// ForceDestroy is Destroy without Ceph's check that the OSD is no longer needed.
 	ForceDestroy Action = "ForceDestroy"
+	// TestAndDestroy tests Record.NewDisk and keeps the dm-crypt key. It continues as ForceDestroy if the disk passes.
+	TestAndDestroy Action = "TestAndDestroy"
+	// Offer adds the ready-for-swap annotation to an OSD that can still be started.
+	Offer Action = "Offer"
 	// Announce deactivates the old data volume and adds the ready-for-swap annotation.
 	Announce Action = "Announce"
 	// Prepare creates the Job of the current attempt.
@@ -121,8 +139,11 @@ type Plan struct {
 	Action Action
 	Wait   wait.Wait
 	Notice Notice
-	// Loss is what ForceDestroy discards.
+	// Loss is what TestAndDestroy discards.
 	Loss loss.Loss
+
+	// mayPull is true if the rule allows pulling the disk of an OSD that is not destroyed.
+	mayPull bool
 }
 
 func (in Input) do(action Action) Plan { return Plan{Record: in.Record, Action: action} }
@@ -156,7 +177,16 @@ func (in Input) isMarked() bool { return in.OSD.InProgress && in.OSD.Paused }
 
 // NeedsScan reports whether Decide reads Match and DBMissing.
 func (in Input) NeedsScan() bool {
-	return in.Slot.Destroyed && in.OSD.Replicas == 0 && in.Job == Job{} && !in.NodeBusy
+	awaitsDisk := in.Slot.Destroyed
+	if in.isRetiring() {
+		awaitsDisk = in.Record.Degraded && in.Pods == 0 && !in.Hung
+	}
+	return awaitsDisk && in.OSD.Replicas == 0 && in.Job == Job{} && !in.NodeBusy && !in.NodeGone
+}
+
+// IsReplaced reports whether the Deployment runs a new OSD that is up and in.
+func (in Input) IsReplaced() bool {
+	return !in.isIntact() && in.OSD.UUID == in.Slot.UUID && in.Slot.Up && in.Slot.In
 }
 
 func (in Input) isAnnounced() bool { return in.OSD.ReadyForSwap || !in.OSD.Exists }
@@ -164,17 +194,23 @@ func (in Input) isAnnounced() bool { return in.OSD.ReadyForSwap || !in.OSD.Exist
 // Decide returns the next step.
 func Decide(in Input) Plan {
 	in = in.settle()
-	return in.withDegraded(in.next())
+	return in.guardSwap(in.withDegraded(in.next()))
 }
 
 func (in Input) next() Plan {
+	isRequested := in.isIntact() && in.OSD.Requested
+	needsNode := isRequested || in.Slot.Destroyed
 	switch {
+	case needsNode && in.NodeGone:
+		return in.report(in.restart(), gateNodeExists, "The Kubernetes node %s no longer exists.", in.Record.Node).
+			with(wait.Do("Bring it back under the same name")).with(in.purge("If it is gone for good")...)
+	case isRequested && in.Record.Successor != "":
+		return in.report(None, gateBayFree, "The bay of the old disk (%s) already holds %s. Do not wipe or pull that disk.",
+			in.Record.Disk.Details(), in.Record.Successor).with(in.purge("To finish")...).with(in.withdraw())
 	case in.Record.Assisted:
 		return in.assist()
 	case in.Job.Running:
 		return in.provisioning(None)
-	case in.isIntact() && in.OSD.ReadyForSwap:
-		return in.do(Retract)
 	case in.isIntact():
 		return in.retire()
 	case in.Slot.Destroyed:
@@ -198,7 +234,7 @@ func (in Input) cancel() Plan {
 	case in.Record.MarkedOut && !in.Slot.In:
 		return in.do(MarkIn)
 	case in.OSD.InProgress:
-		return in.do(Restore)
+		return in.await(Restore, in.restoring())
 	}
 	return in.cancelled()
 }
@@ -247,6 +283,10 @@ func (in Input) handBack() Plan {
 }
 
 func (in Input) starting(action Action) Plan {
+	if in.Slot.Up && !in.Slot.In {
+		return in.report(action, gateOSDStarted, "The new OSD is up but out.").
+			with(wait.Do("Mark it in", "ceph", "osd", "in", ceph.Name(in.Record.OSD)))
+	}
 	return in.report(action, gateOSDStarted, "Waiting for the OSD to be up and in.").with(
 		in.kubectl("Check its Pod", "describe", "pod", "-l", fmt.Sprint(rookapi.LabelOSD, "=", in.Record.OSD)), checkCeph)
 }
@@ -254,10 +294,16 @@ func (in Input) starting(action Action) Plan {
 // awaitNewOSD handles a Deployment that refers to the new disk.
 func (in Input) awaitNewOSD() Plan {
 	switch {
-	case in.Record.Degraded && in.OSD.Requested && !in.OSD.InProgress && !in.Slot.New:
-		return in.do(Forget) // a new request arrived before the backfill of the last one ended
-	case !in.Slot.Up || !in.Slot.In:
+	case in.OSD.Requested && !in.Slot.New && in.OSD.InProgress == in.Record.Assisted:
+		return in.do(Forget) // a new request arrived before the last one ended; Rook's own flow must accept it first
+	case !in.IsReplaced():
 		return in.starting(None)
+	}
+	in.Record.Fenced, in.Record.KeepIn = false, false
+	switch {
+	case in.Usage.Weight == 0:
+		return in.report(None, gateWeighted, "The new OSD is up and in, but receives no data: its CRUSH weight is 0.").
+			with(in.reweight())
 	case in.Record.Degraded:
 		return in.backfill()
 	}

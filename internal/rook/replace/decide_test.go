@@ -19,6 +19,7 @@ func drained() Input {
 		Record: Record{UUID: "old", MarkedOut: true, MarkSettled: true, Fenced: true, FenceSettled: true},
 		OSD:    rookapi.OSD{Exists: true, Requested: true, InProgress: true, Paused: true, Rewritable: true, UUID: "old"},
 		Slot:   ceph.Slot{Exists: true, UUID: "old"}, Tainted: true, Drain: Drain{Safe: true}, Now: time.Unix(1000, 0),
+		Answered: []int{0, 2, 3}, Usage: ceph.Usage{Weight: 1, Reweight: 1},
 	}
 }
 
@@ -111,6 +112,7 @@ func TestDestroyNeedsEveryPrecondition(t *testing.T) {
 		"not scaled down": {func(in *Input) { in.OSD.Replicas = 1 }, Stop, ReasonStopping},
 		"Pod remains":     {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
 		"announced early": {func(in *Input) { in.OSD.ReadyForSwap = true }, Retract, ""},
+		"node deleted":    {func(in *Input) { in.NodeGone = true }, None, ReasonBlocked},
 		"ID reused":       {func(in *Input) { in.Slot.UUID = "other" }, None, ReasonBlocked},
 		"purged":          {func(in *Input) { in.Slot, in.OSD = ceph.Slot{}, rookapi.OSD{} }, Forget, ReasonAbandoned},
 		"not marked":      {func(in *Input) { in.OSD.Paused, in.OSD.InProgress = false, false }, Mark, ReasonStarted},
@@ -195,6 +197,7 @@ func TestHandBack(t *testing.T) {
 	}.check(t, prepared)
 	cases{
 		"up and in": {nil, Forget, ReasonCompleted},
+		"no weight": {func(in *Input) { in.Usage.Weight = 0 }, None, ReasonBlocked},
 		"down":      {func(in *Input) { in.Slot.Up = false }, None, ReasonStarting},
 		"out":       {func(in *Input) { in.Slot.In = false }, None, ReasonStarting},
 	}.check(t, running)

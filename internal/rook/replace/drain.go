@@ -2,12 +2,11 @@ package replace
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
@@ -31,14 +30,6 @@ var (
 	gateFenced = wait.Gate{Name: "Fenced", Patience: rookRetry, Reason: ReasonWaitingForRook}
 	// gateSwapAnnounced waits for the step that follows the destroy.
 	gateSwapAnnounced = wait.Gate{Name: "SwapAnnounced", Patience: wait.Startup, Reason: ReasonDestroyed}
-	// gateReplicasVerified waits for PGs to peer and report in a degraded replacement.
-	gateReplicasVerified = wait.Gate{Name: "ReplicasVerified", Patience: wait.Brief, Reason: ReasonCheckingReplicas}
-	// gateReplicasRecovered waits for PGs to recover before a degraded replacement.
-	gateReplicasRecovered = wait.Gate{Name: "ReplicasRecovered", Patience: wait.Unlimited, Reason: ReasonCheckingReplicas}
-	// gateDegradedSafe waits for you to correct what makes a degraded replacement unsafe.
-	gateDegradedSafe = wait.Gate{Name: "DegradedSafe", Reason: ReasonBlocked}
-	// gateBackfilled waits for Ceph to fill the new OSD.
-	gateBackfilled = wait.Gate{Name: "Backfilled", Patience: wait.Unlimited, Reason: ReasonBackfilling}
 )
 
 var makeRoom = wait.Do("Add an OSD or free space, and the replacement continues")
@@ -52,8 +43,9 @@ type Drain struct {
 	Moving bool
 }
 
-// settle records that Rook has seen the label and the taint.
+// settle records that Rook has seen the label and the taint, and what has become of the old OSD.
 func (in Input) settle() Input {
+	in.Record.Health, in.Record.Offered = in.health(), in.isOffered()
 	in.Record.MarkSettled = in.isMarked() && (in.Record.MarkSettled || in.RookCaughtUp)
 	in.Record.FenceSettled = in.Tainted && (in.Record.FenceSettled || in.RookCaughtUp)
 	return in
@@ -85,7 +77,9 @@ func (in Input) ReportsRedundancy() bool { return in.Record.Degraded && !in.isIn
 
 // NeedsInspection reports whether the next steps depend on the result of Inspect, which a hung disk has delayed.
 func (in Input) NeedsInspection() bool {
-	return in.Record.Uninspected && (in.Slot.Destroyed || in.Record.Fenced && in.isRetiring())
+	isStopping := in.Record.Fenced && in.isRetiring()
+	isDue := in.Slot.Destroyed || isStopping
+	return isDue && in.Record.Uninspected && !in.NodeGone
 }
 
 // retire handles the reversible part, up to the destroy.
@@ -102,11 +96,11 @@ func (in Input) retire() Plan {
 		return in.waitForRook()
 	}
 	in.Record.Drained = !in.Slot.In && (in.Drain.Safe || in.Record.Drained)
-	verdict := room.Check(in.Placement, in.Record.OSD)
-	if verdict.Problem() != "" || in.isCommitted() {
-		return in.degrade(verdict)
+	rule := in.Rule()
+	if in.cannotDrain(rule) {
+		return in.degrade(rule)
 	}
-	return in.drainIfMeasured(verdict)
+	return in.drainIfMeasured(rule.Room)
 }
 
 // drainIfMeasured keeps the OSD in, with its noout flag, while the forecast is unreliable.
@@ -131,12 +125,25 @@ func (in Input) drain() Plan {
 	case !in.Drain.Safe:
 		return in.waitForDrain()
 	}
-	return in.stopAndDestroy(Destroy)
+	in.Record.Fenced = true
+	if plan, pending := in.stopBehindFence(); pending {
+		return plan
+	}
+	return in.destroy(Destroy)
 }
 
 func (in Input) mark() Plan {
-	return in.report(Mark, gateStarted, "Replacing a disk on %s (%s). Do not remove it yet.",
-		in.Record.Node, in.Record.Disk.Details())
+	return in.report(Mark, gateStarted, "Replacing a disk on %s (%s). Do not remove it yet.%s",
+		in.Record.Node, in.Record.Disk.Details(), in.keptDB())
+}
+
+// keptDB returns a sentence with a leading space if the OSD has a DB volume.
+func (in Input) keptDB() string {
+	if in.Record.Layout.DB == "" {
+		return ""
+	}
+	return " The metadata device (" + in.Record.DBDevice + ") and the DB volume on it are kept, so this does not help " +
+		"if that device is failing."
 }
 
 func (in Input) markOut() Plan {
@@ -144,11 +151,22 @@ func (in Input) markOut() Plan {
 	return in.report(MarkOut, gateDrained, "The OSD is marked out, and Ceph is moving its data.%s", in.obstacles())
 }
 
-func (in Input) drainGate() wait.Gate {
-	if in.Drain.Moving {
-		return gateDrained
+// moving returns a wait at the unlimited gate while Ceph moves data, and otherwise at the finite one.
+func (in Input) moving(unlimited, finite wait.Gate, format string, args ...any) Plan {
+	flags := []string{"nobackfill", "norecover"}
+	if in.isIntact() && in.Slot.Up {
+		flags = append(flags, "norebalance") // it does not affect degraded PGs
 	}
-	return gateDrainMoving
+	for _, flag := range flags {
+		if slices.Contains(in.Flags, flag) {
+			return in.report(None, finite, "%s The %s flag is set.", fmt.Sprintf(format, args...), flag).
+				with(wait.Do("Unset it", "ceph", "osd", "unset", flag))
+		}
+	}
+	if in.Drain.Moving || in.Placement.IsMoving() {
+		return in.report(None, unlimited, format, args...)
+	}
+	return in.report(None, finite, format, args...)
 }
 
 func (in Input) waitForDrain() Plan {
@@ -157,8 +175,8 @@ func (in Input) waitForDrain() Plan {
 		// A PG for which CRUSH finds no other OSD stays active+clean+remapped.
 		progress, remedy = "but none is moving.", wait.Do("If too few OSDs are in, add one, or replace one OSD at a time")
 	}
-	return in.report(None, in.drainGate(), "%d PGs remain on the OSD, %s%s", in.Drain.Stored, progress, in.obstacles()).
-		with(remedy, in.withdraw())
+	return in.moving(gateDrained, gateDrainMoving, "%d PGs remain on the OSD, %s%s",
+		in.Drain.Stored, progress, in.obstacles()).with(remedy, in.withdraw())
 }
 
 // obstacles returns sentences, each with a leading space, about what would delay the steps after the drain.
@@ -181,20 +199,21 @@ func HungDisk(record Record) wait.Wait {
 		With(wait.Do("Identify it in the kernel log, and remove it or reboot the node, but do not insert the new disk yet"))
 }
 
-func (in Input) stopAndDestroy(destroy Action) Plan {
-	in.Record.Fenced = true
+// stopBehindFence returns the next step towards a stopped OSD on an inspected node, and false if there is none.
+func (in Input) stopBehindFence() (Plan, bool) {
 	switch {
 	case !in.isSettled():
-		return in.waitForRook()
+		return in.waitForRook(), true
 	case in.Hung:
-		return in.await(None, HungDisk(in.Record))
+		return in.await(None, HungDisk(in.Record)), true
 	case in.Record.Uninspected:
-		return in.do(None)
+		return in.do(None), true
 	}
-	if plan, running := in.stop(); running {
-		return plan
-	}
-	return in.report(destroy, gateSwapAnnounced, "The OSD is destroyed. Its ID and CRUSH position are reserved.")
+	return in.stop()
+}
+
+func (in Input) destroy(action Action) Plan {
+	return in.report(action, gateSwapAnnounced, "The OSD is destroyed. Its ID and CRUSH position are reserved.")
 }
 
 func (in Input) waitForRook() Plan {
@@ -217,115 +236,4 @@ func (in Input) restart() Action {
 		return Start
 	}
 	return None
-}
-
-// isCommitted reports whether the OSD was stopped for a degraded replacement. The room is not estimated again from
-// then on, because a stopped OSD reports less, and a different answer would start and stop it in turns.
-func (in Input) isCommitted() bool {
-	return in.Record.Degraded && in.OSD.AllowDegraded && in.OSD.Replicas == 0 && !in.Drain.Safe
-}
-
-// noRoom returns the wait of a request that cannot be drained, with the user's options.
-func (in Input) noRoom(verdict room.Verdict) wait.Wait {
-	if shortfall := degraded.Shortfall(verdict); shortfall != "" {
-		return gateRoom.Closedf("%s A degraded replacement is not possible: %s.", verdict.Problem(), shortfall).With(makeRoom)
-	}
-	allow := in.allow("Or run with one replica fewer until the new disk is filled", rookapi.AnnotationAllowDegraded)
-	return gateRoom.Closed(verdict.Problem()).With(makeRoom, allow.Discarding(degraded.Loss(verdict)...))
-}
-
-// degrade handles an OSD whose data has nowhere to go. Record.Degraded excludes every other OSD from doing the same.
-func (in Input) degrade(verdict room.Verdict) Plan {
-	request := degraded.Request{
-		Placement: in.Placement, OSD: in.Record.OSD, Others: in.Others, Stopped: in.OSD.Replicas == 0 && in.Pods == 0,
-	}
-	if in.isCommitted() {
-		verdict.Overfull = verdict.Overfull || in.Record.KeepIn
-	}
-	in.Record.Degraded = false
-	switch conflict := request.Conflict(); {
-	case in.OSD.AllowDegraded && conflict != "":
-		return in.refuse(conflict) // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
-	case !in.OSD.AllowDegraded || degraded.Shortfall(verdict) != "":
-		in.Record.KeepIn = false
-		return in.await(in.restart(), in.noRoom(verdict))
-	}
-	in.Record.Degraded, in.Record.KeepIn = true, verdict.Overfull && in.Slot.In
-	if plan, pending := in.prepareDegraded(); pending {
-		return plan
-	}
-	switch rule := request.Check(); {
-	case rule.Refusal != "":
-		return in.refuse(rule.Refusal)
-	case !rule.Allowed:
-		return in.waitForReplicas(rule.Pending)
-	}
-	plan := in.stopAndDestroy(ForceDestroy)
-	plan.Loss = degraded.Loss(verdict)
-	return plan
-}
-
-// waitForReplicas warns if the wait lasts while the OSD is stopped. It does not start the OSD, because the rule would
-// then pass and stop it again, and each turn would interrupt I/O and reset the alert.
-func (in Input) waitForReplicas(cause string) Plan {
-	gate := gateReplicasVerified
-	if in.OSD.Replicas > 0 && in.Drain.Moving {
-		gate = gateReplicasRecovered
-	}
-	return in.report(None, gate, "The degraded replacement is waiting, because %s.%s", cause, in.obstacles()).
-		with(checkCeph, in.withdraw())
-}
-
-// prepareDegraded returns the next step before the rule applies, and false if there is none. Marking the OSD out moves
-// the pools that do have another place.
-func (in Input) prepareDegraded() (Plan, bool) {
-	switch {
-	case !in.isMarked():
-		return in.mark(), true
-	case in.Record.KeepIn && !in.Slot.NoOut:
-		in.Record.SetNoOut = true
-		return in.do(SetNoOut), true
-	case in.Slot.In && !in.Record.KeepIn:
-		return in.markOut(), true
-	}
-	return Plan{}, false
-}
-
-// refuse also starts the OSD again, because its replicas may now be needed.
-func (in Input) refuse(cause string) Plan {
-	return in.report(in.restart(), gateDegradedSafe, "A degraded replacement is not safe: %s.", cause).
-		with(checkCeph, in.withdraw())
-}
-
-func (in Input) redundancy() degraded.Redundancy {
-	if in.Placement.OSDs == nil {
-		return degraded.Unknown
-	}
-	return degraded.RedundancyOf(room.Check(in.Placement, in.Record.OSD))
-}
-
-// backfill follows a degraded replacement from the start of the new OSD until its pools have all their replicas.
-func (in Input) backfill() Plan {
-	short := in.redundancy().Short
-	if short == 0 {
-		return in.completed()
-	}
-	in.Record.Fenced, in.Record.KeepIn = false, false
-	return in.report(None, gateBackfilled, "The OSD is up and in, and %d PGs still lack a replica. "+
-		"Do not stop another OSD yet.", short)
-}
-
-// withDegraded adds to any plan what a degraded replacement needs throughout: the removal of its noout flag, and the
-// number of replicas in the status.
-func (in Input) withDegraded(plan Plan) Plan {
-	if plan.Record.SetNoOut && (!plan.Record.KeepIn || plan.Action == Forget) {
-		if in.Slot.NoOut {
-			return Plan{Record: plan.Record, Action: UnsetNoOut}
-		}
-		plan.Record.SetNoOut = false
-	}
-	if isShort := in.ReportsRedundancy() || plan.Action == ForceDestroy; isShort && plan.Wait.Blocks() {
-		plan.Wait.Cause = strings.TrimSpace(in.redundancy().Summary + " " + plan.Wait.Cause)
-	}
-	return plan
 }

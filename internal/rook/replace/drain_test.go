@@ -9,6 +9,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
@@ -45,12 +47,25 @@ func requested() Input {
 	return in
 }
 
-// stoppedWithData returns an input that allows the forced destroy.
+// stoppedWithData returns an input that allows the forced destroy once it is announced.
 func stoppedWithData() Input {
 	in := drained()
 	in.Record.OSD, in.Record.Replicas, in.Record.Degraded, in.Drain = 1, 1, true, Drain{}
+	in.Record.Offered, in.Match.Disk = true, &disks.Disk{ID: "new"}
 	all(consent, see(cephfake.Dead))(&in)
 	return in
+}
+
+func announced(in *Input) { in.OSD.ReadyForSwap = true }
+
+func noDisk(in *Input) { in.Match = disks.Match{} }
+
+func dead(in *Input) { in.Record.Health = degraded.Dead }
+
+func readable(in *Input) { in.Record.Health = degraded.Down }
+
+func errorsOn(osds ...int) func(*Input) {
+	return func(in *Input) { in.Record.Scrubs = map[string]ceph.Scrub{"1.0": {OSDs: osds, Located: len(osds) > 0}} }
 }
 
 func twoReplicas(in *Input) { in.Placement.Pools[0].Size, in.Placement.Pools[0].MinSize = 2, 1 }
@@ -68,13 +83,16 @@ func TestNothingChangesWithoutRoom(t *testing.T) {
 		"room":               {twoReplicas, Mark, ReasonStarted},
 		"Rook does not wait": {all(marked, twoReplicas, func(in *Input) { in.RookJob = "job" }), MarkOut, ReasonDraining},
 
-		"consent":             {consent, Mark, ReasonStarted},
-		"consent, marked":     {all(consent, marked), MarkOut, ReasonDraining},
-		"consent, out":        {all(consent, marked, see(cephfake.LiveOut)), None, ReasonWaitingForRook},
-		"consent, no space":   {all(consent, marked, see(cephfake.Sibling)), SetNoOut, ""},
-		"consent, second OSD": {all(consent, see(cephfake.SecondDown)), None, ReasonBlocked},
-		"consent, two":        {all(consent, func(in *Input) { in.Others = []int{0} }), None, ReasonBlocked},
-		"consent, too few":    {all(consent, func(in *Input) { in.Placement.Pools[0].K = 2 }), None, ReasonNoRoom},
+		"consent":               {consent, Mark, ReasonStarted},
+		"consent, marked":       {all(consent, marked), MarkOut, ReasonDraining},
+		"consent, out":          {all(consent, marked, see(cephfake.LiveOut)), None, ReasonWaitingForRook},
+		"consent, no space":     {all(consent, marked, see(cephfake.Sibling)), SetNoOut, ""},
+		"consent, second OSD":   {all(consent, see(cephfake.SecondDown)), None, ReasonBlocked},
+		"consent, two":          {all(consent, func(in *Input) { in.Others = []int{0} }), None, ReasonBlocked},
+		"consent, too few":      {all(consent, func(in *Input) { in.Placement.Pools[0].K = 2 }), None, ReasonBlocked},
+		"consent, unfound":      {all(consent, func(in *Input) { in.Placement.Pools[0].PGs[0].Unfound = 1 }), None, ReasonBlocked},
+		"consent, bad survivor": {all(consent, errorsOn(2)), None, ReasonBlocked},
+		"consent, bad disk":     {all(consent, errorsOn(1)), Mark, ReasonStarted},
 	}.check(t, requested)
 }
 
@@ -98,8 +116,24 @@ func TestConsentDoesNotForceADrainThatCanFinish(t *testing.T) {
 func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 	withdrawn := func(in *Input) { in.OSD.AllowDegraded = false }
 	cases{
-		"all met":            {nil, ForceDestroy, ReasonDestroyed},
-		"room appears":       {twoReplicas, ForceDestroy, ReasonDestroyed},
+		"all met":       {announced, TestAndDestroy, ReasonDestroyed},
+		"room appears":  {all(announced, twoReplicas), TestAndDestroy, ReasonDestroyed},
+		"not announced": {nil, Offer, ReasonReadyForSwap},
+		"no new disk":   {all(announced, noDisk), None, ReasonReadyForSwap},
+		"too small": {
+			all(announced, func(in *Input) { in.Match = disks.Match{Refused: []string{"x"}} }), None, ReasonDiskRefused,
+		},
+		"DB missing":        {func(in *Input) { in.DBMissing = true }, None, ReasonBlocked},
+		"node busy":         {func(in *Input) { in.NodeBusy = true }, None, ReasonWaitingForJob},
+		"scan hangs":        {func(in *Input) { in.Hung = true }, None, ReasonBlocked},
+		"silent survivor":   {func(in *Input) { in.Answered = []int{0} }, Start, ReasonBlocked},
+		"wrong disk pulled": {all(announced, see(cephfake.SecondDown)), Retract, ""},
+		"started again":     {all(started, see(cephfake.LiveOut), errorsOn(2)), MarkIn, ReasonBlocked},
+		"two dead":          {all(announced, dead, see(cephfake.SecondDown)), TestAndDestroy, ReasonDestroyed},
+		"label is back": {
+			all(dead, see(cephfake.SecondDown), func(in *Input) { in.Match.Stale = &disks.Disk{OSDs: []string{"old"}} }),
+			Start, ReasonBlocked,
+		},
 		"still running":      {all(started, see(cephfake.LiveOut)), Stop, ReasonStopping},
 		"Pod remains":        {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
 		"still up":           {see(cephfake.LiveOut), None, ReasonCheckingReplicas},
@@ -142,8 +176,8 @@ func TestNoOutLastsUntilTheNewOSDIsUp(t *testing.T) {
 	}
 	g, in := gomega.NewWithT(t), stoppedWithData()
 	keptIn(&in)
-	in.Slot.In = true
-	g.Expect(Decide(in).Action).To(gomega.Equal(ForceDestroy))
+	in.Slot.In, in.OSD.ReadyForSwap = true, true
+	g.Expect(Decide(in).Action).To(gomega.Equal(TestAndDestroy))
 
 	cases{
 		"backfilling": {all(keptIn, see(cephfake.Backfilling)), UnsetNoOut, ""},
@@ -211,10 +245,40 @@ func TestOSDStaysInWhileAnotherIsDownButIn(t *testing.T) {
 }
 
 func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
-	for scenario, want := range map[cephfake.Scenario]string{cephfake.LiveOut: "reboot the node", cephfake.SecondDown: "not safe"} {
+	for scenario, want := range map[cephfake.Scenario]string{
+		cephfake.LiveOut: "reboot the node", cephfake.SecondDown: "not safe",
+	} {
 		in := stoppedWithData()
 		all(started, see(scenario))(&in)
 		in.Record.Uninspected, in.Hung = true, true
 		gomega.NewWithT(t).Expect(message(Decide(in))).To(gomega.ContainSubstring(want))
+	}
+}
+
+func TestDegradedAdvice(t *testing.T) {
+	const noSpare = "replace-allow-no-spare=osd.1"
+	erasure := func(in *Input) { in.Placement.Pools[0].K = 2 }
+	leftover := func(in *Input) { in.Match = disks.Match{Stale: &disks.Disk{Leftover: true}} }
+	filled := func(in *Input) {
+		in.OSD, in.Slot, in.Record.Prepared = running().OSD, running().Slot, running().Record.Prepared
+	}
+	for name, tc := range map[string]struct {
+		change    func(*Input)
+		want, not string
+	}{
+		"swap":                {noDisk, "Keep the old disk.*cancel", "wipe"},
+		"reuse":               {leftover, "wipe", "put it back"},
+		"survivor fails":      {all(leftover, see(cephfake.SecondDown)), "put it back", "wipe|" + noSpare},
+		"2+1":                 {erasure, noSpare, "wipe"},
+		"2+1, min_size 3":     {all(erasure, func(in *Input) { in.Placement.Pools[0].MinSize = 3 }), "needs 3", noSpare},
+		"unlocated, readable": {all(readable, errorsOn()), noSpare, "wipe"},
+		"unlocated, running":  {errorsOn(), "ceph pg deep-scrub 1.0", noSpare},
+		"completed":           {all(dead, errorsOn(), filled, see(cephfake.Healthy)), "errors: 1.0.*deep-scrub.*repair", "by-path"},
+	} {
+		in := stoppedWithData()
+		in.Record.Disk.Links = []string{"/dev/disk/by-path/1"}
+		tc.change(&in)
+		gomega.NewWithT(t).Expect(message(Decide(in))).
+			To(gomega.And(gomega.MatchRegexp(tc.want), gomega.Not(gomega.MatchRegexp(tc.not))), name)
 	}
 }

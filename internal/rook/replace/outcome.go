@@ -1,12 +1,16 @@
 package replace
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
@@ -56,7 +60,12 @@ func SelectorWarning(old disks.Disk, selector disks.Selector) Notice {
 // End returns the plan that ends the replacement.
 func (in Input) End(reason, note string) Plan {
 	notice := Notice{Reason: reason, Note: note, Warning: reason == ReasonAbandoned}
-	return Plan{Record: in.Record, Action: Forget, Notice: notice}
+	plan := Plan{Record: in.Record, Action: Forget, Notice: notice}
+	if in.Record.Degraded && in.Record.Layout.Encrypted && !plan.DropsKey() {
+		plan.Notice.Note += " Once you no longer need the old disk, delete its key: ceph config-key rm " +
+			ceph.KeptKey(in.Record.UUID)
+	}
+	return plan
 }
 
 func (in Input) completed() Plan { return in.End(ReasonCompleted, strings.Join(in.aftermath(), " ")) }
@@ -64,21 +73,30 @@ func (in Input) completed() Plan { return in.End(ReasonCompleted, strings.Join(i
 // aftermath returns the sentences that describe a replaced OSD and what is left to do.
 func (in Input) aftermath() []string {
 	old, disk := in.Record.Disk, in.Record.NewDisk
-	erase := fmt.Sprintf("The old disk (%s) was not erased: wipe it before you reuse or dispose of it.", old.Details())
-	data := "Ceph moves its data back"
+	place, data := "", "Ceph moves its data back."
+	if disk != nil {
+		place = " on " + disk.String()
+	}
 	if in.Record.Degraded {
-		data = "its pools have all their replicas again"
+		data = "has its data. " + cmp.Or(in.redundancy().Summary, "Its pools have all their replicas again.")
+	}
+	notes := []string{"The OSD is up and in" + place + ", and " + data}
+	if pgs := slices.Sorted(maps.Keys(in.Record.Scrubs)); len(pgs) > 0 {
+		notes = append(notes, "These PGs had scrub errors: "+msgfmt.Names(pgs)+". Run ceph pg deep-scrub on each, and "+
+			"ceph pg repair if errors remain. Keep the old disk until then.")
+	}
+	if disk == nil || disk.ID != old.ID {
+		notes = append(notes, "The old disk ("+old.Label()+") was not erased: wipe it before you reuse or dispose of it.")
+	}
+	if in.Usage.Reweight < 1 {
+		reset := wait.Do("The OSD is still reweighted. To undo that", "ceph", "osd", "reweight", ceph.Name(in.Record.OSD), "1")
+		notes = append(notes, reset.String()+".")
 	}
 	if disk == nil {
-		return []string{"The OSD is up and in, and " + data + ".", erase}
+		return notes
 	}
-	notes := []string{fmt.Sprintf("The OSD is up and in on %s, and %s.", disk, data)}
-	if disk.ID != old.ID {
-		notes = append(notes, erase)
-	}
-	if old.Bytes > 0 && math.Abs(float64(disk.Bytes)/float64(old.Bytes)-1) > sizeTolerance {
-		notes = append(notes, fmt.Sprintf("The CRUSH weight is still the old disk's. To match the new size, run: "+
-			"ceph osd crush reweight %s %.5f.", ceph.Name(in.Record.OSD), float64(disk.Bytes)/(1<<40)))
+	if math.Abs(in.Usage.Weight/weightOf(*disk)-1) > sizeTolerance {
+		notes = append(notes, in.reweight().String()+".")
 	}
 	if old.Media != disk.Media {
 		notes = append(notes, fmt.Sprintf("The new disk is %s, but the OSD keeps the device class %s.",
@@ -90,12 +108,34 @@ func (in Input) aftermath() []string {
 	return notes
 }
 
+// weightOf returns the usual CRUSH weight of a disk, which is its size in TiB.
+func weightOf(disk disks.Disk) float64 { return float64(disk.Bytes) / (1 << 40) }
+
+func (in Input) reweight() wait.Remedy {
+	weight := fmt.Sprintf("%.5f", weightOf(*cmp.Or(in.Record.NewDisk, &in.Record.Disk)))
+	return wait.Do("Match the CRUSH weight to the size of the disk",
+		"ceph", "osd", "crush", "reweight", ceph.Name(in.Record.OSD), weight)
+}
+
+// DropsKey reports whether the plan ends the need for the old disk's dm-crypt key.
+func (p Plan) DropsKey() bool {
+	isFilled := p.Notice.Reason == ReasonCompleted && len(p.Record.Scrubs) == 0
+	isUnneeded := isFilled || p.Notice.Reason == ReasonCancelled
+	return isUnneeded && p.Record.Layout.Encrypted && p.Record.Degraded
+}
+
 func (in Input) cancelled() Plan {
+	if w := in.restoring(); w.Blocks() {
+		return in.await(None, w)
+	}
 	text := "The request was removed, and the disk is unchanged. If you did not cancel, Rook overwrote the " +
 		"Deployment: repeat the request."
 	if !in.OSD.Exists {
 		text = "The Deployment was deleted, and the disk is unchanged. " +
 			"Once Rook has recreated the Deployment, repeat the request."
+	}
+	if in.Record.Offered {
+		text += " If you have inserted a blank disk, Rook can now make it a new OSD."
 	}
 	if !in.Slot.In {
 		text += " The OSD is still out. If its disk is healthy, run: ceph osd in " + ceph.Name(in.Record.OSD)
@@ -106,8 +146,8 @@ func (in Input) cancelled() Plan {
 func (in Input) abandoned() Plan {
 	text := "The OSD was recreated outside this replacement. Check that it is up and in."
 	if !in.Slot.Exists {
-		text = fmt.Sprintf("The OSD was purged, so a new disk becomes a new OSD. Remove or wipe the old disk (%s), "+
-			"or Rook may try to start the purged OSD.", in.Record.Disk.Details())
+		text = fmt.Sprintf("The OSD was purged, so a new disk becomes a new OSD. If the old disk (%s) is still in "+
+			"the node and holds no other OSD, remove it, or Rook may try to start the purged OSD.", in.Record.Disk.Label())
 		if db := in.Record.Layout.DB; db != "" {
 			text += fmt.Sprintf(" Delete its DB volume on %s, which has the LVM UUID %s, if it remains.", in.Record.Node, db)
 		}

@@ -40,7 +40,7 @@ func TestCancellationAndAbandonmentNameWhatIsLeftToDo(t *testing.T) {
 	g.Expect(message(Decide(in))).NotTo(gomega.ContainSubstring("ceph osd in"))
 
 	in.OSD, in.Slot, in.Record.Layout.DB = rookapi.OSD{}, ceph.Slot{}, "db-uuid"
-	g.Expect(message(Decide(in))).To(gomega.MatchRegexp("wipe the old disk.*DB volume.*db-uuid"))
+	g.Expect(message(Decide(in))).To(gomega.MatchRegexp("the old disk.*remove it.*DB volume.*db-uuid"))
 	in.Slot = ceph.Slot{Exists: true, UUID: "other"}
 	g.Expect(message(Decide(in))).NotTo(gomega.MatchRegexp("wipe|DB volume"), "the new OSD may use both")
 }

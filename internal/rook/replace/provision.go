@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -57,7 +58,7 @@ func (in Input) refill() Plan {
 	case in.Job.Result != nil:
 		return in.recordFailure()
 	case in.NodeBusy:
-		return in.report(None, gateNodeIdle, "The disk of another OSD on %s is being prepared.", in.Record.Node)
+		return in.waitForNode()
 	case in.isAnnounced():
 		return in.chooseDisk()
 	case in.Hazard != "":
@@ -75,10 +76,14 @@ func (in Input) askForSwap(gate wait.Gate, state string) wait.Wait {
 	stale, node := in.Match.Stale, in.Record.Node
 	if stale == nil {
 		return gate.Closedf("%s The old disk (%s) is no longer visible.", state, in.Record.Disk.Details()).
-			With(wait.Do("Insert a blank disk into " + node))
+			With(wait.Do("Insert a blank disk into " + node + ". If the new disk has already become another OSD, " +
+				"keep that one and abandon the replacement"))
 	}
 	swap := wait.Do(fmt.Sprintf("Replace %s on %s with a blank disk", stale, node))
 	switch {
+	case stale.Owner != "" && stale.Owner != ceph.Name(in.Record.OSD):
+		return gate.Closedf("%s %s has a label of this OSD, but also holds %s.", state, stale.Path(), stale.Owner).
+			With(wait.Do("Replace " + stale.Owner + " too"))
 	case slices.ContainsFunc(stale.OSDs, in.Record.hasFailedUUID):
 		return gate.Closedf("%s A failed attempt left an unusable OSD on %s.", state, stale.Path()).With(swap, in.wipe(stale))
 	case stale.Leftover:
@@ -96,7 +101,10 @@ func (in Input) wipe(disk *disks.Disk) wait.Remedy {
 func (in Input) refused() Plan {
 	plan := in.report(None, gateSuitableDisk, "No disk on %s can replace the old one (%s): %s.",
 		in.Record.Node, in.Record.Disk.Details(), msgfmt.Reasons(in.Match.Refused)).
-		with(wait.Do("Correct that, or insert another blank disk"))
+		with(wait.Do("Insert a blank disk that fits"))
+	if owner := in.Match.Owner; owner != "" {
+		plan = plan.with(in.purge("If " + owner + " is the replacement")...)
+	}
 	if in.Match.Smaller {
 		plan = plan.with(in.allow("Or accept a smaller disk", rookapi.AnnotationAllowSmaller))
 	}
@@ -134,9 +142,7 @@ func (in Input) waitForDisk() Plan {
 	case in.Hazard != "":
 		return in.hazard(None)
 	case in.DBMissing:
-		return in.report(None, gateDBVolume, "The OSD's DB volume with LVM UUID %s is missing on %s.",
-			in.Record.Layout.DB, in.Record.Node).
-			with(wait.Do("Restore the metadata device, or purge the OSD and delete its Deployment"))
+		return in.missingDB()
 	case len(in.Match.Refused) > 0:
 		return in.refused()
 	case !in.OSD.Requested && !in.Record.hasFailedUUID(in.OSD.UUID): // an earlier HandBack also removes the request
@@ -144,6 +150,15 @@ func (in Input) waitForDisk() Plan {
 			in.askForSwap(gateCancelRefused, "The OSD is already destroyed, so the replacement continues."))
 	}
 	return in.await(None, in.askForSwap(gateDiskSwapped, "The OSD is destroyed."))
+}
+
+func (in Input) waitForNode() Plan {
+	return in.report(None, gateNodeIdle, "The disk of another OSD on %s is being prepared.", in.Record.Node)
+}
+
+func (in Input) missingDB() Plan {
+	return in.report(None, gateDBVolume, "The OSD's DB volume with LVM UUID %s is missing on %s.",
+		in.Record.Layout.DB, in.Record.Node).with(wait.Do("Restore the metadata device")).with(in.purge("If it is lost")...)
 }
 
 func (in Input) provisioning(action Action) Plan {
@@ -182,14 +197,20 @@ func (in Input) finishAttempt() Plan {
 }
 
 func (in Input) recordFailure() Plan {
-	attempt, failures := in.Record.Attempt, map[string]int{}
-	maps.Copy(failures, in.Record.Failures)
-	failures[attempt.Disk.ID]++
-	if in.Job.Result.Faulty {
-		failures[attempt.Disk.ID] = maxFailures
+	attempt := in.Record.Attempt
+	return Failed(in.Record, attempt.Disk, *in.Job.Result,
+		fmt.Sprintf("Job %s could not prepare %s. The OSD ID remains reserved.", attempt.Job, attempt.Disk))
+}
+
+// Failed returns the plan that records and reports a failure on a new disk.
+func Failed(record Record, disk disks.Disk, result agent.Result, note string) Plan {
+	failures := map[string]int{}
+	maps.Copy(failures, record.Failures)
+	failures[disk.ID]++
+	if result.Faulty {
+		failures[disk.ID] = maxFailures
 	}
-	in.Record.Attempt, in.Record.Failures = nil, failures
-	note := fmt.Sprintf("Job %s could not prepare %s. The OSD ID remains reserved. Cause: %s",
-		attempt.Job, attempt.Disk, in.Job.Result.Error)
-	return Plan{Record: in.Record, Notice: Notice{Reason: ReasonProvisionFailed, Note: note, Warning: true}}
+	record.Attempt, record.Failures = nil, failures
+	notice := Notice{Reason: ReasonProvisionFailed, Note: note + " Cause: " + result.Error, Warning: true}
+	return Plan{Record: record, Notice: notice}
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 )
@@ -32,6 +34,11 @@ type Record struct {
 	Disk   disks.Disk   `json:"disk"`
 	Layout disks.Layout `json:"layout"`
 	Class  string       `json:"class,omitempty"`
+	// DBDevice is the kernel name that the metadata device had when the OSD last started.
+	DBDevice string `json:"dbDevice,omitempty"`
+	// Known is disks.Vacancy.Known. Successor names the OSD that was already in the old disk's bay.
+	Known     []string `json:"known,omitempty"`
+	Successor string   `json:"successor,omitempty"`
 
 	// Replicas and MarkedOut are what a cancellation restores.
 	Replicas  int32 `json:"replicas"`
@@ -49,6 +56,11 @@ type Record struct {
 	Drained bool `json:"drained,omitempty"`
 	// Degraded is true if the OSD is, or is about to be, destroyed without a drain.
 	Degraded bool `json:"degraded,omitempty"`
+	// Health and Scrubs are what the rule needs to know from before the stop.
+	Health degraded.Health       `json:"health,omitempty"`
+	Scrubs map[string]ceph.Scrub `json:"scrubs,omitempty"`
+	// Offered is true while the user may have pulled the disk of an OSD that is not destroyed.
+	Offered bool `json:"offered,omitempty"`
 	// KeepIn is true if the OSD must not be marked out, because that would fill another OSD. SetNoOut is true if the
 	// controller has set the OSD's noout flag for that purpose.
 	KeepIn   bool `json:"keepIn,omitempty"`
@@ -100,6 +112,7 @@ func (r *Record) addFailedUUID(uuid string) {
 func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 	vacancy := disks.Vacancy{
 		OSD: r.OSD, Open: open, Old: r.Disk, Class: r.Class, StaleUUIDs: r.StaleUUIDs(), AllowSmaller: allowSmaller,
+		Known:        r.Known,
 		AllowRenamed: !r.Assisted, // Rook uses only what the CephCluster selects
 	}
 	for disk, failures := range r.Failures {

@@ -5,7 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -21,6 +25,8 @@ type Request struct {
 	Support rookapi.Support
 	// Nodes is the number of Kubernetes nodes that match the Deployment's node selector.
 	Nodes int
+	// Hostname is the value of that selector.
+	Hostname string
 	// InMaintenance is true if another Deployment has the same OSD ID.
 	InMaintenance bool
 }
@@ -54,6 +60,8 @@ func (r Request) unsupported() string {
 		return "OSDs on PVCs are not supported." + manualProcedure
 	case r.OSD.UUID == "" || r.OSD.Mode != "lvm" && (r.OSD.Mode != "raw" || r.OSD.Encrypted):
 		return "The Deployment does not describe an LVM OSD or an unencrypted raw OSD." + manualProcedure
+	case r.Nodes == 0:
+		return "The Kubernetes node " + r.Hostname + " does not exist. Bring it back if you can." + manualProcedure
 	case r.Nodes != 1:
 		return fmt.Sprintf("The Deployment's node selector matches %d Kubernetes nodes instead of one.", r.Nodes)
 	}
@@ -61,12 +69,15 @@ func (r Request) unsupported() string {
 }
 
 // SlotRejection returns why the OSD map does not allow the request, or "".
-func SlotRejection(osd rookapi.OSD, slot ceph.Slot) string {
+func SlotRejection(d *appsv1.Deployment, osd rookapi.OSD, slot ceph.Slot) string {
+	id, _ := rookapi.IDOf(d)
+	remove := wait.Do("Take out the old disk and delete the Deployment, and Rook makes a blank disk a new OSD",
+		wait.Kubectl("delete", d)...).String()
 	switch {
 	case !slot.Exists:
-		return "The OSD does not exist in Ceph. Delete its Deployment."
+		return "The OSD does not exist in Ceph, so its ID cannot be kept. " + remove
 	case slot.Destroyed && !osd.InProgress:
-		return "The OSD is already destroyed." + manualProcedure
+		return "The OSD is already destroyed. Run: ceph osd purge " + ceph.Name(id) + " --force. " + remove
 	case !slot.Destroyed && slot.UUID != osd.UUID && !osd.InProgress:
 		return "The Deployment and Ceph have different UUIDs for this OSD ID. Check which disk holds the OSD."
 	}
@@ -84,6 +95,8 @@ type Hardware struct {
 	Selector  disks.Selector
 	// Unscanned is true if Inventory is empty because the node could not be scanned.
 	Unscanned bool
+	// Resumed is true if the controller has worked on the request before, so the user may have pulled a good disk.
+	Resumed bool
 }
 
 // NewHardware returns what Ceph knows about an OSD's disks. all is the metadata of every OSD.
@@ -114,16 +127,50 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	if h.Unscanned && h.Metadata.DedicatedDB != 0 {
 		record.Layout.DB = "unknown" // until the node is scanned, which precedes any use of the volume
 	}
+	record.DBDevice, record.Health, record.Known = h.Metadata.DBDisks, h.health(record), h.known()
+	record.Successor = h.successor(record)
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
 		record.Replicas, record.MarkedOut, record.Fenced = 1, true, osd.Replicas == 0
 		keptIn := osd.AllowDegraded && h.Slots[record.OSD].NoOut
 		record.Degraded, record.KeepIn, record.SetNoOut = osd.AllowDegraded, keptIn, keptIn
+		record.Offered = record.Degraded && record.Fenced
 	}
 	if problem := h.unsupported(record); problem != "" {
 		return record, problem + manualProcedure
 	}
 	return record, ""
+}
+
+func (h Hardware) health(record Record) degraded.Health {
+	mayHaveLabel := record.Disk.Unread && !record.Layout.LVM
+	switch {
+	case h.Resumed || h.Slots[record.OSD].Up:
+		return degraded.Running
+	case h.Unscanned || mayHaveLabel || len(record.Disk.OSDs) > 0:
+		return degraded.Down
+	}
+	return degraded.Dead
+}
+
+func (h Hardware) known() (known []string) {
+	for _, disk := range h.Inventory.Disks {
+		known = append(known, disk.ID)
+		if disk.Owner != "" {
+			known = append(known, disk.Owner)
+		}
+	}
+	return known
+}
+
+// successor returns the other OSD that is in the bay of an old disk that has left the node, or "".
+func (h Hardware) successor(record Record) string {
+	for _, disk := range h.Inventory.Disks {
+		if len(record.Disk.OSDs) == 0 && slices.Contains(disk.Links, record.Disk.Bay()) {
+			return disk.Owner
+		}
+	}
+	return ""
 }
 
 func (h Hardware) unsupported(record Record) string {

@@ -1,12 +1,14 @@
 package replace
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -37,7 +39,7 @@ func TestRequestRejection(t *testing.T) {
 		"no mode":          {func(r *Request) { r.OSD.Mode = "" }, "does not describe"},
 		"encrypted raw":    {func(r *Request) { r.OSD.Encrypted = true }, "does not describe"},
 		"several nodes":    {func(r *Request) { r.Nodes = 2 }, "node selector"},
-		"no node":          {func(r *Request) { r.Nodes = 0 }, "node selector"},
+		"no node":          {func(r *Request) { r.Nodes, r.Hostname = 0, "gone" }, "gone does not exist. Bring it back"},
 	} {
 		request := Request{
 			ID: 5, Cluster: &rookapi.Cluster{}, Support: rookapi.Supported, Nodes: 1,
@@ -49,13 +51,14 @@ func TestRequestRejection(t *testing.T) {
 }
 
 func TestSlotRejection(t *testing.T) {
+	d := rookapi.Ref("ns", 5)
 	for want, slot := range map[string]ceph.Slot{
 		"": {Exists: true, UUID: "u"}, "does not exist": {},
 		"already destroyed": {Exists: true, Destroyed: true}, "different UUIDs": {Exists: true, UUID: "other"},
 	} {
-		expectRejection(t, "new request", SlotRejection(rookapi.OSD{UUID: "u"}, slot), want)
+		expectRejection(t, "new request", SlotRejection(d, rookapi.OSD{UUID: "u"}, slot), want)
 		if slot.Exists {
-			expectRejection(t, "lost record", SlotRejection(rookapi.OSD{UUID: "u", InProgress: true}, slot), "")
+			expectRejection(t, "lost record", SlotRejection(d, rookapi.OSD{UUID: "u", InProgress: true}, slot), "")
 		}
 	}
 }
@@ -191,4 +194,34 @@ func TestInspectRebuildsALostRecord(t *testing.T) {
 	h.Inventory.Volumes[1].FSID = "f" // left by an earlier OSD with the same ID
 	osd := rookapi.OSD{UUID: "u", Mode: "lvm", InProgress: true, ReadyForSwap: true}
 	g.Expect(Inspect(Record{OSD: 5, FSID: "f"}, osd, h)).To(gomega.HaveField("Layout.DB", "db"))
+}
+
+func TestOSDIsDeadOnlyOnEvidence(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*Hardware)
+		want   degraded.Health
+	}{
+		"no label":    {func(*Hardware) {}, degraded.Dead},
+		"no disk":     {func(h *Hardware) { h.Inventory.Disks = nil }, degraded.Dead},
+		"readable":    {func(h *Hardware) { *h = hardware() }, degraded.Down},
+		"not read":    {func(h *Hardware) { h.Inventory.Disks[0].Unread = true }, degraded.Down},
+		"scan hangs":  {func(h *Hardware) { h.Unscanned = true }, degraded.Down},
+		"up":          {func(h *Hardware) { h.Slots = map[int]ceph.Slot{0: {Up: true}} }, degraded.Running},
+		"lost record": {func(h *Hardware) { h.Resumed = true }, degraded.Running},
+	} {
+		h := hardware()
+		h.Inventory.Disks[0].OSDs = nil
+		tc.change(&h)
+		if record, _ := Inspect(Record{}, rookapi.OSD{UUID: "u", Mode: "raw"}, h); record.Health != tc.want {
+			t.Errorf("%s: got %q, want %q", name, record.Health, tc.want)
+		}
+	}
+}
+
+func TestKeptMetadataDeviceIsNamed(t *testing.T) {
+	in, h := drained(), hardware()
+	h.Metadata.DBDisks, in.OSD, in.Slot.UUID = "nvme0n1", rookapi.OSD{Requested: true, UUID: "u", Mode: "lvm"}, "u"
+	in.Record, _ = Inspect(Record{}, in.OSD, h)
+	gomega.NewWithT(t).Expect([]string{message(Decide(in)), fmt.Sprint(Preview(in))}).
+		To(gomega.HaveEach(gomega.ContainSubstring("(nvme0n1) and the DB volume on it are kept")))
 }

@@ -34,6 +34,8 @@ const (
 	AnnotationAllowSmaller = "osd.rook.io/replace-allow-smaller-disk"
 	// AnnotationAllowDegraded permits a replacement without a drain if the user sets it to the OSD's name.
 	AnnotationAllowDegraded = "osd.rook.io/replace-allow-degraded"
+	// AnnotationAllowNoSpare lets that replacement leave only min_size replicas. Its value is the same.
+	AnnotationAllowNoSpare = "osd.rook.io/replace-allow-no-spare"
 )
 
 // Rook's labels.
@@ -108,7 +110,14 @@ const rejectedPrefix = "rejected: "
 // on that value, so only a new request can start a replacement.
 func Reject(d *appsv1.Deployment, reason string) {
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, AnnotationReplace, rejectedPrefix+reason)
-	delete(d.Annotations, AnnotationAllowDegraded) // it must not apply to a later request
+	removePermissions(d)
+}
+
+// removePermissions keeps them from applying to a later request.
+func removePermissions(d *appsv1.Deployment) {
+	for _, key := range []string{AnnotationAllowSmaller, AnnotationAllowDegraded, AnnotationAllowNoSpare} {
+		delete(d.Annotations, key)
+	}
 }
 
 // Rejection returns the reason that Reject stored, and whether there is one.
@@ -123,8 +132,8 @@ type OSD struct {
 	Requested bool
 	// InProgress, ReadyForSwap and AllowSmaller reflect the annotations, and Paused reflects LabelDoNotReconcile.
 	InProgress, ReadyForSwap, AllowSmaller, Paused bool
-	// AllowDegraded is true if AnnotationAllowDegraded names this OSD.
-	AllowDegraded bool
+	// AllowDegraded and AllowNoSpare are true if their annotation names this OSD.
+	AllowDegraded, AllowNoSpare bool
 
 	Replicas int32
 	UUID     string
@@ -160,6 +169,7 @@ func Describe(d *appsv1.Deployment) OSD {
 		Rewritable:   uuid != "" && hasDataDir && envOf(daemon, envBlockPath) != "",
 
 		AllowDegraded: Consent(d, AnnotationAllowDegraded).Given(),
+		AllowNoSpare:  Consent(d, AnnotationAllowNoSpare).Given(),
 	}
 }
 
@@ -191,11 +201,11 @@ func Mark(d *appsv1.Deployment) {
 // Unmark removes the request and all markers, and sets the number of replicas.
 func Unmark(d *appsv1.Deployment, replicas int32) {
 	for _, key := range []string{
-		AnnotationReplace, AnnotationInProgress, AnnotationReadyForSwap, AnnotationStatus, AnnotationAllowSmaller,
-		AnnotationAllowDegraded, AnnotationWaits,
+		AnnotationReplace, AnnotationInProgress, AnnotationReadyForSwap, AnnotationStatus, AnnotationWaits,
 	} {
 		delete(d.Annotations, key)
 	}
+	removePermissions(d)
 	delete(d.Labels, LabelDoNotReconcile)
 	d.Spec.Replicas = &replicas
 }
@@ -209,7 +219,7 @@ func Tidy(d *appsv1.Deployment) {
 	delete(d.Annotations, AnnotationStatus)
 	delete(d.Annotations, AnnotationWaits)
 	if !Describe(d).Requested {
-		delete(d.Annotations, AnnotationAllowDegraded)
+		removePermissions(d)
 	}
 }
 
@@ -273,11 +283,6 @@ func SupportOf(versions []string) Support {
 		}
 	}
 	return support
-}
-
-// IsNative reports whether the Rook that last wrote the Deployment replaces OSDs itself.
-func IsNative(d metav1.Object) bool {
-	return SupportOf([]string{d.GetLabels()[LabelVersion]}) == Native
 }
 
 // Versions returns the image tags of the Rook operator and the version labels of the Ceph daemons. The operator may be

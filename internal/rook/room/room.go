@@ -23,6 +23,8 @@ type Verdict struct {
 	// Down names the other OSDs of those pools that are down but in. The gaps that they leave in the PGs look like this
 	// OSD's, so the forecast can be too low.
 	Down []string
+	// Peers has the other OSDs of those pools.
+	Peers []int
 
 	causes []string
 	// absent names the other OSDs of those pools that are down or out.
@@ -33,8 +35,8 @@ type Verdict struct {
 type Pool struct {
 	ceph.Pool
 	// Places is the number of replicas that the rule can place on the other OSDs that are up and in. AllPlaces is that
-	// number if every OSD, including this one, were up and in.
-	Places, AllPlaces int
+	// number if every OSD, including this one, were up and in, and PlacesWithOSD if only this one were added.
+	Places, AllPlaces, PlacesWithOSD int
 }
 
 // Problem returns why some of the data has nowhere to go, in one or two sentences. It returns "" if there is room.
@@ -64,13 +66,14 @@ func Check(p ceph.Placement, id int) Verdict {
 		if r.uses(id) {
 			rules = append(rules, r)
 			f.addDrain(pool, r)
-			v.addPool(Pool{Pool: pool, Places: r.places(targets), AllPlaces: r.places(all)}, r)
+			with := r.places(append(slices.Clip(targets), id))
+			v.addPool(Pool{Pool: pool, Places: r.places(targets), AllPlaces: r.places(all), PlacesWithOSD: with}, r)
 		}
 	}
 	for _, osd := range all {
 		isUsed := slices.ContainsFunc(rules, func(r rule) bool { return r.uses(osd) })
-		if isUsed && osd != id && !slices.Contains(targets, osd) {
-			v.addAbsent(osd, p.OSDs[osd])
+		if isUsed && osd != id {
+			v.addPeer(osd, p.OSDs[osd])
 		}
 	}
 	overfull := f.overfull()
@@ -78,7 +81,11 @@ func Check(p ceph.Placement, id int) Verdict {
 	return v
 }
 
-func (v *Verdict) addAbsent(id int, osd ceph.OSD) {
+func (v *Verdict) addPeer(id int, osd ceph.OSD) {
+	v.Peers = append(v.Peers, id)
+	if osd.Up && osd.In {
+		return
+	}
 	v.absent = append(v.absent, ceph.Name(id))
 	if osd.In {
 		v.Down = append(v.Down, ceph.Name(id))

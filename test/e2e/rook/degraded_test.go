@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/rookenv"
@@ -37,11 +40,16 @@ func TestDegradedReplacementUnderLoad(t *testing.T) {
 	for id, scenario := range []struct {
 		name string
 		run  func(fixture, int)
-	}{{"dead", fixture.degradeDeadAfterRefusals}, {"live", fixture.degradeLive}} {
+	}{
+		{"scrub errors and a frozen survivor", fixture.degradeFailing},
+		{"old disk goes back", fixture.cancelAfterSwap},
+		{"dead, with a second OSD down", fixture.degradeDead},
+	} {
 		if !t.Run(scenario.name, func(t *testing.T) {
 			f := fixture{t, env, ctx}
 			scenario.run(f, id)
 			f.expectIdle(id)
+			f.waitForThreeReplicas()
 		}) {
 			t.Fatal(env.Diagnostics(ctx))
 		}
@@ -63,6 +71,10 @@ func (f fixture) spreadOverThreeHosts() {
 			ceph osd pool set $pool min_size 2
 		done`)
 	f.must(err)
+	f.waitForThreeReplicas()
+}
+
+func (f fixture) waitForThreeReplicas() {
 	f.waitForPGs("three replicas", func(pgs []ceph.PG) bool {
 		return !slices.ContainsFunc(pgs, func(pg ceph.PG) bool { return len(pg.Complete) < 3 || !pg.Is("clean") })
 	})
@@ -79,39 +91,131 @@ func (f fixture) waitForPGs(what string, reached func([]ceph.PG) bool) {
 	}))
 }
 
-func (f fixture) degradeDeadAfterRefusals(id int) {
-	const survivor = "deployment/rook-ceph-osd-2"
-	before := f.state(id)
-	f.ceph("osd", "set", "norecover")
-	f.kubectl("label " + survivor + " " + rookapi.LabelDoNotReconcile + "=true") // or Rook could start it again
-	f.kubectl("scale --replicas=0 " + survivor)
-	f.waitForPGs("osd.2 to stop", func(pgs []ceph.PG) bool { return len(pgs[0].Acting) == 2 })
-	_, err := f.env.Exec(f.ctx, "client", "rados", "--pool=test", "put", "missed", "/etc/passwd")
-	f.must(err)
-	f.must(f.env.FailDisk(f.ctx, id, before.Bay))
-
-	f.allowDegraded(id)
-	replacement := f.replace(id, "OSDReplaceBlocked")
-	f.expectIntact(id, before, "osd.2 must be up and in")
-
-	f.kubectl("scale --replicas=1 " + survivor)
-	f.expectIntact(id, before, "is recover")
-	f.kubectl("label " + survivor + " " + rookapi.LabelDoNotReconcile + "-")
-
-	f.ceph("osd", "unset", "norecover")
-	f.swapDegraded(replacement, id, before)
-	f.reconcileRook() // Rook must accept the rewritten Deployment
-}
-
-func (f fixture) degradeLive(id int) {
-	before, siblings := f.state(id), f.siblings(id)
+func (f fixture) degradeFailing(id int) {
+	before, siblings, survivor := f.state(id), f.siblings(id), f.processOf(2)
+	f.injectReadErrors(id)
 	replacement := f.replace(id, "OSDReplaceNoRoom")
-	f.must(f.env.WaitHealthy(f.ctx))
 	f.allowDegraded(id)
-	f.swapDegraded(replacement, id, before)
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceReadyForSwap"))
+	f.expectIntact(id, before, "stopped, but not destroyed", 0)
+	f.expectKeyCanBeKept()
+
+	f.must(survivor.Signal(syscall.SIGSTOP))
+	f.must(f.env.Swap(before.Bay, false))
+	f.expectIntact(id, before, "osd.2 does not answer, although Ceph lists it as up", 1)
+	f.must(survivor.Signal(syscall.SIGCONT))
+
+	f.ceph("osd", "set", "norecover") // these flags keep the backfill from finishing
+	f.ceph("osd", "set", "nobackfill")
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceBackfilling"))
+	f.waitForStatus(id, "has 2 of 3 replicas. The OSD is up and in")
+	f.ceph("osd", "unset", "norecover")
+	f.ceph("osd", "unset", "nobackfill")
+	f.expectReplaced(replacement, id, before)
+	f.ceph("osd", "pool", "deep-scrub", "test")
+	f.waitForPGs("a scrub without errors", func(pgs []ceph.PG) bool { return !slices.ContainsFunc(pgs, isInconsistent) })
 	if now := f.siblings(id); now != siblings {
 		f.Errorf("the other OSDs restarted:\n%s\nbefore:\n%s", now, siblings)
 	}
+}
+
+func isInconsistent(pg ceph.PG) bool { return pg.Is("inconsistent") }
+
+// injectReadErrors makes BlueStore fail to read some objects of the load, and lets a scrub find that.
+func (f fixture) injectReadErrors(id int) {
+	out, err := f.env.Exec(f.ctx, "client", "bash", "-ec", `
+		ceph tell $0 config set bluestore_debug_inject_read_err true
+		for object in 0 1 2; do
+			ceph tell $0 injectdataerr test $object
+			ceph osd map test $object
+		done`, ceph.Name(id))
+	f.must(err)
+	f.Log(out)
+	scrubbed := map[string]string{}
+	f.waitForPGs("the times of the last scrubs", func(pgs []ceph.PG) bool {
+		for _, pg := range pgs {
+			scrubbed[pg.ID] = pg.Scrubbed
+		}
+		return true
+	})
+	for pool := range strings.FieldsSeq(f.ceph("osd", "pool", "ls")) {
+		f.ceph("osd", "pool", "deep-scrub", pool)
+	}
+	f.waitForPGs("scrub errors", func(pgs []ceph.PG) bool {
+		isDue := func(pg ceph.PG) bool { return pg.Scrubbed == scrubbed[pg.ID] }
+		return slices.ContainsFunc(pgs, isInconsistent) && !slices.ContainsFunc(pgs, isDue)
+	})
+}
+
+// processOf finds an OSD's daemon by its UUID. The first process of a container ignores SIGSTOP from inside.
+func (f fixture) processOf(id int) *os.Process {
+	variable := "ROOK_OSD_UUID=" + f.state(id).UUID
+	dirs, err := filepath.Glob("/proc/[0-9]*")
+	f.must(err)
+	for _, dir := range dirs {
+		if name, _ := os.ReadFile(dir + "/comm"); string(name) != "ceph-osd\n" {
+			continue
+		}
+		if environment, _ := os.ReadFile(dir + "/environ"); strings.Contains(string(environment), variable) {
+			pid, err := strconv.Atoi(filepath.Base(dir))
+			f.must(err)
+			process, err := os.FindProcess(pid)
+			f.must(err)
+			return process
+		}
+	}
+	f.Fatalf("osd.%d has no process", id)
+	return nil
+}
+
+// expectKeyCanBeKept runs the commands for an encrypted OSD on a made-up key.
+func (f fixture) expectKeyCanBeKept() {
+	f.ceph("config-key", "set", "dm-crypt/osd/made-up/luks", "passphrase")
+	job := f.kubectl("get jobs -o=name -l " + jobs.LabelComponent + "=ceph")
+	for _, uuid := range []string{"made-up", "absent"} {
+		f.kubectl("exec " + job + " -c agent -- /holdfast/agent keep-key " + uuid)
+	}
+	if kept := f.ceph("config-key", "get", ceph.KeptKey("made-up")); strings.TrimSpace(kept) != "passphrase" {
+		f.Errorf("the kept key is %q", kept)
+	}
+	f.must(f.env.Ceph().DropKeptKey(f.ctx, "absent"))
+}
+
+func (f fixture) cancelAfterSwap(id int) {
+	before := f.state(id)
+	f.allowDegraded(id)
+	replacement, old := f.replace(id, "OSDReplaceReadyForSwap"), f.env.Disks[before.Bay]
+	f.must(old.Pull())
+	f.env.Disks[before.Bay] = nil
+	f.must(f.env.Swap(before.Bay, true))
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceProvisionFailed"))
+	f.expectIntact(id, before, "DiskRefused", 0)
+	f.must(f.env.Disks[before.Bay].Remove())
+	f.must(old.PutBack())
+	f.env.Disks[before.Bay] = old
+	f.kubectl("annotate deployment " + rookapi.DeploymentName(id) + " osd.rook.io/replace-")
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceCancelled"))
+	if after := f.state(id); after != before {
+		f.Errorf("the OSD changed from %+v to %+v", before, after)
+	}
+}
+
+// degradeDead leaves one replica, so I/O stops until the new disk is filled.
+func (f fixture) degradeDead(id int) {
+	const second = "deployment/rook-ceph-osd-0"
+	before := f.state(id)
+	f.kubectl("label " + second + " " + rookapi.LabelDoNotReconcile + "=true") // or Rook could start it again
+	f.kubectl("scale --replicas=0 " + second)
+	f.waitForPGs("osd.0 to stop", func(pgs []ceph.PG) bool { return len(pgs[0].Acting) == 2 })
+	f.must(f.env.FailDisk(f.ctx, id, before.Bay))
+	f.allowDegraded(id)
+	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	f.expectIntact(id, before, "has 1 of 3 replicas", 0)
+	f.must(f.env.Swap(before.Bay, false))
+	f.expectReplaced(replacement, id, before)
+	f.kubectl("scale --replicas=1 " + second)
+	f.kubectl("label " + second + " " + rookapi.LabelDoNotReconcile + "-")
+	f.reconcileRook() // Rook must accept the rewritten Deployment
 }
 
 func (f fixture) allowDegraded(id int) {
@@ -133,26 +237,12 @@ func (f fixture) waitForStatus(id int, text string) rookapi.OSD {
 	return osd
 }
 
-// expectIntact waits until the controller has judged the current state, and checks that it left the OSD alone.
-func (f fixture) expectIntact(id int, before rookenv.State, status string) {
+// expectIntact waits until the controller has judged the current state, and checks that it has not destroyed the OSD.
+func (f fixture) expectIntact(id int, before rookenv.State, status string, replicas int32) {
 	osd := f.waitForStatus(id, status)
 	osdMap, err := f.env.Ceph().OSDMap(f.ctx)
 	f.must(err)
-	if slot := osdMap.Slots[id]; slot.Destroyed || slot.UUID != before.UUID || osd.Replicas != 1 {
+	if slot := osdMap.Slots[id]; slot.Destroyed || slot.UUID != before.UUID || osd.Replicas != replicas {
 		f.Fatalf("osd.%d was changed: %+v, %+v", id, slot, osd)
 	}
-}
-
-func (f fixture) swapDegraded(replacement *rookenv.Replacement, id int, before rookenv.State) {
-	f.must(replacement.WaitFor(f.ctx, "OSDReplaceReadyForSwap"))
-	f.expectReserved(id)
-	// These flags keep the backfill from finishing.
-	f.ceph("osd", "set", "norecover")
-	f.ceph("osd", "set", "nobackfill")
-	f.must(f.env.Swap(before.Bay, false))
-	f.must(replacement.WaitFor(f.ctx, "OSDReplaceBackfilling"))
-	f.waitForStatus(id, "has 2 of 3 replicas until the backfill ends. The OSD is up and in")
-	f.ceph("osd", "unset", "norecover")
-	f.ceph("osd", "unset", "nobackfill")
-	f.expectReplaced(replacement, id, before)
 }

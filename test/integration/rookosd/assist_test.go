@@ -79,13 +79,11 @@ func TestAssistsRooksOwnFlow(t *testing.T) {
 	f.rookAccepts(1)
 	f.untilEvent(1, "Started")
 	f.ceph.OSDs[1].In = false
-	f.until("drained", func() bool {
-		return strings.HasPrefix(f.deployment(1).Annotations[rookapi.AnnotationStatus], "Draining: 0 PGs")
-	})
+	f.untilEvent(1, "Stopping")
 	f.expectNoChange()
 	f.Expect(f.osd(1).Replicas).To(gomega.BeEquivalentTo(1))
 	f.Patch(f.deployment(1), `{"spec":{"replicas":0}}`)
-	f.untilEvent(1, "Stopping")
+	f.expectNoChange()
 	f.ceph.OSDs[1].Slot = ceph.Slot{Exists: true, Destroyed: true}
 	f.untilEvent(1, "Destroyed")
 	f.annotate(1, rookapi.AnnotationReadyForSwap, `"true"`)
@@ -170,7 +168,47 @@ func TestPreviewOnlyReads(t *testing.T) {
 	f.ceph.ThreeReplicas = true
 	expect(1, preview.Blocked, "add --degraded")
 	f.useRookMaster()
-	expect(1, preview.Blocked, "no degraded replacement")
+	expect(1, preview.Blocked, "add --degraded")
 	f.rookAccepts(1)
 	expect(1, preview.None, "already being replaced")
+}
+
+// stopBesideRook returns once the controller has stopped osd.1, which Rook tries to drain.
+func stopBesideRook(t *testing.T) *fixture {
+	t.Helper()
+	f := newThreeHosts(t)
+	f.useRookMaster()
+	f.request(1)
+	f.allowDegraded(1)
+	requested := f.deployment(1)
+	f.untilEvent(1, "WaitingForRook")
+	f.Expect(f.deployment(1)).To(gomega.Equal(requested))
+	f.rookAccepts(1)
+	f.ceph.OSDs[1].In = false
+	f.untilEvent(1, "ReadyForSwap")
+	f.expectNoChange()
+	f.Expect([]bool{f.isFenced(), !f.osd(1).ReadyForSwap, !f.ceph.OSDs[1].Destroyed}).To(gomega.HaveEach(true))
+	return f
+}
+
+func TestDegradedReplacementHandsTheDestroyedOSDToRook(t *testing.T) {
+	f := stopBesideRook(t)
+	f.swap(1, "sdnew")
+	f.untilEvent(1, "Destroyed")
+	f.expectNoChange()
+	f.Expect([]bool{f.isFenced(), f.ceph.OSDs[1].Destroyed}).To(gomega.HaveEach(true))
+	f.annotate(1, rookapi.AnnotationReadyForSwap, `"true"`)
+	f.commands = nil
+	f.rookProvisions(1)
+}
+
+func TestDegradedReplacementIsCancelledBesideRook(t *testing.T) {
+	f := stopBesideRook(t)
+	f.cancel(1)
+	f.ceph.OSDs[1].In = true
+	f.Patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":null},`+
+		`"annotations":{"osd.rook.io/replace-in-progress":null}}}`)
+	f.untilEvent(1, "Cancelled")
+	f.expectIdle()
+	f.expectRunning(1, "old-uuid-1")
 }

@@ -4,14 +4,15 @@ package rookosd
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/test/support/cephfake"
@@ -47,6 +48,7 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 			f := newThreeHosts(t)
 			if dead {
 				f.dead, f.ceph.OSDs[1].In, f.ceph.OSDs[1].Up = []string{"old-uuid-1"}, false, false
+				f.inventory.Disks[1].OSDs = nil
 			}
 			f.request(1)
 			f.annotate(1, rookapi.AnnotationAllowDegraded, `"osd.0"`)
@@ -59,10 +61,12 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 
 			f.allowDegraded(1)
 			f.Expect(f.untilEvent(1, "ReadyForSwap")).To(gomega.HavePrefix(two))
-			f.Expect(f.events).To(gomega.ContainElement(gomega.HavePrefix(
-				"Deployment Discarding " + "Discarding 1 replica of")))
-			f.ceph.Scenario = cephfake.Backfilling
+			f.expectNoChange()
+			f.Expect(f.ceph.OSDs[1].Destroyed).To(gomega.BeFalse())
 			f.swap(1, "sdnew")
+			f.untilEvent(1, "Destroyed")
+			f.Expect(f.events).To(gomega.ContainElement(gomega.HavePrefix("Deployment Discarding Discarding 1 replica of")))
+			f.ceph.Scenario = cephfake.Backfilling
 			f.untilEvent(1, "Backfilling")
 			f.expectNoChange()
 			f.Expect(f.status(1)).To(gomega.HavePrefix("Backfilling: " + two))
@@ -81,31 +85,76 @@ func TestCancelWithdrawsTheConsent(t *testing.T) {
 	f.dead, f.ceph.OSDs[2].Up = []string{"old-uuid-2"}, false
 	f.request(1)
 	f.allowDegraded(1)
-	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("osd.2 must be up and in"))
+	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("would keep 1 of 3"))
 	f.cancel(1)
 	f.expectIdle()
 	f.expectRunning(1, "old-uuid-1")
 }
 
-func TestSecondFailureJustBeforeTheForcedDestroyStartsTheOSDAgain(t *testing.T) {
+// offerSwap returns a fixture in which osd.1 is stopped, and its disk.
+func offerSwap(t *testing.T) (*fixture, disks.Disk) {
+	t.Helper()
 	f := newThreeHosts(t)
-	f.request(1)
 	f.allowDegraded(1)
-	f.ceph.Scenario = cephfake.JustStopped
-	f.untilEvent(1, "CheckingReplicas")
-	f.expectNoChange()
+	f.requestUntilReady(1)
+	return f, f.inventory.Disks[1]
+}
 
-	// The first observation allows the destroy. osd.2 fails before the second one.
-	f.ceph.Scenario, f.commands = "", nil
-	f.reconciler.Exec = func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error) {
-		if slices.Contains(argv, "safe-to-destroy") && slices.Contains(f.commands, "pg ls --format json") {
-			f.dead, f.ceph.OSDs[2].Up = []string{"old-uuid-2"}, false
-		}
-		return f.exec(ctx, pod, argv)
+func TestSecondFailureJustBeforeTheForcedDestroyStartsTheOSDAgain(t *testing.T) {
+	for name, fail := range map[string]func(*fixture){
+		"down":               func(f *fixture) { f.dead, f.ceph.OSDs[2].Up = []string{"old-uuid-2"}, false },
+		"frozen":             func(f *fixture) { f.ceph.OSDs[2].Frozen = true },
+		"and the scan hangs": func(f *fixture) { f.ceph.OSDs[2].Frozen, f.diskHangs = true, true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, old := offerSwap(t)
+			f.reconciler.Exec = func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error) {
+				if argv[1] == agent.CommandTest {
+					fail(f)
+				}
+				return f.exec(ctx, pod, argv)
+			}
+			f.swap(1, "sdnew")
+			f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("put it back"))
+			f.expectNoChange()
+			f.Expect([]bool{f.osd(1).ReadyForSwap, f.ceph.OSDs[1].Destroyed}).To(gomega.HaveEach(false))
+			f.inventory.Disks[1] = old
+			f.until("up and in", func() bool { return f.ceph.OSDs[1].Up && f.ceph.OSDs[1].In })
+			f.expectNoChange()
+		})
 	}
-	f.untilEvent(1, "Blocked")
+}
+
+func TestSwapIsNotOfferedWhileCephIsUnreachable(t *testing.T) {
+	f, _ := offerSwap(t)
+	f.reconciler.Exec = func(context.Context, *corev1.Pod, []string) ([]byte, error) { return nil, errors.New("timeout") }
+	f.untilEvent(1, "Retrying")
+	f.Expect(f.osd(1).ReadyForSwap).To(gomega.BeFalse())
+}
+
+func TestOldDiskGoesBackAfterAFaultyNewOne(t *testing.T) {
+	f, old := offerSwap(t)
+	f.swap(1, failsWriteTest)
+	f.untilEvent(1, "ProvisionFailed")
+	f.untilEvent(1, "DiskRefused")
 	f.expectNoChange()
-	f.Expect([]bool{f.ceph.OSDs[1].Up, !f.ceph.OSDs[1].Destroyed}).To(gomega.HaveEach(true))
+	injector := f.crashAtEachWrite(1)
+	f.cancel(1)
+	f.untilEvent(1, "Restoring")
+	f.step()
+	f.Expect(f.isFenced()).To(gomega.BeTrue(), "Rook must not take the new disk")
+	f.inventory.Disks[1] = old
+	f.expectIdle()
+	f.expectRunning(1, "old-uuid-1")
+	f.expectCrashes(injector, 8)
+}
+
+func TestPulledDiskIsNotDeadAfterTheJournalIsLost(t *testing.T) {
+	f, _ := offerSwap(t)
+	f.swap(1, "sdnew")
+	f.dead = []string{"old-uuid-2"}
+	f.Must(f.Client.Delete(t.Context(), &corev1.ConfigMap{ObjectMeta: f.named("osd-replace-journal")}))
+	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("put it back"))
 }
 
 func TestOSDWithAFullSiblingIsNeverMarkedOut(t *testing.T) {
@@ -119,6 +168,8 @@ func TestOSDWithAFullSiblingIsNeverMarkedOut(t *testing.T) {
 	f.untilEvent(1, "ReadyForSwap")
 	f.Expect([]bool{f.ceph.OSDs[1].In, f.ceph.OSDs[1].NoOut}).To(gomega.HaveEach(true))
 	f.Expect(f.commands).NotTo(gomega.ContainElement("osd out osd.1"))
+	f.swap(1, "sdnew")
+	f.untilEvent(1, "Destroyed")
 	f.ceph.Scenario = cephfake.Sibling
 	f.swapAndComplete(1)
 }
@@ -126,14 +177,24 @@ func TestOSDWithAFullSiblingIsNeverMarkedOut(t *testing.T) {
 func TestDegradedReplacementResumesAfterACrashAtEachWrite(t *testing.T) {
 	tier.FullOnly(t)
 	f := newThreeHosts(t)
+	f.Must(f.Client.Delete(t.Context(), f.deployment(1)))
+	f.createDeployment(1, "/dev/sd1", "lvm")
+	f.inventory.Volumes = []disks.Volume{
+		{Name: "data/osd-block-old-uuid-1", Role: disks.RoleData, OSDUUID: "old-uuid-1", Encrypted: true},
+	}
 	injector := f.crashAtEachWrite(1)
 	f.request(1)
 	f.allowDegraded(1)
 	f.until("ready for swap", func() bool { return f.osd(1).ReadyForSwap })
+	f.swap(1, failsWriteTest)
+	f.untilEvent(1, "DiskRefused")
+	f.Expect(f.ceph.OSDs[1].Destroyed).To(gomega.BeFalse())
 	f.swap(1, killedAfterClaim) // Ceph refuses an unforced destroy, because no PG is clean
 	f.until("reserved again", func() bool { return len(f.prepared) == 1 && f.ceph.OSDs[1].Destroyed })
 	f.swap(1, "sdnew")
+	f.Expect(f.keyKept).To(gomega.BeTrue())
 	f.until("completed", func() bool { return f.leftovers() == 0 })
+	f.Expect(f.keyKept).To(gomega.BeFalse())
 	f.expectRunning(1, "uuid-sdnew")
 	f.expectIdle()
 	f.expectCrashes(injector, 30)

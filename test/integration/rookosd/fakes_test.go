@@ -49,6 +49,13 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 	defer f.mu.Unlock()
 	command := strings.Join(argv[1:], " ")
 	f.commands = append(f.commands, command)
+	switch argv[1] {
+	case agent.CommandTest:
+		return json.Marshal(agent.Result{Faulty: argv[2] == failsWriteTest})
+	case agent.CommandKeepKey, "config-key":
+		f.keyKept = argv[1] == agent.CommandKeepKey && !f.ceph.OSDs[1].Destroyed
+		return nil, nil
+	}
 	if argv[0] != agent.Ceph {
 		if f.diskHangs {
 			return nil, errors.New("agent: command terminated with exit code 1: lvs: context deadline exceeded")
@@ -60,7 +67,7 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 		f.Error("the controller destroyed an encrypted OSD without closing its mappings")
 	}
 	out, err := f.ceph.Run(ctx, argv[1:]...)
-	if err != nil {
+	if err != nil && argv[1] != "tell" {
 		f.Errorf("Ceph refused %q: %v", command, err)
 	}
 	return out, err
@@ -100,7 +107,8 @@ func (f *fixture) stepFakes() {
 func (f *fixture) stepOSD(id int) bool {
 	osd, deployment := &f.ceph.OSDs[id], f.osd(id)
 	hasPod := deployment.Replicas > 0 || f.stallPods
-	osd.Up = hasPod && deployment.UUID == osd.UUID && !slices.Contains(f.dead, osd.UUID)
+	_, hasDisk := f.inventory.DiskOf(osd.UUID)
+	osd.Up = hasPod && hasDisk && deployment.UUID == osd.UUID && !slices.Contains(f.dead, osd.UUID)
 	if osd.Up && osd.New {
 		osd.New, osd.In = false, true
 	}

@@ -77,6 +77,8 @@ type fixture struct {
 	// diskHangs makes the agent's commands time out. dead has the UUIDs of the OSDs that cannot start.
 	diskHangs bool
 	dead      []string
+	// keyKept is true while Ceph has a copy of a dm-crypt key.
+	keyKept bool
 }
 
 func install(t *testing.T, e *env.Env) {
@@ -125,7 +127,7 @@ func (f *fixture) addOSD(id int) {
 		mode, f.ceph.OSDs[id].Metadata = "lvm", map[string]any{"bluefs_dedicated_db": "1"}
 		f.inventory.Volumes = []disks.Volume{
 			{Name: "data/osd-block-" + uuid, UUID: "data", Role: disks.RoleData, OSDUUID: uuid, Encrypted: true},
-			{Name: "meta/db", UUID: "db", Role: disks.RoleDB, OSDUUID: uuid, Encrypted: true},
+			{Name: "meta/db", UUID: "db", Role: disks.RoleDB, FSID: "fsid", OSD: "2", OSDUUID: uuid, Encrypted: true},
 		}
 	}
 	f.createDeployment(id, disk.Path(), mode)

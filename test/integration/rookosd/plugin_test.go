@@ -71,5 +71,11 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 	expect("replace osd.1 --degraded", "osd.1", 0, "Swap the disk now")
 	f.Expect(f.osd(1).ReadyForSwap).To(gomega.BeTrue())
 	expect("status", "", cli.ExitNo, `(?s)HEALTH_OK.*Replace.*osd.1.*osd.1 +no +ReadyForSwap`)
+	expect("replace osd.1 --cancel", "", 0, "is cancelled")
+	f.Eventually(func() int { f.stepFakes(); return f.leftovers() }).Should(gomega.BeZero())
+	f.mu.Lock()
+	f.ceph.ThreeReplicas = false
+	f.mu.Unlock()
+	expect("replace osd.1 --yes", "", 0, "Swap the disk now")
 	expect("replace osd.1 --cancel", "", cli.ExitNo, "already destroyed")
 }

@@ -75,3 +75,24 @@ func TestWipeCommandIsNeverOfferedForAnExistingOSD(t *testing.T) {
 	f.Expect(f.untilEvent(1, "DiskRefused")).NotTo(gomega.ContainSubstring("wipe"))
 	f.Expect(f.prepared).To(gomega.BeEmpty())
 }
+
+func TestNewDiskIsAlreadyAnOSD(t *testing.T) {
+	f := newFixture(t)
+	f.inventory.Disks[1], f.ceph.OSDs[1].In = disks.Disk{}, false
+	f.ceph.OSDs[1].Metadata = map[string]any{"device_paths": "loop1=" + f.inventory.Disks[0].Bay()}
+	f.request(1)
+	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.MatchRegexp("holds osd.0. Do not wipe.*ceph osd purge osd.1"))
+	f.expectOnlyQueries()
+	f.Expect([]bool{f.isFenced(), f.osd(1).InProgress}).To(gomega.HaveEach(false))
+	f.ceph.OSDs[1].Exists = false
+	f.Expect(f.untilEvent(1, "Abandoned")).NotTo(gomega.MatchRegexp("wipe|bay-0"))
+	f.Must(f.Client.Delete(t.Context(), f.deployment(1)))
+	f.expectIdle()
+}
+
+func TestUsedDiskInAnotherBayIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.requestUntilReady(1)
+	f.inventory.Disks[1] = disks.Disk{ID: "used", Name: "sdused", Unavailable: "it has partitions"}
+	f.Expect(f.untilEvent(1, "DiskRefused")).To(gomega.ContainSubstring("): /dev/sdused is unavailable: it has part"))
+}

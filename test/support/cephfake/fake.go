@@ -27,6 +27,8 @@ type OSD struct {
 	ceph.Slot
 	// PGs is the number of placement groups that the OSD stores. It changes only when the test changes it.
 	PGs int
+	// Frozen keeps the OSD from answering.
+	Frozen bool
 	// Metadata overrides keys of the recorded metadata.
 	Metadata map[string]any
 }
@@ -68,9 +70,13 @@ func (c *Cluster) Run(ctx context.Context, args ...string) ([]byte, error) {
 	case "pg stat":
 		return Recording("pg-stat")
 	}
+	target, _, _ = strings.Cut(target, " status ")
 	id, err := strconv.Atoi(target)
 	if err != nil {
 		return nil, fmt.Errorf("invalid command %q", args)
+	}
+	if id >= len(c.OSDs) { // a recorded sibling
+		return (&OSD{Slot: ceph.Slot{Up: true}}).run(command, id)
 	}
 	return c.OSDs[id].run(command, id)
 }
@@ -85,6 +91,11 @@ func (o *OSD) run(command string, id int) ([]byte, error) {
 			return edit("safe", func(answer object) { answer["safe_to_destroy"] = []int{id} })
 		}
 		return edit("not-safe", func(answer object) { answer["active"] = []int{id} })
+	case "tell":
+		if o.Frozen || !o.Up {
+			return nil, errors.New("ETIMEDOUT")
+		}
+		return []byte(`{"state":"active"}`), nil
 	case "osd in", "osd out":
 		o.In = command == "osd in"
 	case "osd down", "auth rm": // a running OSD marks itself up again

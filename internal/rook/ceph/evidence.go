@@ -1,0 +1,126 @@
+package ceph
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Rados is the first argument of a command for the rados CLI.
+const Rados = "rados"
+
+const (
+	// osdTimeout ends a request to an OSD that does not answer. answerTime also covers the start of the CLI.
+	osdTimeout = "--rados-osd-op-timeout=15"
+	answerTime = 45 * time.Second
+	// parallelQueries limits the number of CLI processes.
+	parallelQueries = 4
+)
+
+// Answering queries the OSDs directly, in order, and returns those before the first one that does not answer. The OSD
+// map can list an OSD as up for 15 minutes after its host has lost power, if too few hosts are left to report it.
+func (c Client) Answering(ctx context.Context, ids []int) (answered []int, err error) {
+	for batch := range slices.Chunk(ids, parallelQueries) {
+		var queries sync.WaitGroup
+		active := make([]bool, len(batch))
+		for i, id := range batch {
+			queries.Go(func() { active[i] = c.isActive(ctx, id) })
+		}
+		queries.Wait()
+		if i := slices.Index(active, false); i >= 0 {
+			_, err = c.OSDMap(ctx) // if this fails too, the OSD is not to blame
+			return append(answered, batch[:i]...), err
+		}
+		answered = append(answered, batch...)
+	}
+	return answered, nil
+}
+
+func (c Client) isActive(ctx context.Context, id int) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	var status struct{ State string }
+	return c.query(ctx, &status, "tell", Name(id), "status", osdTimeout) == nil && status.State == "active"
+}
+
+// A Scrub is the result of a scrub that found errors.
+type Scrub struct {
+	// Stamp is the value of PG.Scrubbed.
+	Stamp string `json:"stamp"`
+	// OSDs have a damaged replica. Located is true if that explains every error.
+	OSDs    []int `json:"osds,omitempty"`
+	Located bool  `json:"located,omitempty"`
+}
+
+// Scrubs returns the scrub errors of the pools by PG ID. When a PG peers, Ceph discards their location, and can even
+// drop the state "inconsistent". A known result therefore stays until the PG has been scrubbed again.
+func (c Client) Scrubs(ctx context.Context, pools []Pool, known map[string]Scrub) (_ map[string]Scrub, err error) {
+	found := map[string]Scrub{}
+	for _, pool := range pools {
+		for _, pg := range pool.PGs {
+			scrub, isKnown := known[pg.ID]
+			if pg.Is("active") && pg.Scrubbed > scrub.Stamp {
+				scrub, isKnown = Scrub{}, false
+			}
+			if pg.Is("inconsistent") && !scrub.Located {
+				found[pg.ID], err = c.locate(ctx, pg, scrub.OSDs)
+			} else if isKnown {
+				found[pg.ID] = scrub
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return found, nil
+}
+
+type shardContent struct {
+	Size int64
+	Data string `json:"data_digest"`
+	Omap string `json:"omap_digest"`
+}
+
+type inconsistentObject struct {
+	// Errors lists the differences between the shards.
+	Errors []string
+	Shards []struct {
+		shardContent
+		OSD    int
+		Errors []string
+	}
+}
+
+// damaged returns the OSDs that the scrub blames, and whether the others agree.
+func (o inconsistentObject) damaged() (osds []int, located bool) {
+	versions := map[shardContent]bool{}
+	for _, shard := range o.Shards {
+		if len(shard.Errors) > 0 {
+			osds = append(osds, shard.OSD)
+		} else {
+			versions[shard.shardContent] = true
+		}
+	}
+	agree := len(o.Errors) == 0 || len(versions) <= 1
+	return osds, agree && len(osds) > 0
+}
+
+func (c Client) locate(ctx context.Context, pg PG, damaged []int) (Scrub, error) {
+	scrub := Scrub{Stamp: pg.Scrubbed, OSDs: slices.Clone(damaged)}
+	if !pg.Is("clean") || pg.Is("stale") || pg.Is("scrubbing") {
+		return scrub, nil // the result is gone, or partial
+	}
+	var list struct{ Inconsistents []inconsistentObject }
+	err := c.query(ctx, &list, Rados, "list-inconsistent-obj", pg.ID, osdTimeout)
+	if err != nil && !strings.Contains(err.Error(), "No scrub information") {
+		return scrub, err
+	}
+	scrub.Located = len(list.Inconsistents) > 0 && !pg.Shallow
+	for _, object := range list.Inconsistents {
+		osds, located := object.damaged()
+		scrub.OSDs, scrub.Located = members(append(scrub.OSDs, osds...)), scrub.Located && located
+	}
+	return scrub, nil
+}

@@ -1,0 +1,58 @@
+package ceph
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/onsi/gomega"
+)
+
+func TestAnsweringEndsAtTheFirstSilentOSD(t *testing.T) {
+	g, dump := gomega.NewWithT(t), `{"fsid":"f","osds":[]}`
+	c := Client(func(_ context.Context, args ...string) ([]byte, error) {
+		replies := map[string]string{"dump": dump, "osd.5": "timed out", "osd.7": `{"state":"booting"}`}
+		return []byte(cmp.Or(replies[args[1]], `{"state":"active"}`)), nil
+	})
+	g.Expect(c.Answering(t.Context(), []int{0, 1, 2, 3, 4, 5, 6})).To(gomega.Equal([]int{0, 1, 2, 3, 4}))
+	g.Expect(c.Answering(t.Context(), []int{6, 7})).To(gomega.Equal([]int{6}))
+	dump = "no connection"
+	_, err := c.Answering(t.Context(), []int{5})
+	g.Expect(err).To(gomega.HaveOccurred())
+}
+
+func TestScrubs(t *testing.T) {
+	const (
+		bad      = "active+clean+inconsistent"
+		onOne    = `{"shards":[{"osd":0,"errors":[]},{"osd":1,"errors":["read_error"]}]}`
+		nobody   = `{"errors":["data_digest_mismatch"],"shards":[{"osd":0},{"osd":1}]}`
+		threeWay = `{"errors":["x"],"shards":[{"osd":0,"size":1},{"osd":1,"errors":["x"]},{"osd":2,"size":2}]}`
+	)
+	type scrubs = map[string]Scrub
+	one := func(stamp string, located bool) scrubs { return scrubs{"1.0": {stamp, []int{1}, located}} }
+	for name, tc := range map[string]struct {
+		state, objects string
+		known, want    scrubs
+	}{
+		"located":           {bad, onOne, nil, one("2", true)},
+		"one is not":        {bad, nobody + "," + onOne, nil, one("2", false)},
+		"the others differ": {bad, threeWay, nil, one("2", false)},
+		"discarded":         {bad, "", nil, scrubs{"1.0": {Stamp: "2"}}},
+		"partial":           {bad + "+scrubbing", onOne, nil, scrubs{"1.0": {Stamp: "2"}}},
+		"remembered":        {bad, "", one("2", true), one("2", true)},
+		"state was dropped": {"active+degraded", "", one("2", true), one("2", true)},
+		"no report":         {"unknown", "", one("1", true), one("1", true)},
+		"repaired":          {"active+clean", "", one("1", true), scrubs{}},
+		"scrubbed again":    {bad, "", one("1", true), scrubs{"1.0": {Stamp: "2"}}},
+	} {
+		c := Client(func(context.Context, ...string) ([]byte, error) {
+			if tc.objects == "" {
+				return nil, errors.New("No scrub information available for pg 1.0")
+			}
+			return []byte(`{"inconsistents":[` + tc.objects + `]}`), nil
+		})
+		pools := []Pool{{PGs: []PG{pgStat{PGID: "1.0", State: tc.state, Scrubbed: "2"}.parse()}}}
+		gomega.NewWithT(t).Expect(c.Scrubs(t.Context(), pools, tc.known)).To(gomega.Equal(tc.want), name)
+	}
+}

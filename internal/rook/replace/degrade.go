@@ -1,0 +1,258 @@
+package replace
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/internal/rook/room"
+)
+
+var (
+	// gateReplicasVerified waits for PGs to peer and report in a degraded replacement.
+	gateReplicasVerified = wait.Gate{Name: "ReplicasVerified", Patience: wait.Brief, Reason: ReasonCheckingReplicas}
+	// gateReplicasRecovered waits for PGs to recover before a degraded replacement.
+	gateReplicasRecovered = wait.Gate{Name: "ReplicasRecovered", Patience: wait.Unlimited, Reason: ReasonCheckingReplicas}
+	// gateDegradedSafe waits for you to correct what makes a degraded replacement unsafe.
+	gateDegradedSafe = wait.Gate{Name: "DegradedSafe", Reason: ReasonBlocked}
+	// gateDegradedSwap waits for you to swap the disk of a stopped OSD, whose pools lack a replica meanwhile.
+	gateDegradedSwap = wait.Gate{Name: "DegradedSwap", Reason: ReasonReadyForSwap}
+	// gateOldOSDBack waits for the OSD to start on its old disk after you cancelled a degraded replacement.
+	gateOldOSDBack = wait.Gate{Name: "OldOSDBack", Patience: wait.Startup, Reason: ReasonRestoring}
+	// gateBackfilled waits for Ceph to fill the new OSD.
+	gateBackfilled = wait.Gate{Name: "Backfilled", Patience: wait.Unlimited, Reason: ReasonBackfilling}
+	// gateBackfillMoving waits for Ceph to start or resume filling the new OSD.
+	gateBackfillMoving = wait.Gate{Name: "BackfillMoving", Patience: wait.Startup, Reason: ReasonBackfilling}
+)
+
+const runDegraded = "Or run with one replica fewer until the new disk is filled"
+
+var putBack = wait.Do("Leave the old disk in its bay, or put it back")
+
+// health raises Record.Health if the OSD or its label has come back.
+func (in Input) health() degraded.Health {
+	isReadable := in.Match.Stale != nil && slices.Contains(in.Match.Stale.OSDs, in.Record.UUID)
+	switch {
+	case in.isIntact() && in.Slot.Up:
+		return degraded.Running
+	case in.Record.Health == degraded.Dead && isReadable:
+		return degraded.Down
+	}
+	return in.Record.Health
+}
+
+func (in Input) isOffered() bool { return in.Record.Offered && in.isIntact() && !in.Slot.Up }
+
+// isCommitted reports whether the OSD was stopped for a degraded replacement. The room is not estimated again from
+// then on, because a stopped OSD reports less, and a different answer would start and stop it in turns.
+func (in Input) isCommitted() bool {
+	return in.Record.Degraded && in.OSD.AllowDegraded && in.OSD.Replicas == 0 && !in.Drain.Safe
+}
+
+func (in Input) cannotDrain(rule degraded.Request) bool {
+	return rule.Room.Problem() != "" || in.isCommitted()
+}
+
+// NeedsEvidence reports whether Decide applies the rule, given that it NeedsPlacement. Set Placement first.
+func (in Input) NeedsEvidence() bool { return in.OSD.AllowDegraded && in.cannotDrain(in.Rule()) }
+
+// Rule returns what the rule for a degraded replacement judges.
+func (in Input) Rule() degraded.Request {
+	verdict := room.Check(in.Placement, in.Record.OSD)
+	if in.isCommitted() && in.Record.KeepIn {
+		verdict.Overfull = true
+	}
+	return degraded.Request{
+		Placement: in.Placement, OSD: in.Record.OSD, Health: in.Record.Health, Room: verdict,
+		NoSpare: in.OSD.AllowNoSpare, Answered: in.Answered, Scrubs: in.Record.Scrubs, Others: in.Others,
+		Stopped: in.OSD.Replicas == 0 && in.Pods == 0,
+	}
+}
+
+// noRoom returns the wait of a request that cannot be drained, with the user's options.
+func (in Input) noRoom(rule degraded.Request, allow wait.Remedy) wait.Wait {
+	w := gateRoom.Closed(rule.Room.Problem()).With(makeRoom)
+	if in.Record.Assisted {
+		w.Cause += " Rook does not check this, and its drain does not end."
+	}
+	if rule.NoSpare = true; rule.Shortfall() != "" {
+		w.Cause += " A degraded replacement is not possible: " + rule.Shortfall() + "."
+		return w
+	}
+	return w.With(allow.Discarding(degraded.Loss(rule.Room)...))
+}
+
+// refusal offers the further consent only if it would help.
+func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wait {
+	w := gateDegradedSafe.Closedf("A degraded replacement is not safe: %s.", verdict.Refusal).With(verdict.Remedy)
+	if verdict.Remedy.Text == "" {
+		w = w.With(checkCeph)
+	}
+	if rule.Health != degraded.Dead && !rule.OSDs[rule.OSD].Up && !in.Record.Offered {
+		w = w.With(wait.Do("If the disk has died since the request, cancel and repeat the request"))
+	}
+	if rule.NoSpare = true; !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
+		allow := in.allow("Or continue without a spare, so that one more fault loses data", rookapi.AnnotationAllowNoSpare)
+		return w.With(allow.Discarding(degraded.Loss(rule.Room)...))
+	}
+	return w
+}
+
+// degrade handles an OSD whose data has nowhere to go. It changes nothing until the forecast of the rule holds.
+// Record.Degraded then excludes the other OSDs of its pools from doing the same.
+func (in Input) degrade(rule degraded.Request) Plan {
+	if !in.OSD.AllowDegraded {
+		in.Record.Degraded, in.Record.KeepIn = false, false
+		return in.await(in.undoStop(), in.noRoom(rule, in.allow(runDegraded, rookapi.AnnotationAllowDegraded)))
+	}
+	switch forecast := rule.Forecast(); {
+	case forecast.Refusal != "": // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
+		return in.await(in.undoStop(), in.refusal(rule, forecast)).with(in.withdraw())
+	case forecast.Pending != "":
+		return in.waitForReplicas(forecast.Pending)
+	}
+	in.Record.Degraded, in.Record.KeepIn = true, rule.Room.Overfull && in.Slot.In && !in.Record.Assisted
+	if plan, pending := in.prepareDegraded(); pending {
+		return plan
+	}
+	if verdict := rule.Check(); !verdict.Allowed { // the data has not moved as forecast
+		return in.await(in.restart(), in.refusal(rule, verdict)).with(in.withdraw())
+	}
+	in.Record.Fenced = true
+	if plan, pending := in.stopBehindFence(); pending {
+		plan.Record.Offered = in.Record.Offered || in.Hung
+		return plan
+	}
+	plan := in.swap()
+	plan.Loss = degraded.Loss(rule.Room)
+	return plan
+}
+
+// undoStop starts the OSD again, because its replicas may now be needed. It then marks it in, or Ceph would not bring
+// it up to date.
+func (in Input) undoStop() Action {
+	isOurs := in.Record.Fenced && in.Record.MarkedOut && !in.Record.Drained && !in.Record.Assisted
+	if isOurs && in.OSD.Replicas > 0 && in.Slot.Up && !in.Slot.In {
+		return MarkIn
+	}
+	return in.restart()
+}
+
+// waitForReplicas has little patience once a running OSD is stopped. It does not start the OSD, because the rule would
+// then pass and stop it again, and each turn would interrupt I/O and reset the alert.
+func (in Input) waitForReplicas(cause string) Plan {
+	gate := gateReplicasRecovered
+	if in.OSD.Replicas == 0 && in.Record.Health == degraded.Running {
+		gate = gateReplicasVerified
+	}
+	return in.moving(gate, gateReplicasVerified, "The degraded replacement is waiting, because %s.%s",
+		cause, in.obstacles()).with(checkCeph, in.withdraw())
+}
+
+// prepareDegraded returns the next step before the rule applies, and false if there is none. Marking the OSD out moves
+// the pools that do have another place.
+func (in Input) prepareDegraded() (Plan, bool) {
+	switch {
+	case in.Record.Assisted:
+		return in.followAcceptance()
+	case !in.isMarked():
+		return in.mark(), true
+	case in.Record.KeepIn && !in.Slot.NoOut:
+		in.Record.SetNoOut = true
+		return in.do(SetNoOut), true
+	case in.Slot.In && !in.Record.KeepIn:
+		return in.markOut(), true
+	}
+	return Plan{}, false
+}
+
+// swap handles a stopped OSD while the rule holds. The OSD is destroyed only once a new disk can take its place.
+func (in Input) swap() Plan {
+	switch {
+	case in.DBMissing:
+		return in.missingDB().with(in.withdraw())
+	case in.NodeBusy:
+		return in.waitForNode()
+	}
+	in.Record.Offered = true
+	plan := in.await(None, in.askForSwap(gateDegradedSwap, "The OSD is stopped, but not destroyed. "+
+		"Keep the old disk until the replacement is completed."))
+	switch {
+	case !in.OSD.ReadyForSwap && !in.Record.Assisted: // with the annotation, Rook would ignore a cancellation
+		plan.Action, plan.Record.Failures = Offer, nil
+	case in.Match.Disk != nil:
+		in.Record.NewDisk = in.Match.Disk
+		plan = in.destroy(TestAndDestroy)
+	case len(in.Match.Refused) > 0:
+		plan = in.refused()
+	}
+	plan.mayPull = true
+	if plan.Action == TestAndDestroy {
+		return plan
+	}
+	return plan.with(withdraw(in.ref(), "Or, with the old disk in its bay, cancel the replacement"))
+}
+
+// guardSwap takes back the invitation to pull the disk of an intact OSD unless the rule holds now.
+func (in Input) guardSwap(plan Plan) Plan {
+	if !in.isIntact() {
+		return plan
+	}
+	isForeign := in.Record.Assisted && !in.Record.Degraded
+	mayAnnounce := plan.mayPull && !in.Record.Assisted
+	if in.OSD.ReadyForSwap && !mayAnnounce && !isForeign {
+		return in.do(Retract)
+	}
+	if in.Record.Offered && !plan.mayPull && plan.Wait.Gate != gateDisksRespond {
+		plan.Wait.Remedies = append([]wait.Remedy{putBack}, plan.Wait.Remedies...)
+	}
+	return plan
+}
+
+// restoring keeps the fence after a cancellation until the old disk is back, or Rook could take the new one.
+func (in Input) restoring() wait.Wait {
+	isAwaited := in.Record.Offered && in.Record.Health == degraded.Running && in.Record.Replicas > 0 && in.OSD.Exists
+	cause := fmt.Sprintf("The replacement is cancelled once the OSD is up on its old disk (%s), which must be in %s.",
+		in.Record.Disk.Details(), in.Record.Node)
+	return gateOldOSDBack.If(isAwaited, cause).With(
+		wait.Do("If the disk is back but the OSD does not find it, reboot the node"),
+		in.allow("Or repeat the request", rookapi.AnnotationReplace), in.deleteDeployment())
+}
+
+func (in Input) redundancy() degraded.Redundancy {
+	if in.Placement.OSDs == nil {
+		return degraded.Unknown
+	}
+	return degraded.RedundancyOf(room.Check(in.Placement, in.Record.OSD))
+}
+
+// backfill follows a degraded replacement from the start of the new OSD until it has its data.
+func (in Input) backfill() Plan {
+	if in.Placement.OSDs == nil {
+		return in.report(None, gateBackfillMoving, "The OSD is up and in, but Ceph reports no PGs.").with(checkCeph)
+	}
+	short := degraded.Unfilled(room.Check(in.Placement, in.Record.OSD), in.Record.OSD)
+	if short == 0 {
+		return in.completed()
+	}
+	return in.moving(gateBackfilled, gateBackfillMoving, "The OSD is up and in, and %d PGs still lack a replica. "+
+		"Keep the old disk, and do not stop another OSD yet.", short).with(checkCeph)
+}
+
+// withDegraded adds to any plan what a degraded replacement needs throughout: the removal of its noout flag, and the
+// number of replicas in the status.
+func (in Input) withDegraded(plan Plan) Plan {
+	if needsFlag := plan.Record.KeepIn && plan.Action != Forget; plan.Record.SetNoOut && !needsFlag {
+		if in.Slot.NoOut {
+			return Plan{Record: plan.Record, Action: UnsetNoOut}
+		}
+		plan.Record.SetNoOut = false
+	}
+	if in.ReportsRedundancy() || plan.mayPull {
+		plan.Wait.Cause = strings.TrimSpace(in.redundancy().Summary + " " + plan.Wait.Cause)
+	}
+	return plan
+}
