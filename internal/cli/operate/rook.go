@@ -37,7 +37,10 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 		if done {
 			return nil, nothingToCancel(name)
 		}
-		return r.annotating(d, fields{rookapi.AnnotationReplace: nil, rookapi.AnnotationAllowDegraded: nil}), err
+		return r.annotating(d, fields{
+			rookapi.AnnotationReplace: nil, rookapi.AnnotationAllowDegraded: nil, rookapi.AnnotationAllowNoSpare: nil,
+			rookapi.AnnotationAllowSmaller: nil,
+		}), err
 	}
 	r.Confirmation = name
 	r.Effect = "Ceph moves the data to the other OSDs, which can take days. Do not insert the new disk before that ends."
@@ -65,6 +68,9 @@ func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *apps
 		"once you have swapped the disk, and the new disk and the other replicas are verified."
 	r.Danger = "Until the new disk is filled, another failure can stop I/O or lose data. Keep the old disk: " +
 		"until the OSD is destroyed, you can put it back and cancel."
+	if rookapi.Describe(d).AllowNoSpare {
+		r.Danger += " The annotation " + rookapi.AnnotationAllowNoSpare + " is set, so no spare replica need remain."
+	}
 	r.Loss = loss.Loss{loss.AtMost("each pool on", ceph.Name(id), 1, "replica")}
 	toolbox, err := s.Toolbox(ctx, d.Namespace)
 	if err != nil {

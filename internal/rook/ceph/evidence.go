@@ -55,16 +55,16 @@ type Scrub struct {
 }
 
 // Scrubs returns the scrub errors of the pools by PG ID. When a PG peers, Ceph discards their location, and can even
-// drop the state "inconsistent". A known result therefore stays until the PG has been scrubbed again.
+// drop the state "inconsistent". A known result therefore stays until the next deep scrub or repair.
 func (c Client) Scrubs(ctx context.Context, pools []Pool, known map[string]Scrub) (_ map[string]Scrub, err error) {
 	found := map[string]Scrub{}
 	for _, pool := range pools {
 		for _, pg := range pool.PGs {
 			scrub, isKnown := known[pg.ID]
-			if pg.Is("active") && pg.Scrubbed > scrub.Stamp {
+			if pg.Is("active") && pg.DeepScrubbed > scrub.Stamp {
 				scrub, isKnown = Scrub{}, false
 			}
-			if pg.Is("inconsistent") && !scrub.Located {
+			if isCurrent := scrub.Located && scrub.Stamp >= pg.Scrubbed; pg.Is("inconsistent") && !isCurrent {
 				found[pg.ID], err = c.locate(ctx, pg, scrub.OSDs)
 			} else if isKnown {
 				found[pg.ID] = scrub
@@ -117,7 +117,7 @@ func (c Client) locate(ctx context.Context, pg PG, damaged []int) (Scrub, error)
 	if err != nil && !strings.Contains(err.Error(), "No scrub information") {
 		return scrub, err
 	}
-	scrub.Located = len(list.Inconsistents) > 0 && !pg.Shallow
+	scrub.Located = len(list.Inconsistents) > 0 && pg.Scrubbed == pg.DeepScrubbed // a shallow scrub reads no data
 	for _, object := range list.Inconsistents {
 		osds, located := object.damaged()
 		scrub.OSDs, scrub.Located = members(append(scrub.OSDs, osds...)), scrub.Located && located

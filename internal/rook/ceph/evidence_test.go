@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -35,16 +36,18 @@ func TestScrubs(t *testing.T) {
 		state, objects string
 		known, want    scrubs
 	}{
-		"located":           {bad, onOne, nil, one("2", true)},
-		"one is not":        {bad, nobody + "," + onOne, nil, one("2", false)},
-		"the others differ": {bad, threeWay, nil, one("2", false)},
-		"discarded":         {bad, "", nil, scrubs{"1.0": {Stamp: "2"}}},
-		"partial":           {bad + "+scrubbing", onOne, nil, scrubs{"1.0": {Stamp: "2"}}},
-		"remembered":        {bad, "", one("2", true), one("2", true)},
-		"state was dropped": {"active+degraded", "", one("2", true), one("2", true)},
-		"no report":         {"unknown", "", one("1", true), one("1", true)},
-		"repaired":          {"active+clean", "", one("1", true), scrubs{}},
-		"scrubbed again":    {bad, "", one("1", true), scrubs{"1.0": {Stamp: "2"}}},
+		"located":            {bad, onOne, nil, one("2", true)},
+		"one is not":         {bad, nobody + "," + onOne, nil, one("2", false)},
+		"the others differ":  {bad, threeWay, nil, one("2", false)},
+		"discarded":          {bad, "", nil, scrubs{"1.0": {Stamp: "2"}}},
+		"partial":            {bad + "+scrubbing", onOne, nil, scrubs{"1.0": {Stamp: "2"}}},
+		"remembered":         {bad, "", one("2", true), one("2", true)},
+		"state was dropped":  {"active+degraded", "", one("2", true), one("2", true)},
+		"no report":          {"unknown", "", one("1", true), one("1", true)},
+		"shallow, no errors": {"active+clean", "", one("1", true), one("1", true)},
+		"shallow, errors":    {bad, onOne, one("1", true), one("2", false)},
+		"repaired":           {"active+clean", "", one("1", true), scrubs{}},
+		"scrubbed again":     {bad, "", one("1", true), scrubs{"1.0": {Stamp: "2"}}},
 	} {
 		c := Client(func(context.Context, ...string) ([]byte, error) {
 			if tc.objects == "" {
@@ -52,7 +55,10 @@ func TestScrubs(t *testing.T) {
 			}
 			return []byte(`{"inconsistents":[` + tc.objects + `]}`), nil
 		})
-		pools := []Pool{{PGs: []PG{pgStat{PGID: "1.0", State: tc.state, Scrubbed: "2"}.parse()}}}
+		pools := []Pool{{PGs: []PG{pgStat{PGID: "1.0", State: tc.state, Scrubbed: "2", DeepScrubbed: "2"}.parse()}}}
+		if strings.HasPrefix(name, "shallow") {
+			pools[0].PGs[0].DeepScrubbed = "1"
+		}
 		gomega.NewWithT(t).Expect(c.Scrubs(t.Context(), pools, tc.known)).To(gomega.Equal(tc.want), name)
 	}
 }

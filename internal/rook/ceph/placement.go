@@ -88,9 +88,8 @@ type PG struct {
 	Bytes int64
 	// Unfound counts the objects whose newest version is on no running OSD.
 	Unfound int
-	// Scrubbed identifies the last scrub. Shallow is true if it did not look for the deep errors that the PG has.
-	Scrubbed string
-	Shallow  bool
+	// Scrubbed and DeepScrubbed are sortable times.
+	Scrubbed, DeepScrubbed string
 }
 
 // Is reports whether the PG has the state, such as "active".
@@ -105,10 +104,9 @@ type pgStat struct {
 	Scrubbed     string   `json:"last_scrub_stamp"`
 	DeepScrubbed string   `json:"last_deep_scrub_stamp"`
 	Sum          struct {
-		DeepErrors int   `json:"num_deep_scrub_errors"`
-		Bytes      int64 `json:"num_bytes"`
-		Omap       int64 `json:"num_omap_bytes"`
-		Unfound    int   `json:"num_objects_unfound"`
+		Bytes   int64 `json:"num_bytes"`
+		Omap    int64 `json:"num_omap_bytes"`
+		Unfound int   `json:"num_objects_unfound"`
 	} `json:"stat_sum"`
 }
 
@@ -116,7 +114,7 @@ func (s pgStat) parse() PG {
 	pg := PG{
 		ID: s.PGID, States: strings.Split(s.State, "+"), Epoch: s.Epoch, Up: members(s.Up), Acting: members(s.Acting),
 		Bytes: s.Sum.Bytes + s.Sum.Omap, Unfound: s.Sum.Unfound,
-		Scrubbed: s.Scrubbed, Shallow: s.Sum.DeepErrors > 0 && s.Scrubbed != s.DeepScrubbed,
+		Scrubbed: s.Scrubbed, DeepScrubbed: s.DeepScrubbed,
 	}
 	// Ceph maintains the list of available OSDs only for a degraded PG.
 	pg.Complete = slices.DeleteFunc(slices.Clone(pg.Acting), func(id int) bool {

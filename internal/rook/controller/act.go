@@ -18,6 +18,7 @@ import (
 
 // act runs the plan's action and reports its status.
 func (o *operation) act(ctx context.Context, plan replace.Plan) error {
+	o.retract = plan.Retract
 	if plan.Action != replace.None {
 		log.FromContext(ctx).Info("Running a replacement step", "osd", o.id, "action", plan.Action)
 	}
@@ -111,8 +112,6 @@ func announce(d *appsv1.Deployment) {
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReadyForSwap, "true")
 }
 
-func retract(d *appsv1.Deployment) { delete(d.Annotations, rookapi.AnnotationReadyForSwap) }
-
 // deploymentChange returns the plan's edit of the Deployment, or nil.
 func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 	return map[replace.Action]func(*appsv1.Deployment){
@@ -126,7 +125,6 @@ func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 			rookapi.SetDisk(d, plan.Record.Prepared.UUID, plan.Record.Prepared.BlockPath)
 			rookapi.Unmark(d, 1)
 		},
-		replace.Retract: retract,
 		replace.Restore: func(d *appsv1.Deployment) { rookapi.Unmark(d, plan.Record.Replicas) },
 	}[plan.Action]
 }
@@ -142,6 +140,9 @@ func (o *operation) patchDeployment(ctx context.Context, waits common.Waits, cha
 	next := o.deployment.DeepCopy()
 	if change != nil {
 		change(next)
+	}
+	if o.retract {
+		delete(next.Annotations, rookapi.AnnotationReadyForSwap)
 	}
 	// A Rook with its own flow can drop a request if the Deployment changes before it has accepted it.
 	isUnaccepted := rookapi.HasRequest(next) && !rookapi.Describe(next).InProgress

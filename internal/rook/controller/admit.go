@@ -146,7 +146,8 @@ func (o *operation) inspect(
 	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
 	hardware.Resumed = o.isResumed()
 	hardware.Inventory, err = o.scan(ctx, record, osdMap)
-	if _, hung := errors.AsType[hungDiskError](err); hung && !osd.InProgress || errors.Is(err, errPreview) {
+	_, hung := errors.AsType[hungDiskError](err)
+	if canWait := hung && !hardware.Resumed && !record.Uninspected; canWait || errors.Is(err, errPreview) {
 		hardware.Unscanned, record.Uninspected = true, true // a drain needs nothing from the node
 	} else if err != nil {
 		return record, "", err

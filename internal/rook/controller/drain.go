@@ -87,7 +87,7 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 		in.Hazard = rejection
 	default:
 		in.Record.Disk, in.Record.Layout, in.Record.Uninspected = inspected.Disk, inspected.Layout, false
-		in.Record.Known = inspected.Known
+		in.Record.Known, in.Record.Successor = inspected.Known, inspected.Successor
 	}
 	return err
 }
@@ -108,7 +108,9 @@ func (o *operation) testAndDestroy(ctx context.Context, plan replace.Plan) error
 	record, disk := plan.Record, *plan.Record.NewDisk
 	o.deactivate(ctx, record) // the old disk has left, and could not return under its stale mappings
 	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandTest, disk.ID)
-	if err := cmp.Or(err, json.Unmarshal(out, &result)); err != nil {
+	if err != nil && ctx.Err() == nil && timedOut.MatchString(err.Error()) {
+		result = agent.Result{Faulty: true, Error: "the write test timed out"}
+	} else if err := cmp.Or(err, json.Unmarshal(out, &result)); err != nil {
 		return fmt.Errorf("testing %s: %w", disk, err)
 	}
 	if result.Faulty {

@@ -135,8 +135,8 @@ type operation struct {
 	builder    jobs.Builder
 	// toolbox is set only in a preview, which starts no Jobs and so cannot scan the node.
 	toolbox ceph.Client
-	// onError is the edit of the Deployment that accompanies the report of a failed step, or nil.
-	onError func(*appsv1.Deployment)
+	// retract makes the next write of the status remove the ready-for-swap annotation.
+	retract bool
 }
 
 // step returns the delay before the next step, or zero if only a change to the Deployment can lead to one.
@@ -151,9 +151,7 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 	}
 	plan, err := o.plan(ctx, record)
 	if err != nil {
-		if record.Offered && !record.Assisted {
-			o.onError = retract // the rule is no longer known to hold
-		}
+		o.retract = record.Offered && !record.Assisted // the rule is no longer known to hold
 		return 0, err
 	}
 	changed, err := o.journal.save(ctx, plan.Record)
@@ -193,8 +191,11 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	if hung, ok := errors.AsType[hungDiskError](err); ok {
 		w = replace.HungDisk(hung.record)
 	}
+	if o.journal.records[o.id].Offered {
+		w = w.With(replace.WayBack(o.regarding()))
+	}
 	waits := o.publish(w)
 	o.report(waits)
-	_ = o.patchDeployment(ctx, waits, o.onError) // the event has the same text, and the next step writes this again
+	_ = o.patchDeployment(ctx, waits, nil) // the event has the same text, and the next step writes this again
 	return o.pollPeriod(w)
 }

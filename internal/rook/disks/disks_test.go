@@ -32,6 +32,8 @@ func TestPair(t *testing.T) {
 	closed, lenient, retried, renamed, unlisted := two, one, one, one, two
 	renamed.AllowRenamed, unlisted.AllowRenamed = true, true
 	closed.Open, lenient.AllowSmaller, retried.Faulty = false, true, []string{"a"}
+	alone := retried
+	alone.Alone = true
 	type (
 		vs   = []Vacancy
 		ds   = []Disk
@@ -59,6 +61,8 @@ func TestPair(t *testing.T) {
 		"new kernel name elsewhere":   {vs{renamed}, ds{blank("z", 8, 100)}, want{}},
 		"old name was not listed":     {vs{unlisted}, ds{blank("z", 2, 100)}, want{}},
 		"listed with another class":   {vs{one}, ds{blank("d", 8, 100)}, want{}},
+		"Rook could take the faulty":  {vs{alone}, ds{blank("a", 1, 100), blank("b", 8, 100)}, want{}},
+		"Rook has no other choice":    {vs{alone}, ds{blank("z", 1, 100), blank("b", 8, 100)}, want{1: "b"}},
 		"faulty disk skipped":         {vs{retried}, ds{blank("a", 1, 100), blank("b", 8, 100)}, want{1: "b"}},
 		"old disk unreadable":         {vs{one}, ds{used(one.Old), blank("a", 8, 100)}, want{}},
 		"old disk under another name": {vs{one}, ds{used(blank("b", 9, 100), "old1"), blank("a", 1, 100)}, want{}},

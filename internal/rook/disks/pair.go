@@ -26,6 +26,8 @@ type Vacancy struct {
 	AllowSmaller bool
 	// AllowRenamed accepts a disk in the old disk's bay if the selector matches the old disk's kernel name.
 	AllowRenamed bool
+	// Alone accepts a disk only if there is no other that Rook could prepare in its place.
+	Alone bool
 }
 
 // A Match is the result of pairing for one vacancy.
@@ -84,6 +86,10 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	lenient.AllowSmaller = true
 	for _, d := range free {
 		refusal := v.refusal(d, selector)
+		isRival := func(other Disk) bool { return other.ID != d.ID && other.Blank && selector.Selects(other) }
+		if rival, found := find(free, isRival); found && v.Alone && refusal == "" {
+			return Match{Refused: []string{d.Path() + " fits, but Rook could use " + rival.String() + " until it is removed"}}
+		}
 		if refusal == "" {
 			return Match{Disk: &d}
 		}

@@ -84,7 +84,7 @@ func TestDegradedReplacementBesideRooksOwnFlow(t *testing.T) {
 		"no consent":        {func(in *Input) { in.OSD.AllowDegraded = false }, Start, ReasonNoRoom},
 		"second OSD down":   {see(cephfake.SecondDown), Start, ReasonBlocked},
 		"cancelled":         {func(in *Input) { in.OSD.Requested = false }, Start, ReasonRestoring},
-		"Rook was upgraded": {announced, Retract, ""},
+		"Rook was upgraded": {all(announced, noDisk), retract, ReasonReadyForSwap},
 	}.check(t, assisted(stoppedWithData))
 }
 

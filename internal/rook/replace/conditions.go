@@ -92,9 +92,13 @@ func CanCancel(d *appsv1.Deployment) bool {
 // purge returns the steps that retire the OSD instead of replacing it.
 func (in Input) purge(condition string) []wait.Remedy {
 	name := ceph.Name(in.Record.OSD)
+	remove := wait.Do("Then delete its Deployment", wait.Kubectl("delete", in.ref())...)
+	if in.Slot.Destroyed {
+		return []wait.Remedy{wait.Do(condition+", purge the destroyed OSD", "ceph", "osd", "purge", name, "--force"), remove}
+	}
 	return []wait.Remedy{
-		wait.Do(condition+", mark "+name+" out", "ceph", "osd", "out", name),
-		wait.Do("Then purge it, which Ceph refuses while its data is needed", "ceph", "osd", "purge", name),
-		wait.Do("Then delete its Deployment", wait.Kubectl("delete", in.ref())...),
+		withdraw(in.ref(), condition+", note these steps and cancel the replacement"),
+		wait.Do("Then mark the OSD out, and add another if its data has no place", "ceph", "osd", "out", name),
+		wait.Do("Then purge it, which Ceph refuses while its data is needed", "ceph", "osd", "purge", name), remove,
 	}
 }

@@ -124,9 +124,6 @@ const (
 	MarkIn Action = "MarkIn"
 	// Restore reverses Mark and Stop.
 	Restore Action = "Restore"
-	// Retract removes the ready-for-swap annotation from an OSD that is not destroyed. "kubectl rollout undo" or an
-	// old manifest can restore the annotation while the disk holds data.
-	Retract Action = "Retract"
 	// Trigger makes Rook reconcile.
 	Trigger Action = "Trigger"
 	// Forget deletes the record, which also releases the fence.
@@ -139,6 +136,9 @@ type Plan struct {
 	Action Action
 	Wait   wait.Wait
 	Notice Notice
+	// Retract also removes the ready-for-swap annotation, because the disk holds data that may be needed. "kubectl
+	// rollout undo" or an old manifest can restore the annotation at any time.
+	Retract bool
 	// Loss is what TestAndDestroy discards.
 	Loss loss.Loss
 
@@ -206,7 +206,7 @@ func (in Input) next() Plan {
 			with(wait.Do("Bring it back under the same name")).with(in.purge("If it is gone for good")...)
 	case isRequested && in.Record.Successor != "":
 		return in.report(None, gateBayFree, "The bay of the old disk (%s) already holds %s. Do not wipe or pull that disk.",
-			in.Record.Disk.Details(), in.Record.Successor).with(in.purge("To finish")...).with(in.withdraw())
+			in.Record.Disk.Details(), in.Record.Successor).with(in.purge("To finish")...)
 	case in.Record.Assisted:
 		return in.assist()
 	case in.Job.Running:
@@ -251,9 +251,7 @@ func (in Input) handleClaim() Plan {
 	}
 	plan := in.report(None, gateOSDUnchanged, "The OSD was purged or recreated outside this replacement, or the "+
 		"Deployment was rolled back.").with(in.deleteDeployment())
-	if in.OSD.ReadyForSwap {
-		plan.Action = Retract
-	}
+	plan.Retract = in.OSD.ReadyForSwap
 	return plan
 }
 

@@ -65,6 +65,9 @@ func reason(p Plan) string { return p.Wait.Gate.Reason + p.Notice.Reason }
 
 func message(p Plan) string { return wait.Describe(p.Wait) + p.Notice.Note }
 
+// retract is what cases expect before the action of a plan that has Retract.
+const retract Action = "Retract+"
+
 type cases map[string]struct {
 	change func(*Input)
 	action Action
@@ -87,7 +90,11 @@ func (c cases) check(t *testing.T, base func() Input) {
 		if !in.NeedsScan() {
 			in.Match = disks.Match{}
 		}
-		if plan := Decide(in); plan.Action != tc.action || reason(plan) != tc.reason {
+		plan := Decide(in)
+		if plan.Retract {
+			plan.Action = retract + plan.Action
+		}
+		if plan.Action != tc.action || reason(plan) != tc.reason {
 			t.Errorf("%s: got %q, %+v; want %q, %s", name, plan.Action, reason(plan)+": "+message(plan), tc.action, tc.reason)
 		}
 	}
@@ -111,7 +118,7 @@ func TestDestroyNeedsEveryPrecondition(t *testing.T) {
 		"not safe":        {func(in *Input) { in.Drain.Safe = false }, None, ReasonDraining},
 		"not scaled down": {func(in *Input) { in.OSD.Replicas = 1 }, Stop, ReasonStopping},
 		"Pod remains":     {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
-		"announced early": {func(in *Input) { in.OSD.ReadyForSwap = true }, Retract, ""},
+		"announced early": {func(in *Input) { in.OSD.ReadyForSwap = true }, retract + Destroy, ReasonDestroyed},
 		"node deleted":    {func(in *Input) { in.NodeGone = true }, None, ReasonBlocked},
 		"ID reused":       {func(in *Input) { in.Slot.UUID = "other" }, None, ReasonBlocked},
 		"purged":          {func(in *Input) { in.Slot, in.OSD = ceph.Slot{}, rookapi.OSD{} }, Forget, ReasonAbandoned},
@@ -157,7 +164,7 @@ func TestPrepareNeedsEveryPrecondition(t *testing.T) {
 		"not announced":   {func(in *Input) { in.OSD.ReadyForSwap = false }, Announce, ReasonReadyForSwap},
 		"Rook's Job runs": {func(in *Input) { in.RookJob = "job" }, None, ReasonWaitingForRook},
 		"Rook busy":       {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
-		"purged":          {func(in *Input) { in.Slot = ceph.Slot{} }, Retract, ReasonBlocked},
+		"purged":          {func(in *Input) { in.Slot = ceph.Slot{} }, retract, ReasonBlocked},
 		"node busy":       {func(in *Input) { in.NodeBusy = true }, None, ReasonWaitingForJob},
 		"taint removed":   {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
 		"unsafe setting":  {func(in *Input) { in.Match.Disk, in.Hazard = nil, "x" }, None, ReasonBlocked},
@@ -171,16 +178,16 @@ func TestOnlyAFailedAttemptIsDestroyedAgain(t *testing.T) {
 		"Job deleted": {
 			func(in *Input) { in.Job, in.Record.Attempt = Job{}, Decide(swapped()).Record.Attempt }, ForceDestroy, "",
 		},
-		"no Job yet":    {func(in *Input) { in.Job = Job{} }, Retract, ReasonBlocked},
-		"Job came late": {func(in *Input) { in.Job.Result.SlotTaken = true }, Retract, ReasonBlocked},
-		"claimed again": {func(in *Input) { in.Job.Result.UUID = "earlier" }, Retract, ReasonBlocked},
+		"no Job yet":    {func(in *Input) { in.Job = Job{} }, retract, ReasonBlocked},
+		"Job came late": {func(in *Input) { in.Job.Result.SlotTaken = true }, retract, ReasonBlocked},
+		"claimed again": {func(in *Input) { in.Job.Result.UUID = "earlier" }, retract, ReasonBlocked},
 		"kept in":       {func(in *Input) { in.Slot.In, in.Record.KeepIn = true, true }, ForceDestroy, ""},
 		"marked in":     {func(in *Input) { in.Slot.In = true }, MarkOut, ""},
 		"Job running":   {func(in *Input) { in.Job = Job{Running: true} }, None, ReasonProvisioning},
 		"succeeded":     {func(in *Input) { in.Job.Result.UUID = "new" }, None, ""},
-		"foreign claim": {func(in *Input) { in.Record.Attempt = nil }, Retract, ReasonBlocked},
-		"has run":       {func(in *Input) { in.Slot.New = false }, Retract, ReasonBlocked},
-		"is up":         {func(in *Input) { in.Slot.Up = true }, Retract, ReasonBlocked},
+		"foreign claim": {func(in *Input) { in.Record.Attempt = nil }, retract, ReasonBlocked},
+		"has run":       {func(in *Input) { in.Slot.New = false }, retract, ReasonBlocked},
+		"is up":         {func(in *Input) { in.Slot.Up = true }, retract, ReasonBlocked},
 	}.check(t, failedAfterClaim)
 }
 
@@ -188,7 +195,7 @@ func TestHandBack(t *testing.T) {
 	cases{
 		"known template":  {nil, HandBack, ReasonStarting},
 		"already up":      {func(in *Input) { in.Slot = running().Slot }, HandBack, ReasonStarting},
-		"foreign claim":   {func(in *Input) { in.Slot.UUID = "other" }, Retract, ReasonBlocked},
+		"foreign claim":   {func(in *Input) { in.Slot.UUID = "other" }, retract, ReasonBlocked},
 		"unknown, fenced": {func(in *Input) { in.OSD.Rewritable = false }, None, ReasonWaitingForRook},
 		"unknown template": {
 			func(in *Input) { in.OSD.Rewritable, in.Tainted = false, false }, Recreate, ReasonWaitingForRook,

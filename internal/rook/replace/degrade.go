@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -91,14 +93,30 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 	if verdict.Remedy.Text == "" {
 		w = w.With(checkCeph)
 	}
-	if rule.Health != degraded.Dead && !rule.OSDs[rule.OSD].Up && !in.Record.Offered {
-		w = w.With(wait.Do("If the disk has died since the request, cancel and repeat the request"))
-	}
+	w = w.With(in.repeatAsDead(rule))
 	if rule.NoSpare = true; !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
 		allow := in.allow("Or continue without a spare, so that one more fault loses data", rookapi.AnnotationAllowNoSpare)
 		return w.With(allow.Discarding(degraded.Loss(rule.Room)...))
 	}
 	return w
+}
+
+// repeatAsDead returns a remedy if the rule would accept a dead disk. A new request forgets the scrub results, so
+// those must not blame another OSD.
+func (in Input) repeatAsDead(rule degraded.Request) wait.Remedy {
+	for _, scrub := range rule.Scrubs {
+		if slices.ContainsFunc(scrub.OSDs, func(id int) bool { return id != rule.OSD }) {
+			return wait.Remedy{}
+		}
+	}
+	switch rule.Health = degraded.Dead; {
+	case rule.OSDs[rule.OSD].Up || in.Record.Offered || in.Record.Health == degraded.Dead || rule.Check().Refusal != "":
+		return wait.Remedy{}
+	case in.Record.Uninspected:
+		return wait.Do("The scan of the node timed out. If the kernel log shows that the OSD's disk is dead, pull it " +
+			"and keep it. Then cancel and repeat the request")
+	}
+	return wait.Do("If the disk has died since the request, cancel and repeat the request")
 }
 
 // degrade handles an OSD whose data has nowhere to go. It changes nothing until the forecast of the rule holds.
@@ -173,7 +191,7 @@ func (in Input) prepareDegraded() (Plan, bool) {
 func (in Input) swap() Plan {
 	switch {
 	case in.DBMissing:
-		return in.missingDB().with(in.withdraw())
+		return in.missingDB()
 	case in.NodeBusy:
 		return in.waitForNode()
 	}
@@ -182,7 +200,7 @@ func (in Input) swap() Plan {
 		"Keep the old disk until the replacement is completed."))
 	switch {
 	case !in.OSD.ReadyForSwap && !in.Record.Assisted: // with the annotation, Rook would ignore a cancellation
-		plan.Action, plan.Record.Failures = Offer, nil
+		plan.Action = Offer
 	case in.Match.Disk != nil:
 		in.Record.NewDisk = in.Match.Disk
 		plan = in.destroy(TestAndDestroy)
@@ -193,7 +211,7 @@ func (in Input) swap() Plan {
 	if plan.Action == TestAndDestroy {
 		return plan
 	}
-	return plan.with(withdraw(in.ref(), "Or, with the old disk in its bay, cancel the replacement"))
+	return plan.with(WayBack(in.ref()))
 }
 
 // guardSwap takes back the invitation to pull the disk of an intact OSD unless the rule holds now.
@@ -203,13 +221,20 @@ func (in Input) guardSwap(plan Plan) Plan {
 	}
 	isForeign := in.Record.Assisted && !in.Record.Degraded
 	mayAnnounce := plan.mayPull && !in.Record.Assisted
-	if in.OSD.ReadyForSwap && !mayAnnounce && !isForeign {
-		return in.do(Retract)
+	plan.Retract = in.OSD.ReadyForSwap && !mayAnnounce && !isForeign
+	if !in.Record.Offered || plan.mayPull || plan.Wait.Gate == gateDisksRespond {
+		return plan
 	}
-	if in.Record.Offered && !plan.mayPull && plan.Wait.Gate != gateDisksRespond {
-		plan.Wait.Remedies = append([]wait.Remedy{putBack}, plan.Wait.Remedies...)
+	if !plan.Wait.Blocks() && plan.Action != Forget {
+		plan.Wait = gateOldOSDBack.Closed("The swap is no longer offered.")
 	}
+	plan.Wait.Remedies = append([]wait.Remedy{putBack}, plan.Wait.Remedies...)
 	return plan
+}
+
+// WayBack returns the remedy that undoes a swap before the destroy.
+func WayBack(d *appsv1.Deployment) wait.Remedy {
+	return withdraw(d, "Or, with the old disk in its bay, cancel the replacement")
 }
 
 // restoring keeps the fence after a cancellation until the old disk is back, or Rook could take the new one.

@@ -192,11 +192,10 @@ func (in Input) obstacles() (text string) {
 	return text
 }
 
-// HungDisk describes a scan of the node's disks that timed out.
+// HungDisk describes a scan of the node's disks that timed out, while nothing is known about the OSD's data.
 func HungDisk(record Record) wait.Wait {
-	return gateDisksRespond.
-		Closedf("A disk on %s does not respond, probably the OSD's (%s).", record.Node, record.Disk.Details()).
-		With(wait.Do("Identify it in the kernel log, and remove it or reboot the node, but do not insert the new disk yet"))
+	return gateDisksRespond.Closedf("A disk on %s does not respond.", record.Node).
+		With(wait.Do("Identify it in the kernel log. Remove it, or reboot the node, only if Ceph can spare those OSDs"))
 }
 
 // stopBehindFence returns the next step towards a stopped OSD on an inspected node, and false if there is none.
@@ -205,7 +204,9 @@ func (in Input) stopBehindFence() (Plan, bool) {
 	case !in.isSettled():
 		return in.waitForRook(), true
 	case in.Hung:
-		return in.await(None, HungDisk(in.Record)), true
+		return in.report(None, gateDisksRespond, "A disk on %s does not respond, probably the OSD's (%s).",
+			in.Record.Node, in.Record.Disk.Details()).
+			with(wait.Do("Identify it in the kernel log, and remove it or reboot the node. Insert no new disk yet")), true
 	case in.Record.Uninspected:
 		return in.do(None), true
 	}

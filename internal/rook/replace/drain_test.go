@@ -127,7 +127,7 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 		"node busy":         {func(in *Input) { in.NodeBusy = true }, None, ReasonWaitingForJob},
 		"scan hangs":        {func(in *Input) { in.Hung = true }, None, ReasonBlocked},
 		"silent survivor":   {func(in *Input) { in.Answered = []int{0} }, Start, ReasonBlocked},
-		"wrong disk pulled": {all(announced, see(cephfake.SecondDown)), Retract, ""},
+		"wrong disk pulled": {all(announced, see(cephfake.SecondDown)), retract + Start, ReasonBlocked},
 		"started again":     {all(started, see(cephfake.LiveOut), errorsOn(2)), MarkIn, ReasonBlocked},
 		"two dead":          {all(announced, dead, see(cephfake.SecondDown)), TestAndDestroy, ReasonDestroyed},
 		"label is back": {
@@ -141,7 +141,7 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 		"survivor is behind": {see(cephfake.SurvivorBehind), None, ReasonCheckingReplicas},
 		"and it runs":        {all(started, see(cephfake.SurvivorBehind)), None, ReasonCheckingReplicas},
 		"fence unsettled":    {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
-		"cancelled":          {func(in *Input) { in.OSD.Requested = false }, MarkIn, ""},
+		"cancelled":          {func(in *Input) { in.OSD.Requested = false }, MarkIn, ReasonRestoring},
 
 		"second OSD down": {see(cephfake.SecondDown), Start, ReasonBlocked},
 		"and it is empty": {all(see(cephfake.SecondDown), func(in *Input) { in.Record.Drained = true }), None, ReasonBlocked},
@@ -150,7 +150,7 @@ func TestForcedDestroyNeedsEveryPrecondition(t *testing.T) {
 		},
 		"unsafe setting":    {func(in *Input) { in.Hazard = "x" }, Start, ReasonBlocked},
 		"consent withdrawn": {withdrawn, Start, ReasonNoRoom},
-		"and PGs move":      {all(withdrawn, func(in *Input) { in.Drain.Moving = true }), Start, ""},
+		"and PGs move":      {all(withdrawn, func(in *Input) { in.Drain.Moving = true }), Start, ReasonRestoring},
 	}.check(t, stoppedWithData)
 	gomega.NewWithT(t).Expect(Decide(stoppedWithData()).Loss.String()).To(gomega.Equal("1 replica of pool test"))
 }
@@ -258,6 +258,9 @@ func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
 func TestDegradedAdvice(t *testing.T) {
 	const noSpare = "replace-allow-no-spare=osd.1"
 	erasure := func(in *Input) { in.Placement.Pools[0].K = 2 }
+	notOffered := func(in *Input) { in.Record.Offered = false }
+	unscanned := func(in *Input) { in.Record.Uninspected = true }
+	noDB := func(in *Input) { in.DBMissing = true }
 	leftover := func(in *Input) { in.Match = disks.Match{Stale: &disks.Disk{Leftover: true}} }
 	filled := func(in *Input) {
 		in.OSD, in.Slot, in.Record.Prepared = running().OSD, running().Slot, running().Record.Prepared
@@ -267,6 +270,11 @@ func TestDegradedAdvice(t *testing.T) {
 		want, not string
 	}{
 		"swap":                {noDisk, "Keep the old disk.*cancel", "wipe"},
+		"scan hangs":          {all(notOffered, readable, unscanned, see(cephfake.SecondDown)), "timed out.*pull it", "wipe"},
+		"died since":          {all(notOffered, errorsOn()), "repeat the request", "pull"},
+		"survivor is blamed":  {all(notOffered, errorsOn(2)), "repair", "repeat the request"},
+		"DB lost":             {noDB, "cancel.*add another.*purge", "force"},
+		"DB lost, destroyed":  {all(noDB, announced, func(in *Input) { in.Slot.Destroyed = true }), "--force", "cancel"},
 		"reuse":               {leftover, "wipe", "put it back"},
 		"survivor fails":      {all(leftover, see(cephfake.SecondDown)), "put it back", "wipe|" + noSpare},
 		"2+1":                 {erasure, noSpare, "wipe"},

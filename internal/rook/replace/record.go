@@ -112,7 +112,7 @@ func (r *Record) addFailedUUID(uuid string) {
 func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 	vacancy := disks.Vacancy{
 		OSD: r.OSD, Open: open, Old: r.Disk, Class: r.Class, StaleUUIDs: r.StaleUUIDs(), AllowSmaller: allowSmaller,
-		Known:        r.Known,
+		Known: r.Known, Alone: r.Assisted && r.Offered,
 		AllowRenamed: !r.Assisted, // Rook uses only what the CephCluster selects
 	}
 	for disk, failures := range r.Failures {

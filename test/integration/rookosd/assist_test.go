@@ -212,3 +212,18 @@ func TestDegradedReplacementIsCancelledBesideRook(t *testing.T) {
 	f.expectIdle()
 	f.expectRunning(1, "old-uuid-1")
 }
+
+func TestHungScanAfterRookHasAcceptedStillAppliesTheRule(t *testing.T) {
+	f := newThreeHosts(t)
+	f.useRookMaster()
+	f.request(1)
+	f.allowDegraded(1)
+	f.rookAccepts(1)
+	f.diskHangs, f.dead = true, []string{"old-uuid-2"}
+	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.HavePrefix("A degraded replacement is not safe"))
+	f.diskHangs = false
+	f.swap(1, "sdnew")
+	f.step()
+	f.expectNoChange()
+	f.expectOnlyQueries()
+}

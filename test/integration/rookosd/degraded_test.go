@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -215,4 +216,27 @@ func TestHungDiskDelaysOnlyTheStop(t *testing.T) {
 	f.untilEvent(encryptedOSD, "ReadyForSwap")
 	f.swapAndComplete(encryptedOSD)
 	f.Expect(f.prepared[0].Layout).To(gomega.Equal(disks.Layout{LVM: true, Encrypted: true, DB: "db"}))
+}
+
+func TestFailedDiskTestKeepsTheWayBack(t *testing.T) {
+	f, _ := offerSwap(t)
+	fail := func(command, text string) {
+		f.reconciler.Exec = func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error) {
+			if argv[1] == command {
+				return nil, errors.New(text)
+			}
+			return f.exec(ctx, pod, argv)
+		}
+	}
+	f.swap(1, "sdnew")
+	fail(agent.CommandTest, "device busy")
+	f.untilEvent(1, "Retrying")
+	f.Expect(replace.CanCancel(f.deployment(1))).To(gomega.BeTrue())
+	fail(agent.CommandTest, "exit code 137")
+	f.untilEvent(1, "DiskRefused")
+	fail("osd", "no quorum")
+	f.untilEvent(1, "Retrying")
+	f.reconciler.Exec = f.exec // the disk would pass a second test
+	f.untilEvent(1, "DiskRefused")
+	f.Expect(f.ceph.OSDs[1].Destroyed).To(gomega.BeFalse())
 }
