@@ -290,3 +290,33 @@ func TestDegradedAdvice(t *testing.T) {
 			To(gomega.And(gomega.MatchRegexp(tc.want), gomega.Not(gomega.MatchRegexp(tc.not))), name)
 	}
 }
+
+func TestDegradedReplacementNeedsTheUserOnlyWhenNothingMoves(t *testing.T) {
+	filling := func() Input {
+		in := running()
+		in.Record.OSD, in.Record.Degraded = 1, true
+		see(cephfake.Backfilling)(&in)
+		return in
+	}
+	keptIn := requested()
+	all(consent, marked, see(cephfake.Sibling))(&keptIn)
+	for name, tc := range map[string]struct {
+		in          Input
+		state, flag string
+		want        bool
+	}{
+		"backfill moves":         {filling(), "backfilling", "", false},
+		"backfill has no room":   {filling(), "backfill_toofull", "", true},
+		"backfill is paused":     {filling(), "backfilling", "nobackfill", true},
+		"recovery, OSD stays in": {keptIn, "backfilling", "", false},
+	} {
+		in := tc.in
+		in.Flags = []string{tc.flag}
+		for i := range in.Placement.Pools[0].PGs {
+			in.Placement.Pools[0].PGs[i].States = []string{"active", tc.state}
+		}
+		w := Decide(in).Wait
+		later := Publish(1, Publish(1, nil, in.Now, w), in.Now.Add(72*time.Hour), w)
+		gomega.NewWithT(t).Expect(later).To(gomega.ConsistOf(gomega.HaveField("NeedsUser", tc.want)), name)
+	}
+}
