@@ -70,7 +70,7 @@ func (in Input) assist() Plan {
 func (in Input) followDrain() Plan {
 	in.Record.Drained = !in.Slot.In && (in.Drain.Safe || in.Record.Drained)
 	switch rule := in.Rule(); {
-	case in.OSD.ReadyForSwap && in.OSD.InProgress:
+	case in.OSD.ReadyForSwap && in.OSD.InProgress && !in.Record.Degraded: // otherwise ours, from before an upgrade
 		return in.falselyAnnounced()
 	case !in.OSD.Requested:
 		return in.followCancel()
