@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -158,8 +159,8 @@ func (o *operation) inspect(
 	}
 	record.FSID, record.Class = osdMap.FSID, usage.Class
 	record, rejection = replace.Inspect(record, osd, hardware)
-	if rejection == "" && !osd.InProgress && o.support != rookapi.Native {
-		rejection = o.cluster.Hazard(record.Layout)
+	if !osd.InProgress && o.support != rookapi.Native {
+		rejection = cmp.Or(rejection, o.cluster.Hazard(record.Layout))
 	}
 	return record, rejection, nil
 }

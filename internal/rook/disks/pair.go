@@ -86,12 +86,8 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	lenient.AllowSmaller = true
 	for _, d := range free {
 		refusal := v.refusal(d, selector)
-		isRival := func(other Disk) bool { return other.ID != d.ID && other.Blank && selector.Selects(other) }
-		if rival, found := find(free, isRival); found && v.Alone && refusal == "" {
-			return Match{Refused: []string{d.Path() + " fits, but Rook could use " + rival.String() + " until it is removed"}}
-		}
 		if refusal == "" {
-			return Match{Disk: &d}
+			return v.accept(d, free, selector)
 		}
 		match.Refused = append(match.Refused, d.Path()+" "+refusal)
 		match.Smaller = match.Smaller || lenient.refusal(d, selector) == ""
@@ -101,6 +97,14 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 		}
 	}
 	return match
+}
+
+func (v Vacancy) accept(d Disk, free []Disk, selector Selector) Match {
+	isRival := func(other Disk) bool { return other.ID != d.ID && other.Blank && selector.Selects(other) }
+	if rival, found := find(free, isRival); found && v.Alone {
+		return Match{Refused: []string{d.Path() + " fits, but Rook could use " + rival.String() + " until it is removed"}}
+	}
+	return Match{Disk: &d}
 }
 
 // isCandidate reports whether a disk in another bay looks like a replacement.

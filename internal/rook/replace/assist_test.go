@@ -127,7 +127,9 @@ func TestPreview(t *testing.T) {
 		"another request": {cephfake.Healthy, func(in *Input) { in.Others = []int{0} }, blocked},
 		"second OSD down": {cephfake.SecondDown, func(*Input) {}, blocked},
 		"scrub error":     {cephfake.Dead, errorsOn(), blocked},
-		"recovering":      {cephfake.SurvivorBehind, func(*Input) {}, actions{preview.Wait, preview.Discard, preview.Replace}},
+		"recovering": {
+			cephfake.SurvivorBehind, func(*Input) {}, actions{preview.Wait, preview.Discard, preview.Replace},
+		},
 	} {
 		g := gomega.NewWithT(t)
 		placement, err := tc.scenario.Placement(t.Context())

@@ -83,14 +83,18 @@ func TestNothingChangesWithoutRoom(t *testing.T) {
 		"room":               {twoReplicas, Mark, ReasonStarted},
 		"Rook does not wait": {all(marked, twoReplicas, func(in *Input) { in.RookJob = "job" }), MarkOut, ReasonDraining},
 
-		"consent":               {consent, Mark, ReasonStarted},
-		"consent, marked":       {all(consent, marked), MarkOut, ReasonDraining},
-		"consent, out":          {all(consent, marked, see(cephfake.LiveOut)), None, ReasonWaitingForRook},
-		"consent, no space":     {all(consent, marked, see(cephfake.Sibling)), SetNoOut, ""},
-		"consent, second OSD":   {all(consent, see(cephfake.SecondDown)), None, ReasonBlocked},
-		"consent, two":          {all(consent, func(in *Input) { in.Others = []int{0} }), None, ReasonBlocked},
-		"consent, too few":      {all(consent, func(in *Input) { in.Placement.Pools[0].K = 2 }), None, ReasonBlocked},
-		"consent, unfound":      {all(consent, func(in *Input) { in.Placement.Pools[0].PGs[0].Unfound = 1 }), None, ReasonBlocked},
+		"consent":             {consent, Mark, ReasonStarted},
+		"consent, marked":     {all(consent, marked), MarkOut, ReasonDraining},
+		"consent, out":        {all(consent, marked, see(cephfake.LiveOut)), None, ReasonWaitingForRook},
+		"consent, no space":   {all(consent, marked, see(cephfake.Sibling)), SetNoOut, ""},
+		"consent, second OSD": {all(consent, see(cephfake.SecondDown)), None, ReasonBlocked},
+		"consent, two":        {all(consent, func(in *Input) { in.Others = []int{0} }), None, ReasonBlocked},
+		"consent, too few":    {all(consent, func(in *Input) { in.Placement.Pools[0].K = 2 }), None, ReasonBlocked},
+		"consent, unfound": {
+			all(consent, func(in *Input) { in.Placement.Pools[0].PGs[0].Unfound = 1 }),
+			None,
+			ReasonBlocked,
+		},
 		"consent, bad survivor": {all(consent, errorsOn(2)), None, ReasonBlocked},
 		"consent, bad disk":     {all(consent, errorsOn(1)), Mark, ReasonStarted},
 	}.check(t, requested)
@@ -281,7 +285,9 @@ func TestDegradedAdvice(t *testing.T) {
 		"2+1, min_size 3":     {all(erasure, func(in *Input) { in.Placement.Pools[0].MinSize = 3 }), "needs 3", noSpare},
 		"unlocated, readable": {all(readable, errorsOn()), noSpare, "wipe"},
 		"unlocated, running":  {errorsOn(), "ceph pg deep-scrub 1.0", noSpare},
-		"completed":           {all(dead, errorsOn(), filled, see(cephfake.Healthy)), "errors: 1.0.*deep-scrub.*repair", "by-path"},
+		"completed": {
+			all(dead, errorsOn(), filled, see(cephfake.Healthy)), "errors: 1.0.*deep-scrub.*repair", "by-path",
+		},
 	} {
 		in := stoppedWithData()
 		in.Record.Disk.Links = []string{"/dev/disk/by-path/1"}

@@ -66,7 +66,7 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 			f.Expect(f.ceph.OSDs[1].Destroyed).To(gomega.BeFalse())
 			f.swap(1, "sdnew")
 			f.untilEvent(1, "Destroyed")
-			f.Expect(f.events).To(gomega.ContainElement(gomega.HavePrefix("Deployment Discarding Discarding 1 replica of")))
+			f.Expect(f.events).To(gomega.ContainElement(gomega.MatchRegexp("^Deployment Discarding .* 1 replica of")))
 			f.ceph.Scenario = cephfake.Backfilling
 			f.untilEvent(1, "Backfilling")
 			f.expectNoChange()

@@ -103,12 +103,16 @@ func (f *fixture) stepFakes() {
 	}
 }
 
+func (f *fixture) canStart(uuid string) bool {
+	_, hasDisk := f.inventory.DiskOf(uuid)
+	return hasDisk && !slices.Contains(f.dead, uuid)
+}
+
 // stepOSD reports whether the OSD has a Pod.
 func (f *fixture) stepOSD(id int) bool {
 	osd, deployment := &f.ceph.OSDs[id], f.osd(id)
 	hasPod := deployment.Replicas > 0 || f.stallPods
-	_, hasDisk := f.inventory.DiskOf(osd.UUID)
-	osd.Up = hasPod && hasDisk && deployment.UUID == osd.UUID && !slices.Contains(f.dead, osd.UUID)
+	osd.Up = hasPod && deployment.UUID == osd.UUID && f.canStart(osd.UUID)
 	if osd.Up && osd.New {
 		osd.New, osd.In = false, true
 	}

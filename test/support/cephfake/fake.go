@@ -1,4 +1,4 @@
-// Package cephfake imitates the ceph CLI for a cluster with three OSDs. Its replies are output recorded from Ceph 18.2.7,
+// Package cephfake imitates the ceph CLI for a cluster with three OSDs. Its replies are recorded from Ceph 18.2.7,
 // with the state of the OSDs substituted.
 package cephfake
 
