@@ -42,7 +42,7 @@ func Preview(in Input) (steps preview.Steps) {
 	if in.Record.Assisted {
 		actor = "Rook"
 	}
-	steps.Add(preview.Replace, fmt.Sprintf("%s creates it again with the same ID and CRUSH weight once "+
+	steps.Add(preview.Replace, fmt.Sprintf("%s destroys it, and creates it again with the same ID and CRUSH weight once "+
 		"you have swapped the disk on %s (%s).%s", actor, in.Record.Node, in.Record.Disk.Details(), in.keptDB()),
 		ceph.Name(id))
 	steps.Note(preview.Wait, SelectorWarning(in.Record.Disk, in.Selector).Note)
