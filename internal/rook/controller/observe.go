@@ -98,8 +98,7 @@ func (o *operation) decide(ctx context.Context, in replace.Input, osdMap ceph.OS
 	if isGone := in.Slot.Destroyed || in.Slot.UUID != record.UUID; isGone && scanErr != nil {
 		return replace.Plan{}, scanErr
 	}
-	// A failed scan must not keep the rule from starting the OSD again.
-	in.Hung = in.Hung || scanErr != nil
+	in.Hung = in.Hung || scanErr != nil // the rule must still be able to start the OSD again
 	if err := o.observeDrain(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
