@@ -36,7 +36,7 @@ func (a *app) backupCommand() *cobra.Command {
 		Use: "backup SCHEDULE", GroupID: "operate", Args: cobra.ExactArgs(1),
 		Short: "Back up now, and verify the backup",
 		Long: `Start a backup with the sources and the destination of a HoldfastBackupSchedule, and follow it until it is
-verified. Exits with 2 if it fails or needs action.`,
+verified. Exits with 2 if it fails, is partial or needs action.`,
 		Example: "  kubectl holdfast backup nightly", ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 			schedule, err := backups.Schedule(ctx, s, args[0])
@@ -54,36 +54,39 @@ verified. Exits with 2 if it fails or needs action.`,
 
 func (a *app) restoreCommand() *cobra.Command {
 	var (
-		job       backupJob
-		source    restoreSource
-		overwrite []string
+		job               backupJob
+		source            restoreSource
+		overwrite, accept []string
 	)
 	command := &cobra.Command{
 		Use: "restore (SCHEDULE | -f FILE)", GroupID: "operate", Args: cobra.MaximumNArgs(1),
 		Short: "Restore streams and buckets from a backup",
-		Long: `Restore everything in the newest verified backup, or a selection, and follow the progress. Without the
-schedule, use a HoldfastRestore manifest that names the destination. The command asks before it overwrites data.`,
+		Long: `Restore the newest verified copy of every stream and bucket, or a selection, and read the result back. Without
+the schedule, use a HoldfastRestore manifest that names the destination. The command asks before it overwrites data, and
+exits with 2 if the result differs from the backup.`,
 		Example: `  kubectl holdfast restore nightly
   kubectl holdfast restore nightly --bucket garage/data=data-yesterday --run 20300101T020000Z-1a2b3c4d
   kubectl holdfast restore -f restore.yaml`,
 		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
-			if len(overwrite) > 0 && !job.wait {
-				return errors.New("--overwrite needs --wait, because the command answers the controller's report")
+			if len(overwrite)+len(accept) > 0 && !job.wait {
+				return errors.New("--overwrite and --accept need --wait, because the command answers the controller's report")
 			}
 			restore, err := source.build(ctx, s, args, a.In)
 			if err != nil {
 				return err
 			}
 			job.kind, job.object, job.status = v1alpha1.KindRestore, restore, &restore.Status.OperationStatus
-			job.unblock = func(ctx context.Context) (bool, error) { return a.acknowledge(ctx, s, restore, overwrite) }
+			job.unblock = func(ctx context.Context) (bool, error) {
+				return a.acknowledge(ctx, s, restore, overwrite, accept)
+			}
 			err = a.submit(ctx, s, job)
 			aboutRun := []string{v1alpha1.ReasonRunAmbiguous, v1alpha1.ReasonRunNotFound, v1alpha1.ReasonCorrupt}
 			if slices.Contains(aboutRun, restore.Status.Failure.Reason) {
 				backups.Listings{{Title: "Runs that --run can select", Runs: restore.Status.Runs}}.Print(a.printer)
 			}
-			if restore.Status.Failure.Reason == v1alpha1.ReasonNothingSelected && len(restore.Status.Items) > 0 {
-				a.printer.Heading("Contents of the run")
+			if restore.Status.Phase == v1alpha1.PhaseFailed && len(restore.Status.Items) > 0 {
+				a.printer.Heading("Copies")
 				backups.PrintItems(a.printer, restore.Status.Items, restore.Status.Total.Items)
 			}
 			return err
@@ -95,6 +98,7 @@ schedule, use a HoldfastRestore manifest that names the destination. The command
 	flags.StringArrayVar(&source.streams, "stream", nil, "Restore only these streams: CONNECTION/NAME[=NEW]")
 	flags.StringArrayVar(&source.buckets, "bucket", nil, "Restore only these buckets: CLUSTER/NAME[=NEW]")
 	flags.StringArrayVar(&overwrite, "overwrite", nil, "Overwrite this stream or bucket without asking: SOURCE/NAME")
+	flags.StringArrayVar(&accept, "accept", nil, "Accept that this stream loses or repeats messages: SOURCE/NAME")
 	command.MarkFlagsMutuallyExclusive("filename", "stream")
 	command.MarkFlagsMutuallyExclusive("filename", "bucket")
 	return a.withOutput(command)
@@ -105,7 +109,8 @@ func (a *app) backupsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use: "backups [SCHEDULE | -f FILE]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
 		Short: "List backups and their contents",
-		Long: `Without an argument, list the runs that each schedule saw during its last backup. With a schedule, or with a
+		Long: `Without an argument, list what each schedule saw during its last backup: the runs, the last verified copy of
+each stream and bucket, and the expired copies that are held. With a schedule, or with a
 HoldfastRestore manifest that names a destination, a Job reads the runs there and the contents of one. That changes
 nothing at the destination.`,
 		Example: `  kubectl holdfast backups
@@ -141,7 +146,7 @@ func (a *app) listKnownRuns(ctx context.Context, s *kube.Session) error {
 		all = append(all, backups.Listing{
 			Title: fmt.Sprintf("%s %s/%s", v1alpha1.KindSchedule, schedule.Namespace, schedule.Name),
 			Runs:  schedule.Status.Runs,
-		})
+		}.With(&schedule))
 	}
 	return a.print(all)
 }
@@ -157,7 +162,7 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 	err := a.followJob(ctx, s, job, view.New(a.ErrOut))
 	found := backups.Listing{
 		Title: "Runs of " + cmp.Or(restore.Spec.ScheduleName, restore.Spec.Path), Runs: restore.Status.Runs,
-		Run: restore.Status.Run, Total: restore.Status.Total, Items: restore.Status.Items,
+		Run: restore.Status.Run, Total: restore.Status.Total, Items: restore.Status.Items, Missing: restore.Status.Missing,
 	}
 	if err != nil && len(found.Runs) == 0 { // if no run could be selected, the list helps to choose one
 		return err
@@ -168,7 +173,7 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 		if restore.Spec.ScheduleName != "" {
 			check = "If the schedule has made backups, check its spec.destination."
 		}
-		fmt.Fprintln(a.ErrOut, "The destination has no complete run in this folder. "+check)
+		fmt.Fprintln(a.ErrOut, "The destination has no run in this folder. "+check)
 		a.answer(false, true)
 	}
 	return err
@@ -185,13 +190,14 @@ func (a *app) withdraw(ctx context.Context, s *kube.Session, restore *v1alpha1.H
 
 // restoreSource has the flags that describe a HoldfastRestore.
 type restoreSource struct {
-	file, run        string
-	streams, buckets []string
+	file, run, copies string
+	streams, buckets  []string
 }
 
 func (r *restoreSource) addFlags(command *cobra.Command) {
 	command.Flags().StringVarP(&r.file, "filename", "f", "", "A HoldfastRestore manifest, or - for standard input")
-	command.Flags().StringVar(&r.run, "run", "", "Name of the run (default: the newest verified one)")
+	command.Flags().StringVar(&r.run, "run", "", "Name of the run (default: the newest verified copy of each item)")
+	command.Flags().StringVar(&r.copies, "copies", "", "For items that vanished or shrank: BeforeLoss or Newest")
 }
 
 func (r *restoreSource) build(
@@ -211,7 +217,7 @@ func (r *restoreSource) build(
 	if err != nil {
 		return nil, err
 	}
-	restore.Spec.Run = cmp.Or(r.run, restore.Spec.Run)
+	restore.Spec.Run, restore.Spec.Copies = cmp.Or(r.run, restore.Spec.Run), cmp.Or(r.copies, restore.Spec.Copies)
 	return restore, nil
 }
 
@@ -258,24 +264,31 @@ func (a *app) submit(ctx context.Context, s *kube.Session, job backupJob) (err e
 	if job.wait {
 		err = a.followJob(ctx, s, job, a.printer)
 	}
-	if job.status.Phase == v1alpha1.PhaseCompleted {
-		a.printer.Field(view.Green, "Done", backups.Ready(job.status).Message)
-		if restore, ok := job.object.(*v1alpha1.HoldfastRestore); ok && !restore.Spec.DryRun {
-			backups.PrintRenames(a.printer, restore.Spec)
-		}
-		if pruned := meta.FindStatusCondition(job.status.Conditions, v1alpha1.ConditionPruned); pruned != nil &&
-			pruned.Status == metav1.ConditionFalse {
-			a.printer.Field(view.Yellow, "Warning", pruned.Message)
-		}
-		a.printer.Line("")
-		backups.PrintItems(a.printer, job.status.Items, job.status.Total.Items)
-	}
+	job.printResult(a.printer)
 	if a.output == "" {
 		return err
 	}
 	job.object.SetManagedFields(nil)
 	job.object.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(job.kind))
 	return cmp.Or(err, a.encode(job.object))
+}
+
+func (j *backupJob) printResult(p *view.Printer) {
+	if j.status.Phase == v1alpha1.PhaseCompleted {
+		p.Field(view.Green, "Done", backups.Ready(j.status).Message)
+		if restore, ok := j.object.(*v1alpha1.HoldfastRestore); ok && !restore.Spec.DryRun {
+			backups.PrintRenames(p, restore.Spec)
+		}
+	}
+	if j.status.Phase == v1alpha1.PhaseCompleted || j.status.Phase == v1alpha1.PhasePartial {
+		if pruned := meta.FindStatusCondition(j.status.Conditions, v1alpha1.ConditionPruned); pruned != nil &&
+			pruned.Status == metav1.ConditionFalse {
+			p.Field(view.Yellow, "Warning", pruned.Message)
+		}
+		p.Line("")
+		backups.PrintItems(p, j.status.Items, j.status.Total.Items)
+	}
+	backups.PrintProblems(p, "Missing", j.status.Missing)
 }
 
 // followJob prints the progress until the object is Completed. It returns an error if it fails or needs the user.
@@ -290,7 +303,7 @@ func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *
 		switch {
 		case job.status.Phase == v1alpha1.PhaseCompleted:
 			return true, nil
-		case job.status.Phase == v1alpha1.PhaseFailed:
+		case job.status.Phase.IsFinal():
 			a.exitCode = ExitNo
 			return false, backups.Failure(job.status)
 		case wait.NeedsUser(job.status.Waits):
@@ -318,7 +331,7 @@ func (j *backupJob) stalled(ctx context.Context) error {
 // acknowledge obtains consent to overwrite the restore's conflicts, or deletes the restore. It returns false if the
 // restore is blocked by something else. The token covers only the conflicts that were shown.
 func (a *app) acknowledge(
-	ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore, accepted []string,
+	ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore, overwrite, accept []string,
 ) (bool, error) {
 	token, conflicts := restore.Status.OverwriteToken, restore.Status.Conflicts
 	if backups.Ready(&restore.Status.OperationStatus).Reason != v1alpha1.ReasonWouldOverwrite || token == "" {
@@ -327,16 +340,29 @@ func (a *app) acknowledge(
 	if (consent.Consent{On: restore, Key: v1alpha1.AnnotationOverwrite, Token: token}).Given() {
 		return true, nil // the controller has yet to see it
 	}
-	a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")
-	backups.PrintItems(a.printer, conflicts, 0)
-	a.printer.Line("")
-	a.printer.Field(view.Red, "Effect", "A stream is replaced, with its consumers. In a bucket, the objects of the "+
-		"backup replace those with the same keys, and other objects stay.")
-	backups.PrintUncounted(a.printer, conflicts)
-	if others := backups.Unaccepted(conflicts, accepted); len(others) > 0 && !a.confirm("overwrite") {
+	effects := slices.DeleteFunc(slices.Clone(conflicts), func(item v1alpha1.Item) bool { return item.Effect == "" })
+	conflicts = slices.DeleteFunc(slices.Clone(conflicts), func(item v1alpha1.Item) bool { return item.Effect != "" })
+	answer, flags := "accept", []string{}
+	if len(conflicts) > 0 {
+		answer = "overwrite"
+		a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")
+		backups.PrintItems(a.printer, conflicts, 0)
+		a.printer.Line("")
+		a.printer.Field(view.Red, "Effect", "A stream is replaced, with its consumers. In a bucket, the objects of the "+
+			"backup replace those with the same keys, and other objects stay.")
+		backups.PrintUncounted(a.printer, conflicts)
+	}
+	backups.PrintProblems(a.printer, "Effect", effects)
+	if others := backups.Unaccepted(conflicts, overwrite); len(others) > 0 {
+		flags = append(flags, "--overwrite for each of: "+msgfmt.Names(others))
+	}
+	if others := backups.Unaccepted(effects, accept); len(others) > 0 {
+		flags = append(flags, "--accept for each of: "+msgfmt.Names(others))
+	}
+	if len(flags) > 0 && !a.confirm(answer) {
 		a.withdraw(ctx, s, restore)
-		return false, fmt.Errorf("%w: not confirmed, so the restore was cancelled; in a script, add --overwrite for each "+
-			"of: %s", operate.ErrRefused, msgfmt.Names(others))
+		return false, fmt.Errorf("%w: not confirmed, so the restore was cancelled; in a script, add %s", operate.ErrRefused,
+			msgfmt.Clauses(flags))
 	}
 	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`,
 		restore.UID, v1alpha1.AnnotationOverwrite, token)

@@ -22,7 +22,7 @@ type servers struct {
 	nats, garage []server
 	// natsTools selects the nats command, cert-manager and older NATS servers, which only the full tier needs.
 	natsTools bool
-	// rclone selects stock rclone, with which the full tier restores a backup.
+	// rclone selects stock rclone, with which the full tier restores a backup, and SeaweedFS as a destination.
 	rclone bool
 }
 
@@ -105,7 +105,7 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 			"HOLDFAST_CERT_MANAGER="+program("cert-manager", "cert-manager"))
 	}
 	if s.rclone {
-		env = append(env, "HOLDFAST_RCLONE="+program("rclone", "rclone"))
+		env = append(env, "HOLDFAST_RCLONE="+program("rclone", "rclone"), "HOLDFAST_SEAWEEDFS="+program("seaweedfs", "weed"))
 	}
 	if err != nil {
 		return nil, err

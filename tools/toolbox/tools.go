@@ -170,6 +170,7 @@ func developerTools() []Tool {
 		// Debian's build lacks Kubernetes service discovery.
 		{Name: "prometheus", Conda: conda("prometheus=2.34.0")},
 		{Name: "rclone", Conda: conda("rclone=1.73.3")},
+		{Name: "seaweedfs", Conda: conda("seaweedfs=4.18")},
 		{Name: "uv", Conda: conda("uv=0.12.21")},
 	}
 }

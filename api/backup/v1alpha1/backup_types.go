@@ -49,6 +49,7 @@ type HoldfastBackupSpec struct {
 // HoldfastBackupStatus is the observed state of a backup.
 type HoldfastBackupStatus struct {
 	OperationStatus `json:",inline"`
+	Inventory       `json:",inline"`
 	// destination is the schedule's destination when the backup started.
 	// +optional
 	Destination Destination `json:"destination,omitzero"`

@@ -11,6 +11,7 @@ import (
 const (
 	MaxRuns        = 128
 	MaxItems       = 256
+	MaxCopies      = 1024
 	MaxConflicts   = 4096
 	MaxCredentials = 256
 )
@@ -107,6 +108,10 @@ type S3Destination struct {
 	// virtualHosted puts the bucket's name in the host name instead of the path.
 	// +optional
 	VirtualHosted bool `json:"virtualHosted,omitempty"`
+	// objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+	// files that it inherits, and pruning leaves locked files alone.
+	// +optional
+	ObjectLock bool `json:"objectLock,omitempty"`
 }
 
 // VolumeDestination is a PVC.
@@ -172,10 +177,10 @@ type JobTemplate struct {
 }
 
 // Phase is the step that a backup or a restore has reached.
-// +kubebuilder:validation:Enum=Pending;Inspecting;Running;Verifying;Pruning;Blocked;Completed;Failed
+// +kubebuilder:validation:Enum=Pending;Inspecting;Running;Verifying;Pruning;Blocked;Completed;Partial;Failed
 type Phase string
 
-// The phases. Completed and Failed are final.
+// The phases. Completed, Partial and Failed are final.
 const (
 	PhasePending    Phase = "Pending"
 	PhaseInspecting Phase = "Inspecting"
@@ -184,11 +189,12 @@ const (
 	PhasePruning    Phase = "Pruning"
 	PhaseBlocked    Phase = "Blocked"
 	PhaseCompleted  Phase = "Completed"
+	PhasePartial    Phase = "Partial"
 	PhaseFailed     Phase = "Failed"
 )
 
 // IsFinal reports whether no further Job runs.
-func (p Phase) IsFinal() bool { return p == PhaseCompleted || p == PhaseFailed }
+func (p Phase) IsFinal() bool { return p == PhaseCompleted || p == PhasePartial || p == PhaseFailed }
 
 // OperationStatus has the status fields that backups and restores share.
 type OperationStatus struct {
@@ -205,10 +211,11 @@ type OperationStatus struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// phase is the current step. A backup is Completed only if it was verified.
+	// phase is the current step. The operation is Completed only if every stream and bucket was read back and matched, and
+	// Partial if some data was backed up or restored.
 	// +optional
 	Phase Phase `json:"phase,omitempty"`
-	// run is the name of the run at the destination.
+	// run is the name of the run at the destination. A restore can also take copies from earlier runs: see items.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
@@ -230,6 +237,12 @@ type OperationStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=256
 	Items []Item `json:"items,omitempty"`
+	// missing lists up to 256 streams and buckets that have failed, entirely or in part. The name * stands for all of a
+	// source.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Missing []Item `json:"missing,omitempty"`
 	// runs lists the newest 128 runs at the destination, oldest first.
 	// +optional
 	// +listType=atomic
@@ -304,9 +317,72 @@ type Item struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Bytes int64 `json:"bytes,omitempty"`
+	// run is the run that has this copy of it.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	Run string `json:"run,omitempty"`
+	// lacks is the number of messages or objects that the backup could not read.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Lacks int64 `json:"lacks,omitempty"`
+	// found is the number of the copy's entries that the target had after the restore.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Found *int64 `json:"found,omitempty"`
+	// effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+	// a mirror or a stream with sources can repeat or skip messages.
+	// +optional
+	// +kubebuilder:validation:Enum=Expiry;Replication
+	Effect string `json:"effect,omitempty"`
+	// problem explains a failure, an effect, or a doubt about the choice of this copy.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	Problem string `json:"problem,omitempty"`
 }
 
-// Run is one complete backup at the destination.
+// Inventory describes the copies at a destination after a backup.
+type Inventory struct {
+	// copies has the last verified copy of up to 1,024 streams and buckets, oldest first. One without a run has none.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	Copies []VerifiedCopy `json:"copies,omitempty"`
+	// held lists up to 256 copies that are kept although spec.retention has expired them.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Held []HeldCopy `json:"held,omitempty"`
+}
+
+// VerifiedCopy is the last verified copy of a stream or bucket.
+type VerifiedCopy struct {
+	Item `json:",inline"`
+	// startedAt is when its run began.
+	// +optional
+	StartedAt *metav1.Time `json:"startedAt,omitempty"`
+	// checkedAt is a time since which all of its files have been read back.
+	// +optional
+	CheckedAt *metav1.Time `json:"checkedAt,omitempty"`
+}
+
+// HeldCopy is an expired copy that is kept.
+type HeldCopy struct {
+	Item `json:",inline"`
+	// reason is BeforeLoss if the item has since vanished or was emptied, LastComplete if all later copies lack
+	// something, and Locked while Object Lock retains the copy.
+	// +required
+	// +kubebuilder:validation:Enum=BeforeLoss;LastComplete;Locked
+	Reason string `json:"reason,omitempty"`
+	// releaseToken gives up the copy if it is in the schedule's annotation backup.holdfast.dev/release.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=32
+	ReleaseToken string `json:"releaseToken,omitempty"`
+}
+
+// Run is one backup at the destination.
 type Run struct {
 	// name is the value for spec.run of a HoldfastRestore.
 	// +required
@@ -322,10 +398,13 @@ type Run struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=36
 	ScheduleUID string `json:"scheduleUID,omitempty"`
-	// verified reports whether the run was read back and matched.
+	// verified reports whether the run has a copy that was read back and matched.
 	// +optional
 	Verified bool `json:"verified,omitempty"`
-	Totals   `json:",inline"`
+	// partial reports whether any copy is incomplete, unverified, missing or pruned.
+	// +optional
+	Partial bool `json:"partial,omitempty"`
+	Totals  `json:",inline"`
 }
 
 // Failure is the cause of a failed operation.
@@ -358,6 +437,9 @@ type JobStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=36
 	UID string `json:"uid,omitempty"`
+	// waitingSince is when a source of this Job was first unavailable.
+	// +optional
+	WaitingSince *metav1.Time `json:"waitingSince,omitempty"`
 	// interruptions counts the Jobs of this phase that ended without a result. The third fails the operation.
 	// +optional
 	// +kubebuilder:validation:Minimum=0

@@ -15,6 +15,9 @@ const (
 	// AnnotationAdoptRuns is set by the user on a schedule, to the value in its Pruned condition. Its retention rules
 	// then also remove the runs that other schedules have written to its folder until then.
 	AnnotationAdoptRuns = "backup.holdfast.dev/adopt-runs"
+	// AnnotationRelease is set by the user on a schedule, to comma-separated tokens from its status.held. The next backup
+	// prunes those copies.
+	AnnotationRelease = "backup.holdfast.dev/release"
 	// Finalizer blocks the deletion of a backup or a restore until its temporary credentials are revoked.
 	Finalizer = "backup.holdfast.dev/credentials"
 )
@@ -74,6 +77,7 @@ const (
 	ReasonSourceFailed      = "SourceFailed"
 	ReasonDestinationFailed = "DestinationFailed"
 	ReasonWrongKey          = "WrongKey"
+	ReasonDiffers           = "Differs"
 	ReasonCorrupt           = "Corrupt"
 	ReasonRunNotFound       = "RunNotFound"
 	ReasonInterrupted       = "Interrupted"

@@ -2,7 +2,7 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// HoldfastRestore restores streams and buckets from one run. It overwrites nothing until you acknowledge the conflicts
+// HoldfastRestore restores streams and buckets from backups. It overwrites nothing until you acknowledge the conflicts
 // that it reports.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -39,6 +39,7 @@ type HoldfastRestoreList struct {
 // through the NatsConnection or GarageCluster of the same name in the schedule's sources, or else in this namespace.
 // +kubebuilder:validation:XValidation:rule="has(self.scheduleName) != has(self.destination)",message="exactly one of scheduleName and destination must be set"
 // +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination)",message="path and destination must be set together"
+// +kubebuilder:validation:XValidation:rule="!has(self.run) || !has(self.copies)",message="run and copies exclude each other"
 type HoldfastRestoreSpec struct {
 	// scheduleName names the HoldfastBackupSchedule in this namespace whose destination has the run.
 	// +optional
@@ -56,13 +57,20 @@ type HoldfastRestoreSpec struct {
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^[a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*$`
 	Path string `json:"path,omitempty"`
-	// run names the run. Defaults to the newest verified run, unless that has less than half the messages and objects
-	// of an earlier one, or several schedule objects have verified runs and it is not from the one in scheduleName.
+	// run names the run to restore, verified or not. Defaults to the newest verified copy of each stream and bucket.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9A-Za-z][-0-9A-Za-z]*$`
 	Run string `json:"run,omitempty"`
+	// copies decides about a stream or bucket that has vanished, or has less than half the entries of an earlier copy.
+	// Newest accepts that, and BeforeLoss restores the last copy from before. By default, the restore fails and names them.
+	// +optional
+	// +kubebuilder:validation:Enum=Newest;BeforeLoss
+	Copies string `json:"copies,omitempty"`
+	// asOf reads a versioned S3 bucket as it was at this time, before files were deleted or overwritten.
+	// +optional
+	AsOf *metav1.Time `json:"asOf,omitempty"`
 	// dryRun only lists the runs at the destination and the contents of the selected run in the status.
 	// +optional
 	DryRun bool `json:"dryRun,omitempty"`
@@ -143,7 +151,7 @@ type Rename struct {
 // HoldfastRestoreStatus is the observed state of a restore.
 type HoldfastRestoreStatus struct {
 	OperationStatus `json:",inline"`
-	// conflicts lists the streams and buckets on the servers whose data the restore would overwrite.
+	// conflicts lists the streams and buckets on the servers whose data the restore would overwrite, and its other effects.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4096

@@ -63,7 +63,7 @@ type HoldfastBackupScheduleSpec struct {
 	// destination is where the backups are stored.
 	// +required
 	Destination Destination `json:"destination,omitzero"`
-	// retention limits the runs at the destination. By default, all are kept.
+	// retention limits the copies at the destination. By default, nothing is pruned.
 	// +optional
 	Retention Retention `json:"retention,omitzero"`
 	// verification configures how each backup is read back.
@@ -121,24 +121,32 @@ type GarageSource struct {
 	Buckets Selection `json:"buckets,omitzero"`
 }
 
-// Retention keeps a run if either rule keeps it. The last verified run is always kept, and so is the last verified run
-// with the data of a stream or bucket that has since been emptied or deleted.
+// Retention keeps the copy of a stream or bucket if either rule keeps it. The last verified copy is always kept, and so
+// are those in status.held.
 type Retention struct {
-	// keepLast is the number of verified runs to keep.
+	// keepLast is the number of verified copies to keep of each stream and bucket.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=10000
 	KeepLast int32 `json:"keepLast,omitempty"`
-	// keepDays keeps every run for this many days.
+	// keepDays keeps every copy for this many days.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=36500
 	KeepDays int32 `json:"keepDays,omitempty"`
+	// credentialsSecretName names a Secret with other S3 credentials for pruning, so that those of the destination need no
+	// permission to delete.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	CredentialsSecretName string `json:"credentialsSecretName,omitempty"`
 }
 
-// Verification configures the check after each backup. Streams are always restored completely.
+// Verification configures the check after each backup. Everything new is always read back.
 type Verification struct {
-	// samplePercent is the share of each bucket's objects that is read back and compared by hash. Defaults to 100.
+	// samplePercent is the share of the unchanged objects and streams that is read back too. The share rotates, so the
+	// default of 5 reads everything within 20 backups.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
@@ -176,14 +184,15 @@ type HoldfastBackupScheduleStatus struct {
 	// nextScheduleTime is when the next run is due.
 	// +optional
 	NextScheduleTime *metav1.Time `json:"nextScheduleTime,omitempty"`
-	// lastVerified is the newest verified run.
+	// lastVerified is the newest run that was complete and verified.
 	// +optional
 	LastVerified Run `json:"lastVerified,omitzero"`
 	// runs lists the newest 128 runs that the latest backup found at the destination, oldest first.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
-	Runs []Run `json:"runs,omitempty"`
+	Runs      []Run `json:"runs,omitempty"`
+	Inventory `json:",inline"`
 }
 
 // SourceReference names a NatsConnection or a GarageCluster.

@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -76,8 +77,12 @@ type agent struct {
 	task.Task
 	repo        *repository.Repository
 	slots       buckets.Slots
-	result      task.Result
 	done, total atomic.Int64
+
+	mutex  sync.Mutex
+	result task.Result
+	// reason is that of the first item in result.Missing.
+	reason task.Reason
 }
 
 // Run runs a task, and writes its progress and its result to out. It returns the error that the result describes.
@@ -89,12 +94,11 @@ func Run(ctx context.Context, t task.Task, out io.Writer) error {
 			"correct the Node's clock", t.Expires.UTC().Format(time.RFC3339))
 	} else if a.repo, err = repository.Open(ctx, t.Destination, cmp.Or(t.ScratchDir, os.TempDir())); err == nil {
 		stop := a.reportProgress(out)
-		err = a.operate(ctx)
+		err = cmp.Or(a.operate(ctx), a.incomplete())
 		stop()
 	}
 	if err != nil {
-		// Only errors of the scratch directory have no reason, and they name its path.
-		a.result.Failure = &task.Failure{Reason: cmp.Or(failure.Reason(err), task.DestinationFailed), Message: err.Error()}
+		a.result.Failure = &task.Failure{Reason: reasonOf(err), Message: err.Error()}
 		if ctx.Err() != nil {
 			a.result.Failure.Reason = task.Interrupted
 		}
@@ -144,35 +148,55 @@ func (a *agent) reportProgress(out io.Writer) (stop func()) {
 	}
 }
 
-// each runs work for the items in the worker pool. The first error cancels the rest.
-func (a *agent) each(ctx context.Context, items []repository.Item, work func(ctx context.Context, i int) error) error {
+// each runs work for the items in the worker pool. An item that fails does not affect the others.
+func (a *agent) each(ctx context.Context, items []task.Item, work func(i int) error) error {
 	a.done.Store(0)
 	a.total.Store(int64(len(items)))
-	group, ctx := errgroup.WithContext(ctx)
+	var group errgroup.Group
 	group.SetLimit(cmp.Or(max(a.Workers, 0), defaultWorkers))
 	for i, item := range items {
 		group.Go(func() error {
-			err := ctx.Err()
-			if err == nil {
-				err = work(ctx, i)
+			if ctx.Err() == nil {
+				a.fail(item, work(i))
+				a.done.Add(1)
 			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", item, err)
-			}
-			a.done.Add(1)
-			return nil
+			return ctx.Err()
 		})
 	}
 	return group.Wait()
 }
 
-// setItems puts items in the result. Only an inspection needs their settings.
-func (a *agent) setItems(run string, items []repository.Item) {
-	a.result.Run = run
-	for _, item := range items {
-		if a.Operation != task.Inspect {
-			item.Settings = nil
-		}
-		a.result.Items = append(a.result.Items, item.Item)
+// fail reports an item as missing, unless err is nil.
+func (a *agent) fail(item task.Item, err error) {
+	if err == nil {
+		return
 	}
+	slog.Error("Failed", "item", item, "error", err)
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.result.Missing, a.reason = append(a.result.Missing, item.Failed("%v", err)), cmp.Or(a.reason, reasonOf(err))
 }
+
+// succeed adds a copy to the result. Only an inspection needs its settings.
+func (a *agent) succeed(item task.Item) {
+	if a.Operation != task.Inspect {
+		item.Settings, item.Problem = nil, ""
+	}
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.result.Items, a.result.Run = append(a.result.Items, item), max(a.result.Run, item.Run)
+}
+
+// incomplete orders the result, streams first, and returns an error if any item has failed.
+func (a *agent) incomplete() error {
+	slices.SortFunc(a.result.Items, func(a, b task.Item) int {
+		return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Name, b.Name))
+	})
+	if a.reason == "" {
+		return nil
+	}
+	return failure.New(a.reason, "%s", task.Problems(a.result.Missing))
+}
+
+// reasonOf allows for errors of the scratch directory, which have no reason and name its path.
+func reasonOf(err error) task.Reason { return cmp.Or(failure.Reason(err), task.DestinationFailed) }

@@ -1,9 +1,11 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/buckets"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -14,67 +16,72 @@ import (
 
 // A restorer restores one stream or bucket.
 type restorer interface {
-	Conflict(ctx context.Context) (*task.Item, error)
+	Conflicts(ctx context.Context) ([]task.Item, error)
 	Apply(ctx context.Context) error
+	ReadBack(ctx context.Context) (found int64, _ error)
 }
 
-// A plan has the items of a restore, and a restorer for each.
-type plan struct {
-	manifest  *repository.Manifest
-	items     []repository.Item
-	restorers []restorer
-}
-
-func (p *plan) add(kind task.Kind, source, name string, build func(repository.Item) restorer) error {
-	item, found := p.manifest.Find(kind, source, name)
-	if !found {
-		return failure.New(task.RunNotFound, "run %s has no %s %s/%s", p.manifest.Run, kind, source, name)
-	}
-	p.items, p.restorers = append(p.items, item), append(p.restorers, build(item))
-	return nil
+// A step is the restore of one copy.
+type step struct {
+	restorer
+	name task.Item
+	// record points into the restorer.
+	record  *repository.Item
+	origins []*streams.Restore
+	// err is the first failure, and isApplied is true once the target may have changed.
+	err       error
+	isApplied bool
 }
 
 func (a *agent) restore(ctx context.Context) error {
-	// Read access to the destination is enough to restore.
-	if err := a.repo.Pin(ctx, a.Run, a.RestoreID); err != nil {
-		slog.Warn("Cannot protect the run from being pruned during the restore", "error", err)
-	} else {
-		defer a.unpin(ctx)
+	var steps []*step
+	add := func(r restorer, record *repository.Item, kind task.Kind, source string, target task.Target) {
+		name := task.Item{Kind: kind, Source: source, Name: target.Name, Run: cmp.Or(target.Run, a.Run)}
+		steps = append(steps, &step{restorer: r, name: name, record: record})
 	}
-	manifest, err := a.repo.Manifest(ctx, a.Run)
-	if err != nil {
-		return err
-	}
-	p := &plan{manifest: manifest}
 	for _, account := range a.NATS {
 		client, err := streams.Dial(ctx, account.Connection)
 		if err != nil {
 			return fmt.Errorf("connecting to the target of %s: %w", account.Source, err)
 		}
 		defer client.Close()
+		peers := map[string]*streams.Restore{}
 		for _, target := range account.Streams {
-			if err := p.add(task.Stream, account.Source, target.Name, func(item repository.Item) restorer {
-				return streams.Restore{
-					Client: client, Repository: a.repo, Manifest: manifest, Item: item, Target: target, ID: a.RestoreID,
-				}
-			}); err != nil {
-				return err
+			peers[target.As] = &streams.Restore{
+				Client: client, Repository: a.repo, Target: target, ID: a.RestoreID, Accepts: a.accepts, Peers: peers,
 			}
+			add(peers[target.As], &peers[target.As].Item, task.Stream, account.Source, target)
 		}
 	}
 	for _, cluster := range a.Garage {
 		client := buckets.NewClient(ctx, cluster.S3)
 		for _, target := range cluster.Buckets {
-			if err := p.add(task.Bucket, cluster.Source, target.Name, func(item repository.Item) restorer {
-				return buckets.Restore{
-					Client: client, Repository: a.repo, Slots: a.slots, Run: a.Run, Item: item, Target: target, Resume: a.Resume,
-				}
-			}); err != nil {
-				return err
-			}
+			r := &buckets.Restore{Client: client, Repository: a.repo, Slots: a.slots, Target: target, Resume: a.Resume}
+			add(r, &r.Item, task.Bucket, cluster.Source, target)
 		}
 	}
-	return a.apply(ctx, p)
+	if a.Destination.AsOf.IsZero() {
+		if err := a.repo.Pin(ctx, a.RestoreID, namesOf(steps)); err != nil { // read access is enough to restore
+			slog.Warn("Cannot protect the copies from being pruned during the restore", "error", err)
+		}
+		defer a.unpin(ctx)
+	}
+	return a.apply(ctx, steps)
+}
+
+func namesOf(steps []*step) (names []task.Item) {
+	for _, s := range steps {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+func (a *agent) accepts(conflict task.Item) bool {
+	return conflict.Effect != "" && lists(a.Accepted, conflict)
+}
+
+func lists(conflicts []task.Item, conflict task.Item) bool {
+	return slices.ContainsFunc(conflicts, func(c task.Item) bool { return c.Covers(conflict) && c.Effect == conflict.Effect })
 }
 
 // unpin leaves the pin in place for the next attempt, if the restore was interrupted or awaits an acknowledgement.
@@ -82,81 +89,160 @@ func (a *agent) unpin(ctx context.Context) {
 	if ctx.Err() != nil || len(a.result.Conflicts) > 0 {
 		return
 	}
-	if err := a.repo.Unpin(ctx, a.Run, a.RestoreID); err != nil {
-		slog.Warn("The run stays protected from pruning until its pin expires", "error", err)
+	if err := a.repo.Unpin(ctx, a.RestoreID); err != nil {
+		slog.Warn("The copies stay protected from pruning until their pin expires", "error", err)
 	}
 }
 
-func (a *agent) apply(ctx context.Context, p *plan) error {
-	if err := a.checkConflicts(ctx, p); err != nil {
+// advance runs work for the steps that have not failed. A stream that fails no longer counts as being restored.
+func (a *agent) advance(ctx context.Context, steps []*step, work func(*step) error) {
+	_ = a.each(ctx, namesOf(steps), func(i int) error { // the last pass reports an interruption
+		if steps[i].err == nil {
+			steps[i].err = work(steps[i])
+		}
+		return nil
+	})
+	for _, s := range steps {
+		if stream, is := s.restorer.(*streams.Restore); is && s.err != nil && !s.isApplied {
+			delete(stream.Peers, stream.Target.As)
+		}
+	}
+}
+
+func (a *agent) apply(ctx context.Context, steps []*step) error {
+	a.advance(ctx, steps, func(s *step) (err error) {
+		*s.record, err = a.repo.Record(ctx, s.name)
+		return err
+	})
+	if err := a.checkConflicts(ctx, steps); err != nil {
 		return err
 	}
-	err := a.applyAll(ctx, p)
-	if failure.Reason(err) == task.WouldOverwrite { // a client has written to a target meanwhile
-		for i, r := range p.restorers {
-			if bucket, is := r.(buckets.Restore); is {
-				bucket.Resume = true
-				p.restorers[i] = bucket
+	ordered, cyclic := waves(steps)
+	for _, wave := range append(ordered, cyclic) {
+		failed := slices.DeleteFunc(slices.Clone(steps), func(s *step) bool { return s.err == nil })
+		a.advance(ctx, wave, func(s *step) error {
+			if origin := failedOrigin(s, failed); origin != nil { // the prediction for this stream no longer holds
+				return failure.New(reasonOf(origin.err), "its origin %s was not restored", origin.name.Name)
+			}
+			s.isApplied = true
+			return s.Apply(ctx)
+		})
+		if i := slices.IndexFunc(wave, func(s *step) bool { return failure.Reason(s.err) == task.WouldOverwrite }); i >= 0 {
+			return a.askAgain(ctx, steps, wave[i].err)
+		}
+	}
+	return a.each(ctx, namesOf(steps), func(i int) error { return a.readBack(ctx, steps[i]) })
+}
+
+func failedOrigin(s *step, failed []*step) *step {
+	for _, other := range failed {
+		if origin, is := other.restorer.(*streams.Restore); is && slices.Contains(s.origins, origin) {
+			return other
+		}
+	}
+	return nil
+}
+
+// askAgain reports a conflict that has arisen since the check, such as a client's write.
+func (a *agent) askAgain(ctx context.Context, steps []*step, cause error) error {
+	for _, s := range steps {
+		if bucket, is := s.restorer.(*buckets.Restore); is {
+			bucket.Resume = true
+		}
+		if s.isApplied {
+			s.err = nil
+		}
+	}
+	return cmp.Or(a.checkConflicts(ctx, steps), failure.New(task.Interrupted, "%w", cause))
+}
+
+// waves orders the steps so that each stream follows its origins. That is impossible for those in or behind a cycle.
+func waves(steps []*step) (ordered [][]*step, cyclic []*step) {
+	isDone := map[restorer]bool{}
+	for {
+		var wave, blocked []*step
+		for _, s := range steps {
+			if slices.ContainsFunc(s.origins, func(origin *streams.Restore) bool { return !isDone[origin] }) {
+				blocked = append(blocked, s)
+			} else {
+				wave = append(wave, s)
 			}
 		}
-		if conflict := a.checkConflicts(ctx, p); conflict != nil {
-			return conflict
+		if len(wave) == 0 {
+			return ordered, blocked
 		}
-		return failure.New(task.Interrupted, "%w", err)
+		for _, s := range wave {
+			isDone[s.restorer] = true
+		}
+		ordered, steps = append(ordered, wave), blocked
 	}
-	if err == nil {
-		a.setItems(a.Run, p.items)
-	}
-	return err
 }
 
-// applyAll goes on after a failure. The other items may be intact, and a stream that is cancelled halfway has already
-// lost its earlier messages.
-func (a *agent) applyAll(ctx context.Context, p *plan) error {
-	results := make([]error, len(p.items))
-	if err := a.each(ctx, p.items, func(ctx context.Context, i int) error {
-		if err := p.restorers[i].Apply(ctx); err != nil {
-			results[i] = fmt.Errorf("%s: %w", p.items[i], err)
+// readBack reports what the target has, also after a failure that has left a part of a bucket.
+func (a *agent) readBack(ctx context.Context, s *step) error {
+	item := s.record.Item
+	if isUnchanged := s.err != nil && item.Kind == task.Stream; isUnchanged || !s.isApplied {
+		return s.err
+	}
+	found, err := s.ReadBack(ctx)
+	if err == nil || failure.Reason(err) == task.Differs {
+		item.Found = &found
+	}
+	a.succeed(item)
+	switch {
+	case s.err != nil || err != nil:
+		return cmp.Or(s.err, err)
+	case found < item.Entries:
+		return failure.New(task.Differs, "the target has %d of the copy's %d entries", found, item.Entries)
+	case item.Lacks > 0:
+		return failure.New(task.Differs, "the copy is incomplete: %s", item.Problem)
+	}
+	return nil
+}
+
+// checkConflicts predicts what the restore does, and fails unless the user has acknowledged all of that.
+func (a *agent) checkConflicts(ctx context.Context, steps []*step) error {
+	a.advance(ctx, steps, func(s *step) error {
+		conflicts, err := s.Conflicts(ctx)
+		if err == nil {
+			a.addConflicts(conflicts...)
 		}
+		if stream, is := s.restorer.(*streams.Restore); is {
+			s.origins = stream.Origins()
+		}
+		return err
+	})
+	isListed := map[*streams.Client]bool{}
+	for _, s := range steps {
+		if stream, is := s.restorer.(*streams.Restore); is && s.err == nil && !isListed[stream.Client] {
+			isListed[stream.Client] = true
+			effects, err := stream.Followers(ctx)
+			if err != nil {
+				return fmt.Errorf("listing the streams in the target of %s: %w", s.name.Source, err)
+			}
+			a.addConflicts(effects...)
+		}
+	}
+	_, cyclic := waves(steps)
+	for _, s := range cyclic {
+		effect := s.name.Failed("its sources form a cycle, so it can take their messages a second time")
+		effect.Effect = task.Replication
+		a.addConflicts(effect)
+	}
+	if a.done.Store(0); len(a.result.Conflicts) == 0 {
 		return ctx.Err()
-	}); err != nil {
-		return err
 	}
-	var failed error
-	for _, err := range results {
-		switch {
-		case err == nil:
-			continue
-		case failed == nil:
-			failed = err
-		default:
-			failed = fmt.Errorf("%w; %w", failed, err)
-		}
-		a.done.Add(-1)
-	}
-	if failed == nil {
-		return nil
-	}
-	return fmt.Errorf("restored %d of %d streams and buckets: %w", a.done.Load(), len(p.items), failed)
+	slices.SortStableFunc(a.result.Conflicts, func(a, b task.Item) int { return cmp.Compare(a.String(), b.String()) })
+	return failure.New(task.WouldOverwrite, "%d conflicts need an acknowledgement, such as %s", len(a.result.Conflicts),
+		a.result.Conflicts[0])
 }
 
-func (a *agent) checkConflicts(ctx context.Context, p *plan) error {
-	conflicts := make([]*task.Item, len(p.items))
-	if err := a.each(ctx, p.items, func(ctx context.Context, i int) (err error) {
-		conflicts[i], err = p.restorers[i].Conflict(ctx)
-		return err
-	}); err != nil {
-		return err
-	}
-	a.done.Store(0)
+func (a *agent) addConflicts(conflicts ...task.Item) {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
 	for _, conflict := range conflicts {
-		if conflict != nil {
-			a.result.Conflicts = append(a.result.Conflicts, *conflict)
+		if !a.accepts(conflict) && !lists(a.result.Conflicts, conflict) {
+			a.result.Conflicts = append(a.result.Conflicts, conflict)
 		}
 	}
-	if len(a.result.Conflicts) == 0 {
-		return nil
-	}
-	return failure.New(task.WouldOverwrite, "%d of the targets have data, such as %s", len(a.result.Conflicts),
-		repository.Item{Item: a.result.Conflicts[0]})
 }

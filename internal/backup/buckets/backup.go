@@ -1,11 +1,15 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -16,7 +20,7 @@ import (
 // lookahead is the number of objects by which transfers can overtake a slow one. The index is written in order.
 const lookahead = 1024
 
-// A pending delivers one entry of the index. It is closed without one if the object was deleted meanwhile.
+// A pending delivers one entry of the index. It is closed without one if the object was deleted or is unreadable.
 type pending chan repository.Object
 
 type backup struct {
@@ -24,11 +28,16 @@ type backup struct {
 	draft  *repository.Draft
 	slots  Slots
 	item   repository.Item
+	entry  *repository.Copy
+	// unnoted has the stored objects that the entry does not list yet.
+	unnoted []repository.Object
 	// parents has the earlier keys that are prefixes of the current one.
 	parents []string
+	// unreadable counts the objects that the source does not deliver.
+	unreadable losses
 }
 
-// Backup copies the objects that differ from the draft's base run, and returns the item with its totals.
+// Backup copies the objects that no earlier attempt has stored, and returns the item with its totals.
 func (c *Client) Backup(
 	ctx context.Context, draft *repository.Draft, slots Slots, item repository.Item,
 ) (repository.Item, error) {
@@ -37,47 +46,82 @@ func (c *Client) Backup(
 		return item, err
 	}
 	defer index.Close()
-	b := &backup{client: c, draft: draft, slots: slots, item: item}
+	b := &backup{client: c, draft: draft, slots: slots, item: item, entry: draft.Entry(item)}
 	queue := make(chan pending, lookahead)
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		defer close(queue)
 		return b.scan(groupCtx, group, queue)
 	})
-	group.Go(func() error {
-		for next := range queue {
-			if object, exists := <-next; exists {
-				if err := index.Add(object); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	})
-	if err := group.Wait(); err != nil {
-		return item, err
+	group.Go(func() error { return b.record(ctx, queue, index) })
+	if err = group.Wait(); err == nil {
+		item, err = index.Upload(ctx)
 	}
-	return index.Upload(ctx)
+	if err != nil { // also when the Job is being stopped
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 15*time.Second)
+		defer cancel()
+		return item, cmp.Or(err, b.note(ctx))
+	}
+	if item.Weight, item.Lacks = item.Entries, int64(b.unreadable.count); item.Lacks > 0 {
+		item.Problem = item.Failed("%v", b.unreadable.describe("cannot be read")).Problem
+	}
+	return item, nil
 }
 
-// scan compares the bucket with the base run, and starts the transfers.
-func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- pending) error {
-	base := newCursor(b.inheritable(ctx))
-	defer base.stop()
-	for listed, err := range b.client.list(ctx, b.item.Name) {
-		if err != nil {
+// record writes the index. It notes the stored objects so often that a killed Job loses about a twentieth of its work.
+func (b *backup) record(ctx context.Context, queue <-chan pending, index *repository.IndexWriter) error {
+	stored, noted := 0, time.Now()
+	for next := range queue {
+		object, exists := <-next
+		if !exists {
+			continue
+		}
+		err := index.Add(object)
+		if object.Run == b.draft.Run {
+			b.unnoted, stored = append(b.unnoted, object), stored+1
+		}
+		isDue := len(b.unnoted) >= min(max(stored/20, 10), 500) || time.Since(noted) > 10*time.Second
+		if err == nil && isDue && ctx.Err() == nil {
+			err, noted = b.note(ctx), time.Now()
+		}
+		if err != nil && ctx.Err() == nil {
 			return err
 		}
-		earlier, found, err := base.find(listed.Key)
-		if err != nil {
+	}
+	return ctx.Err()
+}
+
+func (b *backup) note(ctx context.Context) (err error) {
+	if len(b.unnoted) > 0 {
+		err = b.draft.AddNote(ctx, b.entry, repository.Stored, b.unnoted)
+	}
+	if err == nil {
+		b.unnoted = nil
+	}
+	return err
+}
+
+// scan compares the bucket with what is stored, and starts the transfers.
+func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- pending) error {
+	base, unfinished := b.draft.Earlier(b.item)
+	cursors := []*cursor{newCursor(b.inheritable(ctx, base))}
+	for _, attempt := range unfinished {
+		cursors = append(cursors, newCursor(b.storedBy(ctx, attempt)))
+	}
+	for _, c := range cursors {
+		defer c.stop()
+	}
+	for listed, listErr := range b.client.list(ctx, b.item.Name) {
+		earlier, err := findUnchanged(cursors, listed)
+		if err := cmp.Or(listErr, err); err != nil {
 			return err
 		}
 		next, isBelowFile := make(pending, 1), b.isBelowFile(listed.Key)
-		if found && isUnchanged(earlier, listed) {
-			next <- earlier
+		if earlier != nil && !b.draft.MustExtend(earlier.Upkeep) {
+			next <- *earlier
 		} else if err := b.slots.start(ctx, group, listed.Key, func() error {
 			defer close(next)
-			return failure.Retry(ctx, func() error { return b.transfer(ctx, listed, isBelowFile, next) })
+			return b.store(ctx, listed, earlier, isBelowFile, next)
 		}); err != nil {
 			return err
 		}
@@ -90,35 +134,104 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 	return nil
 }
 
-// isUnchanged includes the time, because a change of metadata alone keeps the ETag.
-func isUnchanged(earlier, listed repository.Object) bool {
-	return earlier.Size == listed.Size && earlier.ETag == listed.ETag && earlier.Modified.Equal(listed.Modified)
+// findUnchanged compares the time too, because a change of metadata alone keeps the ETag.
+func findUnchanged(cursors []*cursor, listed repository.Object) (*repository.Object, error) {
+	for _, c := range cursors {
+		earlier, found, err := c.find(listed.Key)
+		if err != nil {
+			return nil, err
+		}
+		if found && earlier.Size == listed.Size && earlier.ETag == listed.ETag && earlier.Modified.Equal(listed.Modified) {
+			return &earlier, nil
+		}
+	}
+	return nil, nil
 }
 
-// inheritable yields the objects of the base run that are not known to be damaged.
-func (b *backup) inheritable(ctx context.Context) func(yield func(repository.Object, error) bool) {
+// inheritable yields the objects of the base that are not known to be damaged.
+func (b *backup) inheritable(ctx context.Context, base *repository.Copy) iter.Seq2[repository.Object, error] {
 	return func(yield func(repository.Object, error) bool) {
-		item, found := b.draft.Base.Find(task.Bucket, b.item.Source, b.item.Name)
-		damaged, isDamaged := b.draft.Damage[b.item.Folder()]
-		if !found || isDamaged && len(damaged) == 0 {
-			return
-		}
-		index, err := b.draft.Index(ctx, b.draft.Base.Run, item)
-		if failure.Reason(err) == task.Corrupt {
-			slog.Warn("Copying all objects, because the previous index is damaged", "error", err)
-			return
-		}
-		if err != nil {
-			yield(repository.Object{}, err)
+		index, damaged, checked, err := b.openBase(ctx, base)
+		if index == nil {
+			yield(repository.Object{}, repository.IgnoreDamage(err))
 			return
 		}
 		defer index.Close()
+		isVerified := base.IsVerified()
 		for object, err := range index.Objects() {
+			object.Unchecked = object.Unchecked && !isVerified && object.Key > checked
 			if _, skip := slices.BinarySearch(damaged, object.Key); !skip && !yield(object, err) {
 				return
 			}
 		}
 	}
+}
+
+// openBase returns no index if nothing can be inherited.
+func (b *backup) openBase(
+	ctx context.Context, base *repository.Copy,
+) (index *repository.Index, damaged []string, checked string, _ error) {
+	record, err := b.draft.Base(ctx, base)
+	if record.Run == "" {
+		return nil, nil, "", err
+	}
+	if base.IsDamaged() {
+		if err = b.draft.ReadNote(ctx, base, &damaged, base.Notes(repository.Damaged)...); len(damaged) == 0 {
+			return nil, nil, "", err
+		}
+	}
+	if err = b.draft.ReadNote(ctx, base, &checked, base.Notes(repository.Checked)...); err == nil {
+		index, err = b.draft.Index(ctx, record)
+	}
+	return index, damaged, checked, err
+}
+
+// storedBy yields the objects that an unfinished attempt has noted.
+func (b *backup) storedBy(ctx context.Context, attempt *repository.Copy) iter.Seq2[repository.Object, error] {
+	return func(yield func(repository.Object, error) bool) {
+		for _, name := range attempt.Notes(repository.Stored) {
+			var objects []repository.Object
+			if err := b.draft.ReadNote(ctx, attempt, &objects, name); err != nil {
+				yield(repository.Object{}, err)
+				return
+			}
+			for _, object := range objects {
+				if !yield(object, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// store extends the lock of the earlier file, or copies the object. It skips one that a working source cannot deliver.
+func (b *backup) store(
+	ctx context.Context, listed repository.Object, earlier *repository.Object, isBelowFile bool, result pending,
+) error {
+	if earlier != nil {
+		if exists, err := b.draft.Extend(ctx, &earlier.Upkeep, b.item.ObjectPath(*earlier)); exists || err != nil {
+			result <- *earlier
+			return err
+		}
+	}
+	var err error
+	_ = failure.Retry(ctx, func() error {
+		err = b.transfer(ctx, listed, isBelowFile, result)
+		if failure.Reason(err) == task.SourceFailed && b.unreadable.areMany() {
+			return nil // retrying each would leave no time for the rest
+		}
+		return err
+	})
+	if failure.Reason(err) != task.SourceFailed {
+		return err
+	}
+	probe := &s3.ListObjectsV2Input{Bucket: &b.item.Name, MaxKeys: new(int32(1))}
+	if _, outage := b.client.s3.ListObjectsV2(ctx, probe); outage != nil {
+		return err
+	}
+	slog.Error("Skipping an object", "item", b.item, "key", listed.Key, "error", err)
+	b.unreadable.record(listed.Key, err)
+	return nil
 }
 
 // isBelowFile reports whether a key needs a folder where an earlier key is a file, as "a/b" does after "a". It must be
@@ -137,7 +250,7 @@ func (b *backup) transfer(ctx context.Context, listed repository.Object, isBelow
 	}
 	defer body.Close()
 	// If the object has changed since the listing, this time is too old, and the next run copies the object again.
-	object.Run, object.Modified = b.draft.Run, listed.Modified
+	object.Run, object.Modified, object.Upkeep = b.draft.Run, listed.Modified, b.draft.Fresh()
 	object.Hashed = isBelowFile || !b.draft.CanStore(b.item.ObjectPath(object))
 	if object.Digest, err = b.draft.Put(ctx, b.item.ObjectPath(object), object.Size, body); err == nil {
 		result <- object

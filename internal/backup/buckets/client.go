@@ -6,20 +6,16 @@ package buckets
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"maps"
-	"net/http"
 	"net/url"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/rclone/rclone/fs/fshttp"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -32,21 +28,7 @@ type Client struct{ s3 *s3.Client }
 
 // NewClient returns a client. It makes no request.
 func NewClient(ctx context.Context, config task.S3) *Client {
-	return &Client{s3.New(s3.Options{
-		BaseEndpoint: &config.Endpoint, Region: config.Region, UsePathStyle: !config.VirtualHosted,
-		Credentials: credentials.NewStaticCredentialsProvider(config.AccessKeyID, config.SecretAccessKey, ""),
-		Retryer:     aws.NopRetryer{}, // whole transfers are retried
-		// This transport times out when a connection stalls, however long the transfer takes.
-		HTTPClient: fshttp.NewClientCustom(ctx, func(transport *http.Transport) {
-			transport.DisableCompression = true
-			if config.CA != nil {
-				transport.TLSClientConfig.RootCAs = x509.NewCertPool()
-				transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(config.CA)
-			}
-		}),
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
-		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-	})}
+	return &Client{repository.NewS3(ctx, config)}
 }
 
 // list yields the key, size, ETag and modification time of each object, in the order of the keys.

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -29,15 +30,14 @@ type Restore struct {
 	Client     *Client
 	Repository *repository.Repository
 	Slots      Slots
-	Run        string
 	Item       repository.Item
 	Target     task.Target
 	// Resume is task.Task.Resume.
 	Resume bool
 }
 
-// Conflict returns the target with its current size if the restore needs an acknowledgement that it lacks, or nil.
-func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
+// Conflicts returns the target with its current size if the restore needs an acknowledgement that it lacks, or nil.
+func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	if r.Target.Overwrite {
 		return nil, nil
 	}
@@ -63,7 +63,7 @@ func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
 	if current.Entries == 0 {
 		return nil, nil
 	}
-	return &current, nil
+	return []task.Item{current}, nil
 }
 
 // Apply uploads the objects that are missing or, with an acknowledgement, different. It goes on after a damaged
@@ -81,9 +81,19 @@ func (r Restore) Apply(ctx context.Context) error {
 	if err != nil || lost.count == 0 {
 		return err
 	}
-	slices.Sort(lost.examples)
-	return fmt.Errorf("%d objects are not restored, such as %q, and all others are: %w",
-		lost.count, lost.examples, lost.first)
+	return lost.describe("are not restored")
+}
+
+// ReadBack counts the objects of the copy that the target lists with the right size.
+func (r Restore) ReadBack(ctx context.Context) (int64, error) {
+	var found atomic.Int64
+	err := r.each(ctx, func(_ context.Context, object repository.Object, existing *repository.Object) error {
+		if existing != nil && existing.Size == object.Size {
+			found.Add(1)
+		}
+		return nil
+	})
+	return found.Load(), err
 }
 
 const (
@@ -92,12 +102,13 @@ const (
 	maxExamples   = 5
 )
 
-// losses counts the objects that the destination cannot supply.
+// losses counts the objects that cannot be read.
 type losses struct {
-	mutex             sync.Mutex
-	count, unreadable int
-	examples          []string
-	first             error
+	mutex      sync.Mutex
+	count      int
+	unreadable atomic.Int64
+	examples   []string
+	first      error
 }
 
 // add records the result for one object, and returns an error if the restore should stop.
@@ -106,25 +117,38 @@ func (l *losses) add(ctx context.Context, key string, err error) error {
 	if ctx.Err() != nil || reason != task.Corrupt && reason != task.DestinationFailed {
 		return err
 	}
+	if reason == task.DestinationFailed && l.unreadable.Add(1) >= maxUnreadable {
+		return err
+	}
+	l.record(key, err)
+	return nil
+}
+
+func (l *losses) record(key string, err error) {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	if reason == task.DestinationFailed {
-		if l.unreadable++; l.unreadable >= maxUnreadable {
-			return err
-		}
-	}
 	if l.count++; l.count <= maxExamples {
 		l.examples = append(l.examples, key)
 	}
 	l.first = cmp.Or(l.first, err)
-	return nil
+}
+
+func (l *losses) areMany() bool {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	return l.count >= maxUnreadable
+}
+
+func (l *losses) describe(predicate string) error {
+	slices.Sort(l.examples)
+	return fmt.Errorf("%d objects %s, such as %q: %w", l.count, predicate, l.examples, l.first)
 }
 
 // each visits the objects of the backup in parallel. existing is the target's object of that key, if any.
 func (r Restore) each(
 	ctx context.Context, visit func(ctx context.Context, object repository.Object, existing *repository.Object) error,
 ) error {
-	index, err := r.Repository.Index(ctx, r.Run, r.Item)
+	index, err := r.Repository.Index(ctx, r.Item)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"sync"
 
@@ -20,34 +19,29 @@ import (
 // The same applies to maxUnreadable objects in a row.
 const maxDamaged = 1000
 
-// Verify reads back a random sample of a bucket's objects, of the given percentage rounded up, and compares their
-// hashes. With an error, it returns what the next run must copy again, in the form of repository.Damage, or nil.
-func Verify(
-	ctx context.Context, repo *repository.Repository, slots Slots, run string, item repository.Item, percent int,
-) (damaged []string, err error) {
-	index, err := repo.Index(ctx, run, item)
+// A verification notes its progress after this much reading. Each object counts with objectCost more than its size.
+const noteEvery, objectCost = 4 << 30, 4 << 20
+
+// A Verification reads back objects of one copy, and compares their hashes.
+type Verification struct {
+	Repository *repository.Repository
+	Slots      Slots
+	Entry      *repository.Copy
+	Item       repository.Item
+	// Skips reports whether an object need not be read.
+	Skips func(repository.Object) bool
+}
+
+// Run returns, with an error, what the next run must copy again in the form of repository.Damaged, or nil.
+func (v Verification) Run(ctx context.Context) (damaged []string, err error) {
+	index, err := v.Repository.Index(ctx, v.Item)
 	if err != nil {
 		return nil, err
 	}
 	defer index.Close()
 	var found findings
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.Go(func() error {
-		left, wanted := item.Entries, (item.Entries*int64(percent)+99)/100
-		for object, err := range index.Objects() {
-			if err == nil && rand.Int64N(max(left, 1)) < wanted { //nolint:gosec // a sample is no secret
-				wanted--
-				err = slots.start(groupCtx, group, object.Key, func() error {
-					err := failure.Retry(groupCtx, func() error { return readBack(groupCtx, repo, item, object) })
-					return found.add(groupCtx, object.Key, err)
-				})
-			}
-			if left--; err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	group.Go(func() error { return v.scan(groupCtx, group, index, &found) })
 	err = group.Wait()
 	if example := cmp.Or(found.corrupt, found.unreadable); example != nil {
 		err = fmt.Errorf("%d damaged or unreadable objects, such as %w", len(found.keys), example)
@@ -58,7 +52,33 @@ func Verify(
 	if err != nil {
 		return slices.Sorted(slices.Values(found.keys)), err
 	}
-	return nil, repo.CheckList(ctx, run, item)
+	return nil, v.Repository.CheckList(ctx, v.Item)
+}
+
+func (v Verification) scan(ctx context.Context, group *errgroup.Group, index *repository.Index, found *findings) error {
+	var reading sync.WaitGroup
+	var cost int64
+	for object, err := range index.Objects() {
+		if err == nil && !v.Skips(object) {
+			reading.Add(1)
+			cost += object.Size + objectCost
+			err = v.Slots.start(ctx, group, object.Key, func() error {
+				defer reading.Done()
+				err := failure.Retry(ctx, func() error { return readBack(ctx, v.Repository, v.Item, object) })
+				return found.add(ctx, object.Key, err)
+			})
+		}
+		if err == nil && cost >= noteEvery {
+			reading.Wait()
+			if cost = 0; len(found.keys) == 0 && ctx.Err() == nil {
+				err = v.Repository.AddNote(ctx, v.Entry, repository.Checked, object.Key)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func readBack(ctx context.Context, repo *repository.Repository, item repository.Item, object repository.Object) error {

@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -20,8 +22,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// queuePoll is the interval while another backup of the schedule runs.
-const queuePoll = 3 * time.Second
+const (
+	// queuePoll is the interval while another backup of the schedule runs.
+	queuePoll = 3 * time.Second
+	// sourcePatience is how long an unavailable source delays the others.
+	sourcePatience       = time.Minute
+	defaultSamplePercent = 5
+)
 
 // A backup is one reconcile of a HoldfastBackup, which passes through Running, Verifying and Pruning.
 type backup struct {
@@ -89,7 +96,7 @@ func (b *backup) endIfStranded(err error) error {
 func (b *backup) abandon(reason, message string) {
 	b.Status.Job = v1alpha1.JobStatus{Serial: b.Status.Job.Serial + 1}
 	if b.Status.Phase == v1alpha1.PhasePruning { // the outcome is known
-		b.finish()
+		b.finish(b.Status.Total.Items > 0)
 	} else {
 		b.fail(reason, "%s", message)
 	}
@@ -137,18 +144,23 @@ func (b *backup) backUp(ctx context.Context) error {
 	if result == nil {
 		return err
 	}
-	if result.Failure == nil {
-		b.reportUnmatched(b.Unmatched(ctx, b.of.Spec.Sources, result.Items))
+	if isPartial := len(result.Items) > 0 && !wasStopped(result); isPartial || result.Failure == nil {
+		b.reportUnmatched(b.Unmatched(ctx, b.of.Spec.Sources, slices.Concat(result.Items, result.Missing)))
 	}
 	if result.Failure == nil && len(result.Items) == 0 { // as a verified run, it would silence the alerts
 		result.Failure = &task.Failure{Reason: v1alpha1.ReasonNothingSelected, Message: "No stream or bucket was selected"}
 	}
-	b.Status.Phase = v1alpha1.PhaseVerifying
-	if b.recordItems(result.Items); result.Failure != nil {
-		// Pruning removes what the failed run left, which may have filled the destination.
-		b.Status.Failure, b.Status.Phase, b.Status.Run = describe(result.Failure), v1alpha1.PhasePruning, ""
+	b.recordFailure(result)
+	// A Job that was stopped may have committed copies without reporting them.
+	if b.Status.Phase = v1alpha1.PhasePruning; len(result.Items) > 0 || wasStopped(result) {
+		b.Status.Phase = v1alpha1.PhaseVerifying
 	}
 	return nil
+}
+
+func wasStopped(result *task.Result) bool {
+	stopped := []task.Reason{task.Interrupted, v1alpha1.ReasonTimedOut}
+	return result.Failure != nil && slices.Contains(stopped, result.Failure.Reason)
 }
 
 // reportUnmatched only warns. Failing would let one deleted stream stop the backups of all others.
@@ -162,30 +174,23 @@ func (b *backup) reportUnmatched(fields []string) {
 		"The backup has nothing that matches %s. Correct or remove that in the schedule.", msgfmt.Names(fields)))
 }
 
-// addSources resolves every source before it issues any credential.
+// addSources waits briefly for sources that are unavailable, and then goes on with the others.
 func (b *backup) addSources(ctx context.Context, t *task.Task) error {
-	accounts, err := b.Accounts(ctx, b.of.Spec.Sources.NATS)
-	if err != nil {
-		return err
-	}
-	clusters, err := b.Clusters(ctx, b.of.Spec.Sources.Garage)
-	if err != nil {
-		return err
-	}
-	for _, account := range accounts {
-		connection, err := b.Login(ctx, account, nil)
-		if err != nil {
-			return err
-		}
-		t.NATS = append(t.NATS, task.NATS{Source: account.Name.Name, Connection: connection, Select: account.Select})
-	}
-	for i, cluster := range clusters {
-		if err := addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i]); err != nil {
+	problems := b.issueCredentials(ctx, t)
+	for _, err := range problems {
+		if err := resource.IgnoreProblem(err); err != nil {
 			return err
 		}
 	}
 	if len(t.NATS)+len(t.Garage) == 0 {
-		return nothingSelected(b.of)
+		b.Status.Job.WaitingSince = nil // the first source that returns is usually followed by the others
+		return cmp.Or(cmp.Or(problems...), nothingSelected(b.of))
+	}
+	if state := &b.Status.Job; len(problems) > 0 {
+		if state.WaitingSince = cmp.Or(state.WaitingSince, b.now()); b.Clock.Since(state.WaitingSince.Time) < sourcePatience {
+			return resource.Blocked(gateOtherSources.Closed(task.Problems(t.Unavailable)).
+				With(wait.Do("Otherwise the backup starts without them"))).After(queuePoll)
+		}
 	}
 	b.WarnOfSettings(sources.FitSettings(t))
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
@@ -195,50 +200,90 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 	return nil
 }
 
+// issueCredentials adds each source to the task, or to those that are unavailable.
+func (b *backup) issueCredentials(ctx context.Context, t *task.Task) (problems []error) {
+	accounts, natsErr := b.Accounts(ctx, b.of.Spec.Sources.NATS)
+	clusters, garageErr := b.Clusters(ctx, b.of.Spec.Sources.Garage)
+	if err := cmp.Or(natsErr, garageErr); err != nil {
+		return []error{err}
+	}
+	works := func(kind task.Kind, source string, err error) bool {
+		if err != nil {
+			all := task.Item{Kind: kind, Source: source, Name: task.Any}
+			problems, t.Unavailable = append(problems, err), append(t.Unavailable, all.Failed("%v", err))
+		}
+		return err == nil
+	}
+	for _, account := range accounts {
+		if name := account.Name.Name; works(task.Stream, name, account.Err) {
+			if connection, err := b.Login(ctx, account, nil); works(task.Stream, name, err) {
+				t.NATS = append(t.NATS, task.NATS{Source: name, Connection: connection, Select: account.Select})
+			}
+		}
+	}
+	for i, cluster := range clusters {
+		if name := cluster.Name.Name; works(task.Bucket, name, cluster.Err) {
+			works(task.Bucket, name, addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i]))
+		}
+	}
+	return problems
+}
+
 func addBuckets(ctx context.Context, t *task.Task, cluster *sources.Cluster, source v1alpha1.GarageSource) error {
 	buckets, err := cluster.Select(ctx, source, t.Destination)
 	if len(buckets) == 0 {
 		return err
 	}
 	key, err := cluster.Key(ctx, buckets, false)
-	t.Garage = append(t.Garage, task.Garage{Source: cluster.Name.Name, S3: key, Buckets: sources.Targets(buckets)})
+	if err == nil {
+		t.Garage = append(t.Garage, task.Garage{Source: cluster.Name.Name, S3: key, Buckets: sources.Targets(buckets)})
+	}
 	return err
 }
 
 func (b *backup) verify(ctx context.Context) error {
-	percent := int(cmp.Or(b.of.Spec.Verification.SamplePercent, 100))
+	percent := int(cmp.Or(b.of.Spec.Verification.SamplePercent, defaultSamplePercent))
 	result, err := b.run(ctx, b.job(task.Verify, func(_ context.Context, t *task.Task) error {
-		t.Run, t.SamplePercent = b.Status.Run, percent
+		t.Run, t.SamplePercent, t.Resume = b.Status.Run, percent, b.Status.Job.Interruptions > 0
 		return nil
 	}))
 	if result == nil {
 		return err
 	}
-	if b.Status.Phase = v1alpha1.PhasePruning; result.Failure != nil {
-		b.Status.Failure = describe(result.Failure)
+	b.recordItems(result.Items)
+	b.recordFailure(result)
+	if b.Status.Phase = v1alpha1.PhasePruning; b.Status.Failure.Reason != "" {
 		b.SetCondition(v1alpha1.ConditionVerified, false, b.Status.Failure.Reason, b.Status.Failure.Message)
 		return nil
 	}
 	b.SetCondition(v1alpha1.ConditionVerified, true, v1alpha1.ReasonCompleted, fmt.Sprintf(
-		"Every stream was restored and compared, and %d%% of the objects were read back and compared by hash.", percent))
+		"Everything new and %d%% of the rest was read back and compared.", percent))
 	return nil
 }
 
 func (b *backup) prune(ctx context.Context) error {
-	policy := jobs.Retention(b.of)
+	policy, secret := jobs.Retention(b.of), b.of.Spec.Retention.CredentialsSecretName
 	if b.isMoved() { // the rules are those of the schedule's current destination, and another one keeps its runs
 		policy = task.Retention{Writer: policy.Writer}
 	}
-	result, err := b.run(ctx, b.job(task.Prune, func(_ context.Context, t *task.Task) error {
-		t.Retention = policy
+	job := b.job(task.Prune, func(_ context.Context, t *task.Task) error {
+		t.Run, t.Retention = b.Status.Run, policy
 		return nil
-	}))
+	})
+	if secret != "" && !policy.KeepsAll() {
+		job.Destination.S3.CredentialsSecretName = secret
+	}
+	result, err := b.run(ctx, job)
+	if secret != "" && resource.ReasonOf(err) == v1alpha1.ReasonDestinationNotReady { // it must not hold later backups
+		result = &task.Result{Failure: &task.Failure{Reason: task.DestinationFailed, Message: err.Error()}}
+	}
 	if result == nil {
 		return err
 	}
 	if len(result.Removed) > 0 {
-		b.Emit("RunsPruned", "Removed the runs %s", msgfmt.Names(result.Removed))
+		b.Emit("RunsPruned", "Removed expired copies from the runs %s", msgfmt.Names(result.Removed))
 	}
+	b.object.Status.Inventory = inventory(result, policy)
 	if b.Status.Runs = convertRuns(result.Runs, v1alpha1.MaxRuns); result.Failure != nil {
 		failure := describe(result.Failure)
 		b.SetCondition(v1alpha1.ConditionPruned, false, failure.Reason, failure.Message)
@@ -246,8 +291,30 @@ func (b *backup) prune(ctx context.Context) error {
 		b.SetCondition(v1alpha1.ConditionPruned, false, v1alpha1.ReasonOtherRunsKept, wait.Describe(kept))
 	} else {
 		b.SetCondition(v1alpha1.ConditionPruned, true, v1alpha1.ReasonCompleted,
-			fmt.Sprintf("Runs removed: %d. Runs kept: %d.", len(result.Removed), len(result.Runs)))
+			fmt.Sprintf("Runs pruned: %d. Runs kept: %d. Expired copies in status.held: %d.",
+				len(result.Removed), len(result.Runs), len(result.Held)))
 	}
-	b.finish()
+	b.finish(b.Status.Total.Items > 0)
 	return nil
+}
+
+// inventory converts the result of a prune. If a list is too long, it keeps what needs attention.
+func inventory(result *task.Result, policy task.Retention) (found v1alpha1.Inventory) {
+	copies := slices.Concat(result.Missing, result.Items)
+	slices.SortStableFunc(copies, func(a, b task.Item) int { return cmp.Compare(a.Run, b.Run) })
+	for _, item := range copies[:min(len(copies), v1alpha1.MaxCopies)] {
+		item.Problem = ""
+		found.Copies = append(found.Copies, v1alpha1.VerifiedCopy{
+			Item: convertItem(item), StartedAt: timeOf(runOf(result.Runs, item.Run).Started), CheckedAt: timeOf(item.Checked),
+		})
+	}
+	slices.SortStableFunc(result.Held, func(a, b task.Item) int { return cmp.Compare(a.Problem, b.Problem) })
+	for _, item := range result.Held[:min(len(result.Held), v1alpha1.MaxItems)] {
+		held := v1alpha1.HeldCopy{Item: convertItem(item), Reason: item.Problem}
+		if held.Problem = ""; held.Reason != retention.Locked {
+			held.ReleaseToken = policy.ReleaseToken(item)
+		}
+		found.Held = append(found.Held, held)
+	}
+	return found
 }

@@ -99,45 +99,6 @@ func TestARenamedBucketKeepsItsPrefix(t *testing.T) {
 	}
 }
 
-func TestABackupOfEmptiedServersIsNotTheDefault(t *testing.T) {
-	g, runs := gomega.NewWithT(t), []task.Run{
-		{Name: "unverified", Entries: 900}, {Name: "full", Entries: 100, Verified: true},
-		{Name: "smaller", Entries: 50, Verified: true}, {Name: "emptied", Entries: 3, Verified: true},
-	}
-	g.Expect(fullerRun(runs[:3], "smaller")).To(gomega.BeEmpty())
-	g.Expect(fullerRun(runs, "emptied")).To(gomega.Equal("smaller"))
-}
-
-func TestARehearsalsRunIsNotTheDefault(t *testing.T) {
-	// Each letter is a run and names its writer. An upper-case one is unverified.
-	for given, want := range map[[2]string]bool{
-		{"ab", "a"}: true, {"ab", ""}: true, {"aba", "c"}: true,
-		{"ab", "b"}: false, {"aa", "b"}: false, {"aa", ""}: false, {"Ab", ""}: false,
-	} {
-		var runs []task.Run
-		for i, writer := range given[0] {
-			runs = append(runs, task.Run{Name: given[0][:i+1], Writer: string(writer), Verified: writer >= 'a'})
-		}
-		gomega.NewWithT(t).Expect(doubtAbout(runs, given[0], given[1]) != "").To(gomega.Equal(want), "%q", given)
-	}
-}
-
-func TestDoubtAdvisesARunFromBeforeTheLoss(t *testing.T) {
-	now := time.Now()
-	for _, tc := range []struct {
-		entries int64
-		want    string
-	}{
-		{100_000, "than old, which is 365d older. It may be a backup of emptied servers"},
-		{0, "less than half the selected messages and objects of old."},
-	} {
-		gomega.NewWithT(t).Expect(doubtAbout([]task.Run{
-			{Name: "old", Writer: "a", Verified: true, Entries: 101_000, Started: now.Add(-365 * 24 * time.Hour)},
-			{Name: "new", Writer: "b", Verified: true, Entries: tc.entries, Started: now},
-		}, "new", "")).To(gomega.And(gomega.ContainSubstring(tc.want), gomega.ContainSubstring("from before the loss")))
-	}
-}
-
 func TestAnAdoptionIsForOneScheduleAndDestination(t *testing.T) {
 	g, schedule := gomega.NewWithT(t), &v1alpha1.HoldfastBackupSchedule{}
 	schedule.UID = "own"

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +27,7 @@ import (
 const (
 	maxInterruptions = 3
 	maxFailureBytes  = 1500
+	maxProblemBytes  = 512
 )
 
 // An operation is what backups and restores share: a sequence of Jobs that ends in a final phase.
@@ -68,6 +71,14 @@ func (o *operation) handler(name task.Operation, p procedure) resource.Handler {
 	}
 }
 
+// outcome describes a failed or partial operation.
+func outcome(status *v1alpha1.OperationStatus) string {
+	if status.Phase == v1alpha1.PhasePartial {
+		return "The result is partial. " + status.Failure.Message
+	}
+	return status.Failure.Message
+}
+
 // conclude reports a final phase.
 func (o *operation) conclude(ctx context.Context, p procedure) error {
 	failure := o.Status.Failure
@@ -75,7 +86,7 @@ func (o *operation) conclude(ctx context.Context, p procedure) error {
 		o.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonCompleted, p.summary())
 		return nil
 	}
-	failed := gateFailed.Closed(failure.Message).With(wait.Do(advice[failure.Reason]))
+	failed := gateFailed.Closed(outcome(o.Status)).With(wait.Do(advice[failure.Reason]))
 	if failure.Reason == v1alpha1.ReasonSkipped || p.isSuperseded(ctx) {
 		o.SetCondition(v1alpha1.ConditionReady, false, failure.Reason, wait.Describe(failed))
 		return nil
@@ -180,20 +191,36 @@ func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, erro
 	return &result, nil
 }
 
-func (o *operation) now() *metav1.Time { return new(metav1.NewTime(o.Clock.Now()).Rfc3339Copy()) }
+func (o *operation) now() *metav1.Time { return timeOf(o.Clock.Now()) }
 
-// finish sets the final phase, according to status.failure.
-func (o *operation) finish() {
-	o.Status.Phase, o.Status.FinishedAt = v1alpha1.PhaseCompleted, o.now()
-	if o.Status.Failure.Reason != "" {
+// finish sets the final phase, according to status.failure. hasData is true if something was verified or restored.
+func (o *operation) finish(hasData bool) {
+	switch o.Status.FinishedAt = o.now(); {
+	case o.Status.Failure.Reason == "":
+		o.Status.Phase = v1alpha1.PhaseCompleted
+	case hasData:
+		o.Status.Phase = v1alpha1.PhasePartial
+	default:
 		o.Status.Phase = v1alpha1.PhaseFailed
+	}
+}
+
+// recordFailure adds what a Job has failed to do. The first failure is the operation's.
+func (o *operation) recordFailure(result *task.Result) {
+	if result.Failure != nil && o.Status.Failure.Reason == "" {
+		o.Status.Failure = describe(result.Failure)
+	}
+	for _, item := range convertItems(result.Missing, v1alpha1.MaxItems) {
+		if len(o.Status.Missing) < v1alpha1.MaxItems && !slices.Contains(o.Status.Missing, item) {
+			o.Status.Missing = append(o.Status.Missing, item)
+		}
 	}
 }
 
 func (o *operation) fail(reason, format string, args ...any) {
 	message := msgfmt.Truncate(fmt.Sprintf(format, args...), maxFailureBytes)
 	o.Status.Failure = v1alpha1.Failure{Reason: reason, Message: message}
-	o.finish()
+	o.finish(false)
 }
 
 // schedule reads the named schedule.
@@ -228,17 +255,31 @@ func (o *operation) recordItems(items []task.Item) {
 
 func convertItems(items []task.Item, limit int) (converted []v1alpha1.Item) {
 	for _, item := range items[:min(len(items), limit)] {
-		converted = append(converted, v1alpha1.Item{
-			Kind: string(item.Kind), Source: item.Source, Name: item.Name, Entries: item.Entries, Bytes: item.Bytes,
-		})
+		converted = append(converted, convertItem(item))
 	}
 	return converted
+}
+
+func convertItem(item task.Item) v1alpha1.Item {
+	return v1alpha1.Item{
+		Kind: string(item.Kind), Source: item.Source, Name: item.Name, Entries: item.Entries, Bytes: item.Bytes,
+		Run: item.Run, Lacks: item.Lacks, Found: item.Found, Effect: string(item.Effect),
+		Problem: msgfmt.Truncate(redact.Text(item.Problem), maxProblemBytes),
+	}
+}
+
+// timeOf returns nil for the zero time.
+func timeOf(t time.Time) *metav1.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return new(metav1.NewTime(t).Rfc3339Copy())
 }
 
 func convertRuns(runs []task.Run, limit int) (converted []v1alpha1.Run) {
 	for _, run := range runs[max(len(runs)-limit, 0):] {
 		converted = append(converted, v1alpha1.Run{
-			Name: run.Name, StartedAt: new(metav1.NewTime(run.Started).Rfc3339Copy()), Verified: run.Verified,
+			Name: run.Name, StartedAt: timeOf(run.Started), Verified: run.Verified, Partial: run.Partial,
 			ScheduleUID: run.Writer,
 			Totals:      v1alpha1.Totals{Items: int64(run.Items), Entries: run.Entries, Bytes: run.Bytes},
 		})

@@ -9,6 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -38,7 +40,11 @@ func (r *restore) summary() string {
 	if r.object.Spec.DryRun {
 		return "Nothing was restored. status.runs lists the runs, and status.items the contents of the selected one."
 	}
-	return fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
+	message := fmt.Sprintf("Run %s is restored and was read back (%s).", r.Status.Run, describeTotal(r.Status.Total))
+	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Run != r.Status.Run }) {
+		message += " Some copies are from earlier runs: see status.items."
+	}
+	return message
 }
 
 // isSuperseded looks for a later restore of the same targets that has completed.
@@ -58,6 +64,7 @@ func (r *restore) isSuperseded(ctx context.Context) bool {
 func (r *restore) step(ctx context.Context) error {
 	spec := r.object.Spec
 	job := jobs.Spec{Template: spec.Job, Destination: spec.Destination, Folder: spec.Path}
+	job.AsOf = ptr.Deref(spec.AsOf, metav1.Time{}).Time
 	if spec.ScheduleName != "" && r.Status.Job.UID == "" {
 		schedule, err := r.schedule(ctx, spec.ScheduleName)
 		if err != nil {
@@ -78,13 +85,16 @@ func (r *restore) step(ctx context.Context) error {
 }
 
 // inspect selects the run, and keeps its contents in a Secret, because they can be too large for the status.
-func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
+func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 	r.Status.Phase, r.Status.StartedAt = v1alpha1.PhaseInspecting, cmp.Or(r.Status.StartedAt, r.now())
-	job.Operation, job.Complete = task.Inspect, func(_ context.Context, t *task.Task) error {
-		t.Run = cmp.Or(r.Status.Run, r.object.Spec.Run)
-		for _, route := range routesOf(r.object.Spec, nil) {
-			t.Filters = append(t.Filters, route.filter())
+	spec, schedule := r.object.Spec, &v1alpha1.HoldfastBackupSchedule{}
+	if spec.ScheduleName != "" {
+		if schedule, err = r.schedule(ctx, spec.ScheduleName); err != nil {
+			return err
 		}
+	}
+	job.Operation, job.Complete = task.Inspect, func(_ context.Context, t *task.Task) error {
+		t.Run, t.Until, t.Choice, t.Writer = spec.Run, r.Status.Run, task.Choice(spec.Copies), string(schedule.UID)
 		return nil
 	}
 	before := r.Status.Job
@@ -92,17 +102,10 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
 	if result == nil {
 		return err
 	}
-	schedule := &v1alpha1.HoldfastBackupSchedule{}
-	if name := r.object.Spec.ScheduleName; name != "" {
-		if schedule, err = r.schedule(ctx, name); err != nil {
-			r.Status.Job = before
-			return err
-		}
-	}
 	for i, item := range result.Items { // the later phases then no longer depend on the schedule's sources
 		result.Items[i].Namespace = namespaceOf(item, schedule.Spec.Sources)
 	}
-	if r.choose(result, string(schedule.UID)); r.Status.Phase.IsFinal() {
+	if r.choose(result); r.Status.Phase.IsFinal() {
 		return nil
 	}
 	encoded, err := task.Encode(*result)
@@ -114,27 +117,33 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) error {
 	return nil
 }
 
-// choose records the run and what is selected from it. It finishes the restore if it cannot or need not continue.
-func (r *restore) choose(found *task.Result, scheduleUID string) {
-	spec, isPinned := r.object.Spec, r.object.Spec.Run != "" || r.Status.Run != ""
-	r.Status.Runs = convertRuns(found.Runs, v1alpha1.MaxRuns)
+// choose records the selected copies. It finishes the restore if it cannot or need not continue.
+func (r *restore) choose(found *task.Result) {
+	spec := r.object.Spec
+	r.Status.Runs, found.Missing = convertRuns(found.Runs, v1alpha1.MaxRuns), lacking(spec, found.Missing)
 	r.recordItems(found.Items)
+	r.recordFailure(found)
 	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
-	switch doubt := doubtAbout(found.Runs, found.Run, scheduleUID); {
+	doubted := slices.DeleteFunc(slices.Clone(selected), func(item task.Item) bool { return item.Problem == "" })
+	switch {
 	case found.Failure != nil:
-		r.Status.Failure = describe(found.Failure)
-		r.finish()
+		r.finish(false)
 	case spec.DryRun:
 		r.Status.Run = found.Run
-		r.finish()
+		r.finish(false)
+	case invalid != nil && len(found.Missing) > 0:
+		r.fail(v1alpha1.ReasonRunNotFound, "%s.", task.Problems(found.Missing))
 	case found.Run == "":
-		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified run in this folder.")
-	case doubt != "" && !isPinned:
-		r.fail(v1alpha1.ReasonRunAmbiguous, "The newest verified run, %s, %s", found.Run, doubt)
+		r.fail(v1alpha1.ReasonRunNotFound, "The destination has no verified copy in this folder.")
 	case invalid != nil:
 		r.fail(string(failure.Reason(invalid)), "%v", invalid)
+	case len(doubted) > 0:
+		r.recordItems(doubted)
+		r.fail(v1alpha1.ReasonRunAmbiguous, "Nothing was restored. %s. In the next restore, set spec.copies (--copies) to "+
+			"BeforeLoss or Newest, or spec.run (--run) to a run from before the loss that no rehearsal wrote.",
+			task.Problems(doubted))
 	default:
-		r.Status.Run = found.Run
+		r.Status.Run = slices.MaxFunc(selected, func(a, b task.Item) int { return cmp.Compare(a.Run, b.Run) }).Run
 		r.recordItems(selected)
 	}
 }
@@ -165,22 +174,24 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	job.Complete = func(ctx context.Context, t *task.Task) error { return r.addTargets(ctx, t, routes) }
 	before := r.Status.Job
 	result, err := r.run(ctx, job)
-	switch {
-	case result == nil:
+	if result == nil {
 		return err
-	case result.Failure == nil:
-		if err := r.restoreSettings(ctx, routes, runOf(found.Runs, r.Status.Run)); err != nil {
-			r.Status.Job = before // the next reconcile reads the result again
-			return err
-		}
-		r.finish()
-	case result.Failure.Reason == task.WouldOverwrite:
+	}
+	if result.Failure != nil && result.Failure.Reason == task.WouldOverwrite {
 		r.Status.Job.Interruptions = before.Interruptions // the next Job still resumes
 		r.block(result.Conflicts)
-	default:
-		r.Status.Failure = describe(result.Failure)
-		r.finish()
+		return nil
 	}
+	if err := r.restoreSettings(ctx, routes, result.Items, found.Runs); err != nil {
+		r.Status.Job = before // the next reconcile reads the result again
+		return err
+	}
+	if result.Failure == nil && len(found.Missing) > 0 {
+		result.Failure = &task.Failure{Reason: task.RunNotFound, Message: task.Problems(found.Missing)}
+	}
+	r.recordItems(result.Items)
+	r.recordFailure(result)
+	r.finish(len(result.Items) > 0)
 	return nil
 }
 
@@ -205,9 +216,13 @@ func (r *restore) block(conflicts []task.Item) {
 }
 
 func (r *restore) awaitConsent() error {
-	var names []string
+	var names, causes []string
 	overwrite := r.consent()
 	for _, item := range r.object.Status.Conflicts {
+		if item.Effect != "" {
+			causes = append(causes, "Stream "+item.Name+": "+item.Problem)
+			continue
+		}
 		names = append(names, strings.ToLower(item.Kind)+" "+item.Name)
 		what := "the contents of stream"
 		if item.Kind == string(task.Bucket) {
@@ -215,8 +230,11 @@ func (r *restore) awaitConsent() error {
 		}
 		overwrite.Loss = append(overwrite.Loss, loss.Whole(what, item.Name))
 	}
+	if len(names) > 0 {
+		causes = slices.Insert(causes, 0, "The restore would overwrite data in "+msgfmt.Names(names))
+	}
 	if r.object.Status.OverwriteToken = overwrite.Token; !overwrite.Given() {
-		return resource.Blocked(gateOverwrite.Closed("The restore would overwrite data in "+msgfmt.Names(names)).With(
+		return resource.Blocked(gateOverwrite.Closed(msgfmt.Clauses(causes)).With(
 			r.Deletion("To keep the data, delete this restore and restore under another name"),
 			overwrite.Remedy("Otherwise, acknowledge status.conflicts")))
 	}
@@ -229,13 +247,20 @@ func (r *restore) awaitConsent() error {
 func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
 	t.Run, t.RestoreID, t.Resume = r.Status.Run, string(r.object.UID), r.Status.Job.Interruptions > 0
 	var issue []func() error
+	var overwritten []task.Item
 	isAcknowledged := r.consent().Given()
+	for _, c := range r.object.Status.Conflicts {
+		item := task.Item{Kind: task.Kind(c.Kind), Source: c.Source, Name: c.Name, Effect: task.Effect(c.Effect)}
+		if isAcknowledged && c.Effect == "" {
+			overwritten = append(overwritten, item)
+		} else if isAcknowledged {
+			t.Accepted = append(t.Accepted, item)
+		}
+	}
 	for _, route := range routes {
 		for i, target := range route.targets {
-			isTarget := func(item v1alpha1.Item) bool {
-				return item.Kind == string(route.kind) && item.Source == route.source && item.Name == target.As
-			}
-			route.targets[i].Overwrite = isAcknowledged && slices.ContainsFunc(r.object.Status.Conflicts, isTarget)
+			item := task.Item{Kind: route.kind, Source: route.source, Name: target.As}
+			route.targets[i].Overwrite = slices.ContainsFunc(overwritten, item.Covers)
 		}
 		add, err := r.resolve(ctx, t, route)
 		if err != nil {
@@ -278,14 +303,17 @@ func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, [
 	return cluster, buckets, err
 }
 
-func (r *restore) restoreSettings(ctx context.Context, routes []route, run task.Run) error {
+func (r *restore) restoreSettings(ctx context.Context, routes []route, restored []task.Item, runs []task.Run) error {
 	for _, route := range routes {
-		if route.kind != task.Bucket {
+		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool {
+			return !slices.ContainsFunc(restored, task.Item{Kind: route.kind, Source: route.source, Name: target.Name}.Covers)
+		})
+		if route.kind != task.Bucket || len(route.targets) == 0 {
 			continue
 		}
 		cluster, buckets, err := r.buckets(ctx, route)
-		if err == nil {
-			err = cluster.RestoreSettings(ctx, buckets, run.Started)
+		for i := 0; err == nil && i < len(buckets); i++ {
+			err = cluster.RestoreSettings(ctx, buckets[i], runOf(runs, buckets[i].Run).Started)
 		}
 		if err != nil {
 			return err

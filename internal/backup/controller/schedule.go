@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -61,14 +62,14 @@ func (s *scheduler) sync(ctx context.Context) error {
 	next, invalid := parseSchedule(spec, s.Clock.Now())
 	var overdue time.Time
 	if next != nil && !spec.Suspend && s.object.DeletionTimestamp == nil {
-		overdue = next(next(cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time))
+		overdue = next(next(s.coveredSince()))
 		err = s.trigger(ctx, next, backups)
 	}
 	if overdue.After(s.Clock.Now()) {
 		s.RequeueAfter(overdue.Sub(s.Clock.Now()))
 	}
 	s.AddWaits(scheduleWaits(s.object, !overdue.IsZero() && !overdue.After(s.Clock.Now()), backups...)...)
-	s.gauges.record(client.ObjectKeyFromObject(s.object), status.LastVerified, overdue)
+	s.gauges.record(client.ObjectKeyFromObject(s.object), status, overdue)
 	if err := cmp.Or(invalid, err, s.trimHistory(ctx, backups), s.check(ctx)); err != nil {
 		return err
 	}
@@ -81,6 +82,16 @@ func (s *scheduler) sync(ctx context.Context) error {
 		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonScheduled, "Backups run on schedule.")
 	}
 	return nil
+}
+
+// coveredSince returns a time since which every stream and bucket has a verified copy, in one run or in several.
+func (s *scheduler) coveredSince() time.Time {
+	status := s.object.Status
+	since := cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp)
+	if len(status.Copies) > 0 && since.Before(status.Copies[0].StartedAt) {
+		return status.Copies[0].StartedAt.Time
+	}
+	return since.Time
 }
 
 // parseSchedule returns the function that gives the first run after a time, or nil if the spec has no schedule.
@@ -155,10 +166,10 @@ func (s *scheduler) summarize(backups []v1alpha1.HoldfastBackup) {
 		}
 		s.SetCondition(v1alpha1.ConditionLastBackupSucceeded, done.Phase == v1alpha1.PhaseCompleted,
 			cmp.Or(done.Failure.Reason, v1alpha1.ReasonCompleted),
-			fmt.Sprintf("HoldfastBackup %s: %s", backup.Name, cmp.Or(done.Failure.Message, "The run is verified.")))
+			fmt.Sprintf("HoldfastBackup %s: %s", backup.Name, cmp.Or(outcome(&done.OperationStatus), "The run is verified.")))
 		s.repeat(done.Conditions, v1alpha1.ConditionPruned, v1alpha1.ConditionSourcesMatched)
 		if len(done.Runs) > 0 {
-			status.Runs = done.Runs
+			status.Runs, status.Inventory = done.Runs, done.Inventory
 		}
 	}
 }
@@ -237,19 +248,23 @@ func (s *scheduler) check(ctx context.Context) error {
 		return err
 	}
 	status.Sources = nil
-	add := func(kind string, name client.ObjectKey) {
+	var unavailable error
+	add := func(kind string, name client.ObjectKey, err error) {
+		if unavailable = cmp.Or(unavailable, err); name.Name == task.Any {
+			return
+		}
 		ref := v1alpha1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 		status.Sources = append(status.Sources, v1alpha1.SourceReference{Kind: kind, ObjectReference: ref})
 	}
 	for _, cluster := range clusters {
-		add("GarageCluster", cluster.Name)
+		add("GarageCluster", cluster.Name, cluster.Err)
 	}
 	for _, account := range accounts[:min(len(accounts), v1alpha1.MaxItems-len(clusters))] {
-		add("NatsConnection", account.Name)
+		add("NatsConnection", account.Name, account.Err)
 	}
 	if len(status.Sources) == 0 {
-		return nothingSelected(s.object)
+		return cmp.Or(unavailable, nothingSelected(s.object))
 	}
 	_, err := s.Destination(ctx, spec.Destination, status.Path)
-	return err
+	return cmp.Or(unavailable, err)
 }

@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/duration"
-
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
@@ -49,8 +48,17 @@ func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []ro
 	return routes
 }
 
-func (r *route) filter() task.Filter {
-	return task.Filter{Kind: r.kind, Source: r.source, Names: task.Selection(r.selection)}
+func (r *route) selects(item task.Item) bool {
+	isNamed := item.Name == task.Any || task.Selection(r.selection).Matches(item.Name)
+	return isNamed && item.Covers(task.Item{Kind: r.kind, Source: r.source, Name: item.Name})
+}
+
+// lacking returns the items that the spec selects, among those that have no copy to restore.
+func lacking(spec v1alpha1.HoldfastRestoreSpec, missing []task.Item) []task.Item {
+	routes := routesOf(spec, missing)
+	return slices.DeleteFunc(slices.Clone(missing), func(item task.Item) bool {
+		return !slices.ContainsFunc(routes, func(r route) bool { return r.selects(item) })
+	})
 }
 
 // namespaceOf returns the namespace in which a schedule has the item's source, or "" for its own.
@@ -77,10 +85,13 @@ func planRestore(
 	for i := range routes {
 		r := &routes[i]
 		for _, item := range items {
-			if !r.filter().Matches(item) {
+			if !r.selects(item) {
 				continue
 			}
-			target := task.Target{Name: item.Name, As: r.nameOf(item.Name), Settings: item.Settings}
+			if item.Vanished && slices.Contains(r.selection.Include, item.Name) { // the user has asked for it by name
+				item.Problem = ""
+			}
+			target := task.Target{Name: item.Name, Run: item.Run, As: r.nameOf(item.Name), Settings: item.Settings}
 			place := fmt.Sprintf("%s %s in %s/%s", r.kind, target.As, cmp.Or(r.to.Namespace, namespace), r.to.Name)
 			// A conflict does not name its server, so one acknowledgement would cover two targets with the same origin.
 			origin := fmt.Sprint(r.kind, "/", r.source, "/", target.As)
@@ -137,40 +148,6 @@ func (r *route) checkPrefixes() error {
 		}
 	}
 	return nil
-}
-
-// doubtAbout returns why the named run, which is the newest verified one, must not be restored by default and how to
-// choose one, or "". own is the UID of the restore's schedule, if it names one.
-func doubtAbout(runs []task.Run, name, own string) string {
-	const advice = ". Compare the entries in status.runs, and create a HoldfastRestore whose spec.run is the newest " +
-		"verified run from before the loss that no rehearsal wrote."
-	if fuller := fullerRun(runs, name); fuller != "" {
-		return "has less than half the selected messages and objects of " + fuller + advice
-	}
-	// The copy of a schedule in a rehearsal cluster writes new runs with old data. A schedule that was recreated after a
-	// loss backs up emptied servers, which fullerRun misses if a larger source is intact.
-	if newest := runOf(runs, name); newest.Writer != own {
-		for _, run := range slices.Backward(runs) {
-			if run.Verified && run.Writer != newest.Writer {
-				return fmt.Sprintf("is from another schedule object than %s, which is %s older. It may be a backup of "+
-					"emptied servers, or a rehearsal's with old data",
-					run.Name, duration.HumanDuration(newest.Started.Sub(run.Started))) + advice
-			}
-		}
-	}
-	return ""
-}
-
-// fullerRun returns the newest verified run with over twice the selected entries of the named one, or "". After a
-// loss, the schedule may have backed up the empty servers before the user restores.
-func fullerRun(runs []task.Run, name string) string {
-	chosen := runOf(runs, name)
-	for _, run := range slices.Backward(runs) {
-		if run.Verified && run.Entries-run.Unselected > 2*(chosen.Entries-chosen.Unselected) {
-			return run.Name
-		}
-	}
-	return ""
 }
 
 func runOf(runs []task.Run, name string) task.Run {

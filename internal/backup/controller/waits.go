@@ -2,7 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,13 +20,15 @@ var (
 	gateSchedule = wait.Gate{Name: v1alpha1.ReasonScheduleNotFound, Patience: resource.Patience}
 	// gateSelection waits for a NatsConnection or a bucket that the schedule selects.
 	gateSelection = wait.Gate{Name: v1alpha1.ReasonNothingSelected, Patience: resource.Patience}
+	// gateOtherSources waits up to a minute for the remaining sources of a backup, which then starts without them.
+	gateOtherSources = wait.Gate{Name: "RemainingSources", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
 	// gateQueue waits for another backup of the same schedule to end.
 	gateQueue = wait.Gate{Name: v1alpha1.ReasonQueued, Patience: wait.Unlimited}
-	// gateOverwrite waits for consent to overwrite the streams and buckets in status.conflicts.
+	// gateOverwrite waits for consent to the overwrites and other effects in status.conflicts.
 	gateOverwrite = wait.Gate{Name: v1alpha1.ReasonWouldOverwrite}
-	// gateFailed waits for the user to repeat or delete a backup or a restore that they created, and that has failed.
+	// gateFailed waits for the user to repeat or delete a backup or a restore of theirs that has failed or is partial.
 	gateFailed = wait.Gate{Name: "Failed"}
-	// gateLastBackup waits for a backup to succeed after the schedule's last one has failed.
+	// gateLastBackup waits for a backup to succeed after the schedule's last one has failed or was partial.
 	gateLastBackup = wait.Gate{Name: "LastBackupFailed"}
 	// gateOverdue waits for a verified backup after two of the schedule's intervals without one.
 	gateOverdue = wait.Gate{Name: "BackupOverdue", Patience: resource.Patience}
@@ -41,10 +42,11 @@ var (
 
 // advice has the next action after each kind of failure that an agent can report.
 var advice = map[string]string{
-	v1alpha1.ReasonSourceFailed:      "Check the server, and that the Job's Pod can reach it",
+	v1alpha1.ReasonSourceFailed:      "Repair or exclude what status.missing names, and check that the Job can reach it",
 	v1alpha1.ReasonDestinationFailed: "Check the destination's address, credentials and free space",
 	v1alpha1.ReasonWrongKey:          "Use the password of the earlier backups, or another prefix",
-	v1alpha1.ReasonCorrupt:           "Use another run, and check the destination's storage",
+	v1alpha1.ReasonCorrupt:           "Back up again or restore another run, and check the destination's storage",
+	v1alpha1.ReasonDiffers:           "Check the targets in status.missing before you start their clients",
 	v1alpha1.ReasonRunNotFound:       "Check the prefix and the path, or choose one of status.runs",
 	v1alpha1.ReasonInterrupted:       "Check spec.job.resources, and what else stops the Job's Pods",
 	v1alpha1.ReasonTimedOut:          "Raise spec.job.timeoutMinutes, or check why the Pod is slow or does not start",
@@ -61,20 +63,23 @@ func nothingSelected(schedule *v1alpha1.HoldfastBackupSchedule) error {
 func scheduleWaits(
 	schedule *v1alpha1.HoldfastBackupSchedule, isOverdue bool, backups ...v1alpha1.HoldfastBackup,
 ) []wait.Wait {
+	var reported string // a destination that fails the backup fails the pruning too
 	failed := func(gate wait.Gate, conditionType string) wait.Wait {
 		c := meta.FindStatusCondition(schedule.Status.Conditions, conditionType)
 		switch {
-		case c == nil || c.Status != metav1.ConditionFalse:
+		case c == nil || c.Status != metav1.ConditionFalse || c.Reason == reported:
 			return wait.Wait{}
 		case c.Reason == v1alpha1.ReasonOtherRunsKept:
 			return checkOtherRuns(schedule, jobs.Retention(schedule), runsAt(schedule.Spec.Destination, backups))
 		}
+		reported = c.Reason
 		return gate.Closed(c.Message).With(wait.Do(advice[c.Reason]), wait.Do("When the cause is fixed, back up again",
 			"kubectl", "holdfast", "backup", schedule.Name, "-n", schedule.Namespace))
 	}
-	waits := wait.Closed(failed(gateLastBackup, v1alpha1.ConditionLastBackupSucceeded))
-	if len(waits) == 0 { // otherwise these usually have the same cause
-		waits = wait.Closed(failed(gatePrune, v1alpha1.ConditionPruned),
+	waits := wait.Closed(failed(gateLastBackup, v1alpha1.ConditionLastBackupSucceeded),
+		failed(gatePrune, v1alpha1.ConditionPruned))
+	if !wait.Has(waits, gateLastBackup) { // otherwise that is the cause
+		waits = append(waits,
 			gateOverdue.If(isOverdue, "No backup was verified for two of the schedule's intervals").With(
 				wait.Do("Check what the unfinished backup waits for", "kubectl", "holdfast", "status", "-n", schedule.Namespace),
 				wait.EditSpec("If backups take longer than the interval, change spec.schedule")))
@@ -116,8 +121,6 @@ func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Reten
 	}
 	adoption.Token = jobs.Adoption(schedule, newest)
 	adopt := adoption.Remedy("If those schedules are all gone, let the next backups prune the runs")
-	// Flux removes what kubectl's default field manager wrote, and the annotation must stay until the runs expire.
-	adopt.Command = slices.Insert(adopt.Command, len(adopt.Command)-1, "--field-manager=flux-client-side-apply")
 	return gateAdoption.Closed(cause).
-		With(wait.EditSpec("To leave them alone, back up to another spec.destination.prefix"), adopt)
+		With(wait.EditSpec("To leave them alone, back up to another spec.destination.prefix"), jobs.Lasting(adopt))
 }

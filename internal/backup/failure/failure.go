@@ -52,7 +52,7 @@ func Status(err error) int {
 func Retry(ctx context.Context, attempt func() error) error {
 	err := attempt()
 	for _, delay := range []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second, 15 * time.Second} {
-		if err == nil || ctx.Err() != nil || isPermanent(err) {
+		if err == nil || ctx.Err() != nil || IsPermanent(err) {
 			break
 		}
 		slog.Warn("Retrying", "error", err, "delay", delay)
@@ -65,7 +65,8 @@ func Retry(ctx context.Context, attempt func() error) error {
 	return err
 }
 
-func isPermanent(err error) bool {
+// IsPermanent reports whether another attempt would fail too.
+func IsPermanent(err error) bool {
 	switch Reason(err) {
 	case task.Corrupt, task.RunNotFound, task.WouldOverwrite:
 		return true

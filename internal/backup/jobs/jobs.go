@@ -76,6 +76,7 @@ type Spec struct {
 	Template    v1alpha1.JobTemplate
 	Destination v1alpha1.Destination
 	Folder      string
+	AsOf        time.Time
 	// Complete adds what is particular to the operation. It is called until the Job exists, and must be idempotent.
 	Complete func(context.Context, *task.Task) error
 }
@@ -154,7 +155,10 @@ func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 	if t.Destination, err = r.Destination(ctx, spec.Destination, spec.Folder); err != nil {
 		return nil, err
 	}
-	if t.Destination.S3 == nil {
+	if t.Destination.AsOf = spec.AsOf; t.Destination.S3 == nil {
+		if !spec.AsOf.IsZero() {
+			return nil, sources.Invalid("Create another restore without it", "spec.asOf needs an S3 destination")
+		}
 		t.Destination.Directory = volumeDir
 	}
 	if err := spec.Complete(ctx, &t); err != nil {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Retention returns the rules by which a Job prunes the schedule's current destination.
@@ -15,6 +17,7 @@ func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
 	rules := schedule.Spec.Retention
 	policy := task.Retention{
 		KeepLast: int(rules.KeepLast), KeepFor: time.Duration(rules.KeepDays) * 24 * time.Hour, Writer: string(schedule.UID),
+		Released: strings.ReplaceAll(consent.Value(schedule, v1alpha1.AnnotationRelease), " ", ""),
 	}
 	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAdoptRuns), Adoption(schedule, ""))
 	if isOwn && task.IsRunName(run) {
@@ -27,4 +30,11 @@ func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
 // the UID and the destination, so that it is no consent for a copy of the schedule, or for runs elsewhere.
 func Adoption(schedule *v1alpha1.HoldfastBackupSchedule, run string) string {
 	return digest.Of([]any{schedule.UID, schedule.Spec.Destination})[:12] + "/" + run
+}
+
+// Lasting adapts the remedy of a consent that must stay on the schedule until a backup has used it. Flux removes what
+// kubectl's default field manager wrote.
+func Lasting(remedy wait.Remedy) wait.Remedy {
+	remedy.Command = slices.Insert(remedy.Command, len(remedy.Command)-1, "--field-manager=flux-client-side-apply")
+	return remedy
 }

@@ -5,11 +5,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5" //nolint:gosec // S3 defines this checksum
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
+	"hash/maphash"
 	"io"
 	"net/http"
 	"os"
@@ -21,7 +24,9 @@ import (
 
 	"github.com/rclone/rclone/backend/crypt"
 	"github.com/rclone/rclone/fs"
+	rclonehash "github.com/rclone/rclone/fs/hash"
 	"github.com/rclone/rclone/fs/object"
+	"github.com/rclone/rclone/fs/walk"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -76,7 +81,7 @@ func (r *Repository) Put(ctx context.Context, name string, size int64, from io.R
 		body, storedSize = &flusher{from: body, file: path.Join(r.files.Root(), r.stored(name))}, unknownSize
 	}
 	if err == nil {
-		_, err = r.files.Put(ctx, body, object.NewStaticObjectInfo(r.stored(name), time.Now(), storedSize, true, nil, nil))
+		err = r.upload(ctx, name, storedSize, body)
 	}
 	switch sourceErr := digester.err.Load(); {
 	case sourceErr != nil:
@@ -88,6 +93,24 @@ func (r *Repository) Put(ctx context.Context, name string, size int64, from io.R
 	}
 	r.transferred.Add(digester.size)
 	return digester.Digest(), nil
+}
+
+// multipartSize is the size from which a file is uploaded in parts, each of which rclone gives a checksum.
+const multipartSize = 8 << 20
+
+// upload buffers a smaller file, because its checksum is a header.
+func (r *Repository) upload(ctx context.Context, name string, size int64, body io.Reader) error {
+	sums := map[rclonehash.Type]string{}
+	if size != unknownSize && size < multipartSize {
+		content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+		if _, err := content.ReadFrom(body); err != nil {
+			return err
+		}
+		sums[rclonehash.MD5] = fmt.Sprintf("%x", md5.Sum(content.Bytes())) //nolint:gosec // see the import
+		body, size = content, int64(content.Len())
+	}
+	_, err := r.files.Put(ctx, body, object.NewStaticObjectInfo(r.stored(name), time.Now(), size, true, sums, nil))
+	return err
 }
 
 // A flusher starts writing a large file to disk while it is being copied, so that little is left for the final sync.
@@ -159,20 +182,50 @@ func (r *Repository) putAll(ctx context.Context, name string, from io.ReaderAt, 
 	return digest, err
 }
 
-// publish writes a file atomically, and only after everything written before is durable. S3 needs no help with that.
-func (r *Repository) publish(ctx context.Context, name string, data []byte) error {
+// An envelope protects a file of the catalog, which has the hashes of all other files.
+type envelope struct {
+	Format  int             `json:"format"`
+	SHA256  string          `json:"sha256"`
+	Content json.RawMessage `json:"content"`
+}
+
+const format = 2
+
+// publish writes a value atomically. A record appears only after everything written before is durable. S3 needs no help
+// with either.
+func (r *Repository) publish(ctx context.Context, name string, value any) error {
+	content, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	data := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":%q,\"content\":%s}\n", format, hashOf(content), content)
 	if !r.IsVolume() {
 		_, err := r.PutBytes(ctx, name, data)
 		return err
 	}
-	if _, err := r.PutBytes(ctx, name+".partial", data); err != nil {
+	if _, err = r.PutBytes(ctx, name+".partial", data); err == nil && path.Base(name) == recordFile {
+		err = r.sync()
+	}
+	if err != nil {
 		return err
 	}
-	err := r.sync()
-	if err == nil {
-		err = os.Rename(path.Join(r.files.Root(), r.stored(name+".partial")), path.Join(r.files.Root(), r.stored(name)))
+	return destinationError("writing", name,
+		os.Rename(path.Join(r.files.Root(), r.stored(name+".partial")), path.Join(r.files.Root(), r.stored(name))))
+}
+
+// load is the inverse of publish.
+func (r *Repository) load(ctx context.Context, name string, value any) error {
+	data, err := r.read(ctx, name)
+	var sealed envelope
+	switch {
+	case err != nil:
+		return err
+	case json.Unmarshal(data, &sealed) != nil || hashOf(sealed.Content) != sealed.SHA256:
+		return failure.New(task.Corrupt, "%s is damaged", name)
+	case sealed.Format != format:
+		return failure.New(task.Corrupt, "%s has format %d, which needs a newer Holdfast", name, sealed.Format)
 	}
-	return cmp.Or(destinationError("writing", name, err), r.sync())
+	return failure.Wrap(task.Corrupt, json.Unmarshal(sealed.Content, value))
 }
 
 // sync makes earlier writes and removals durable.
@@ -352,4 +405,57 @@ func listDirectory(directory string) ([]string, error) {
 		names[i] = entry.Name()
 	}
 	return names, err
+}
+
+// walk visits the files below a folder with their stored sizes, in any order. After a retry it visits some again.
+func (r *Repository) walk(ctx context.Context, folder string, visit func(name string, size int64)) error {
+	found := func(stored string, size int64) {
+		if name, ours := r.plain(stored); ours {
+			visit(name, size)
+		}
+	}
+	return destinationError("listing", folder, failure.Retry(ctx, func() error {
+		if r.IsVolume() {
+			return walkDirectory(r.files.Root(), r.stored(folder), found)
+		}
+		return walk.ListR(ctx, r.files, r.stored(folder), true, -1, walk.ListObjects, func(entries fs.DirEntries) error {
+			for _, entry := range entries {
+				found(entry.Remote(), entry.Size())
+			}
+			return nil
+		})
+	}))
+}
+
+func walkDirectory(root, folder string, visit func(name string, size int64)) error {
+	names, failed := listDirectory(path.Join(root, folder))
+	for _, name := range names {
+		switch info, err := os.Stat(path.Join(root, folder, name)); {
+		case errors.Is(err, os.ErrNotExist):
+		case err != nil:
+			return err
+		case info.IsDir():
+			failed = cmp.Or(failed, walkDirectory(root, folder+"/"+name, visit))
+		default:
+			visit(folder+"/"+name, info.Size())
+		}
+	}
+	return failed
+}
+
+// Inventory lists the data of all runs, and returns a test for whether a file exists with the right size.
+func (r *Repository) Inventory(ctx context.Context) (has func(name string, size int64) bool, _ error) {
+	var hashes []uint64
+	seed := maphash.MakeSeed()
+	err := r.walk(ctx, runsFolder, func(name string, size int64) {
+		hashes = append(hashes, maphash.String(seed, name)+uint64(size))
+	})
+	slices.Sort(hashes)
+	return func(name string, size int64) bool {
+		if r.cipher != nil {
+			size = r.cipher.EncryptedSize(size)
+		}
+		_, found := slices.BinarySearch(hashes, maphash.String(seed, name)+uint64(size))
+		return found
+	}, err
 }

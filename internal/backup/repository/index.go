@@ -32,6 +32,7 @@ type Object struct {
 	Run string `json:"run"`
 	// Hashed is true if the file is named by the hash of the key.
 	Hashed bool `json:"hashed,omitempty"`
+	Upkeep
 }
 
 // ObjectPath returns the path of an object's file.
@@ -45,9 +46,9 @@ func (i Item) ObjectPath(object Object) string {
 // An Index is a checked local copy of a bucket's index.
 type Index struct{ file *os.File }
 
-// Index downloads the index of a bucket in a run.
-func (r *Repository) Index(ctx context.Context, run string, item Item) (*Index, error) {
-	file, err := r.Fetch(ctx, item.Path(run, indexFile), item.Files[indexFile])
+// Index downloads the index of a bucket's copy.
+func (r *Repository) Index(ctx context.Context, item Item) (*Index, error) {
+	file, err := r.Fetch(ctx, item.Path(item.Run, indexFile), item.Files[indexFile])
 	if err != nil {
 		return nil, err
 	}
@@ -125,8 +126,8 @@ func (w *IndexWriter) Close() {
 }
 
 // CheckList reads back the file list of a bucket, which only stock rclone uses.
-func (r *Repository) CheckList(ctx context.Context, run string, item Item) error {
-	file, err := r.Fetch(ctx, item.Path(run, listFile), item.Files[listFile])
+func (r *Repository) CheckList(ctx context.Context, item Item) error {
+	file, err := r.Fetch(ctx, item.Path(item.Run, listFile), item.Files[listFile])
 	if err != nil {
 		return err
 	}

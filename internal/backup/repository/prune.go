@@ -3,20 +3,21 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/rclone/rclone/fs"
+	"github.com/nats-io/jsm.go"
 	"github.com/rclone/rclone/fs/operations"
-	"github.com/rclone/rclone/fs/walk"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -25,9 +26,6 @@ const (
 	pinsFolder = "pins"
 	// pinLifetime bounds how long a restore that was killed and never resumed delays retention.
 	pinLifetime = 7 * 24 * time.Hour
-	// abandonAfter is the age at which an incomplete run is removed even though no later run is complete. A backup that
-	// is still running then fails, and no complete run is affected.
-	abandonAfter = 24 * time.Hour
 )
 
 func newGroup(ctx context.Context) (*errgroup.Group, context.Context) {
@@ -36,219 +34,269 @@ func newGroup(ctx context.Context) (*errgroup.Group, context.Context) {
 	return group, ctx
 }
 
-// Pin protects a run from pruning until Unpin. The file's name, RUN.RESTORE.EXPIRY, is all that matters.
-func (r *Repository) Pin(ctx context.Context, run, restoreID string) error {
-	name := fmt.Sprintf("%s/%s%d", pinsFolder, pinPrefix(run, restoreID), time.Now().Add(pinLifetime).Unix())
-	_, err := r.PutBytes(ctx, name, []byte(restoreID+"\n"))
-	return err
+// Pin protects copies from pruning until Unpin. The file's name is RESTORE.EXPIRY.
+func (r *Repository) Pin(ctx context.Context, restoreID string, copies []task.Item) error {
+	runs := pins{}
+	for _, item := range copies {
+		folder := Summary{Item: item}.Folder()
+		runs[folder] = append(runs[folder], item.Run)
+	}
+	name := fmt.Sprintf("%s/%s%d", pinsFolder, pinPrefix(restoreID), time.Now().Add(pinLifetime).UnixNano())
+	return r.publish(ctx, name, runs)
 }
 
-func pinPrefix(run, restoreID string) string { return run + "." + hashOf([]byte(restoreID))[:16] + "." }
+// pins has the pinned runs by Summary.Folder.
+type pins map[string][]string
+
+func pinPrefix(restoreID string) string { return hashOf([]byte(restoreID))[:16] + "." }
 
 // Unpin removes the pins of all attempts of a restore.
-func (r *Repository) Unpin(ctx context.Context, run, restoreID string) error {
+func (r *Repository) Unpin(ctx context.Context, restoreID string) error {
 	names, err := r.list(ctx, pinsFolder)
 	for _, name := range names {
-		if strings.HasPrefix(name, pinPrefix(run, restoreID)) {
+		if strings.HasPrefix(name, pinPrefix(restoreID)) {
 			err = cmp.Or(err, r.remove(ctx, pinsFolder+"/"+name))
 		}
 	}
 	return err
 }
 
-// pinned returns the pinned runs, and removes expired pins.
-func (r *Repository) pinned(ctx context.Context, now time.Time) (map[string]bool, error) {
-	names, err := r.list(ctx, pinsFolder)
-	runs := map[string]bool{}
+// pinned returns the pins, and removes expired ones.
+func (r *Repository) pinned(ctx context.Context, now time.Time) (pins, error) {
+	names, failed := r.list(ctx, pinsFolder)
+	all := pins{}
 	for _, name := range names {
-		parts := strings.Split(name, ".")
-		expiry, invalid := strconv.ParseInt(parts[len(parts)-1], 10, 64)
-		switch {
-		case invalid != nil || len(parts) < 3:
-		case now.Unix() < expiry:
-			runs[strings.Join(parts[:len(parts)-2], ".")] = true
-		default:
-			err = cmp.Or(err, r.remove(ctx, pinsFolder+"/"+name))
+		var one pins
+		var err error
+		_, stamp, _ := strings.Cut(name, ".")
+		if expiry, invalid := strconv.ParseInt(stamp, 10, 64); invalid == nil && now.UnixNano() < expiry {
+			err = r.load(ctx, pinsFolder+"/"+name, &one)
+		} else if invalid == nil {
+			_, err = r.removeUnlocked(ctx, pinsFolder+"/"+name)
+		}
+		if !errors.Is(err, errMissing) { // its restore has just ended
+			failed = cmp.Or(failed, err)
+		}
+		for folder, runs := range one {
+			all[folder] = append(all[folder], runs...)
 		}
 	}
-	return runs, err
+	return all, failed
 }
 
-// Prune removes expired and abandoned runs, and returns the names of the expired ones. Objects that a remaining run has
-// inherited stay where they are. The next prune finishes one that was interrupted.
-func (r *Repository) Prune(ctx context.Context, policy task.Retention, now time.Time) ([]string, error) {
-	folders, err := r.Folders(ctx)
-	if err != nil {
-		return nil, err
+type pruner struct {
+	*Repository
+	task   task.Task
+	now    time.Time
+	result *task.Result
+}
+
+// Prune removes expired copies, and the files that nothing needs. It sets the result's Removed and Held. The next prune
+// finishes one that was interrupted.
+func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, result *task.Result) error {
+	p := pruner{r, t, now, result}
+	// A run that starts later is not among these, and one that has started is in the catalog.
+	stored, listErr := r.list(ctx, runsFolder)
+	catalog, catalogErr := r.Catalog(ctx)
+	pinned, err := r.pinned(ctx, now)
+	if err := cmp.Or(listErr, catalogErr, err); err != nil {
+		return err
 	}
-	runs, err := r.retentionInput(ctx, folders, now)
-	if err != nil {
-		return nil, err
-	}
-	expired := retention.Expired(runs, policy, now)
-	var dead []string
-	for i, folder := range folders {
-		if !slices.Contains(expired, folder.Run) && !r.isAbandoned(ctx, folder, folders[i+1:], policy.Writer, now) {
-			continue
+	for _, latest := range catalog.Latest() {
+		if err := p.expire(ctx, catalog, latest, pinned[latest.folder]); err != nil {
+			return err
 		}
-		if err := r.retire(ctx, folder); err != nil {
-			return nil, err
-		}
-		dead = append(dead, folder.Run)
 	}
-	if len(dead) == 0 {
-		return nil, nil
+	slices.Sort(result.Removed)
+	result.Removed = slices.Compact(result.Removed)
+	for i, run := range catalog {
+		if err := p.tidy(ctx, run, catalog[i+1:]); err != nil {
+			return err
+		}
 	}
 	if err := r.sync(); err != nil {
-		return nil, err
+		return err
 	}
-	return expired, r.collect(ctx, dead, now)
+	return p.collect(ctx, catalog, slices.DeleteFunc(stored, func(name string) bool { return !task.IsRunName(name) }))
 }
 
-// retire removes the files that make a run count as complete or running.
-func (r *Repository) retire(ctx context.Context, folder Folder) (err error) {
-	if folder.Complete {
-		slog.Info("Removing an expired run", "run", folder.Run)
-		err = r.remove(ctx, runPath(folder.Run, manifestFile))
+// expire removes the expired records of one item.
+func (p pruner) expire(ctx context.Context, catalog Catalog, latest *Copy, pinned []string) error {
+	history, policy, item := catalog.History(latest.folder), p.task.Retention, latest.Item
+	for i := range history {
+		item.Run = history[i].Run
+		history[i].Pinned, history[i].Released = slices.Contains(pinned, item.Run), policy.Releases(policy.ReleaseToken(item))
 	}
-	if err == nil && folder.Started {
-		err = r.remove(ctx, runPath(folder.Run, startedFile))
+	expired, held := retention.Expired(history, policy, p.now)
+	for _, run := range expired {
+		c := catalog.Find(run).Copy(latest.folder)
+		switch removed, err := p.removeUnlocked(ctx, c.file(recordFile)); {
+		case err != nil:
+			return err
+		case removed:
+			slog.Info("Removed an expired copy", "item", item, "run", run)
+			c.Committed, p.result.Removed = false, append(p.result.Removed, run)
+		default:
+			held[run] = retention.Locked
+		}
 	}
-	return err
+	for _, run := range slices.Sorted(maps.Keys(held)) {
+		item := catalog.Find(run).Copy(latest.folder).Item
+		item.Problem, item.Settings = held[run], nil
+		p.result.Held = append(p.result.Held, item)
+	}
+	return nil
 }
 
-func (r *Repository) retentionInput(ctx context.Context, folders []Folder, now time.Time) ([]retention.Run, error) {
-	pinned, err := r.pinned(ctx, now)
-	if err != nil {
-		return nil, err
-	}
-	var runs []retention.Run
-	err = r.forComplete(ctx, folders, func(folder Folder, manifest *Manifest) error {
-		run := retention.Run{
-			Name: folder.Run, Started: manifest.Started, Verified: folder.Verified, Pinned: pinned[folder.Run],
-			Writer: manifest.Writer, Entries: map[string]int64{},
-		}
-		for _, item := range manifest.Items {
-			run.Entries[item.Folder()] = item.Entries - item.Tombstones
-		}
-		runs = append(runs, run)
+// mayRun reports whether the run's backup may still be running. The backups of one schedule do not overlap.
+func (p pruner) mayRun(run *Run) bool {
+	isOver := run.Writer == p.task.Retention.Writer && run.Name <= p.task.Run
+	return !run.Ended && !isOver && p.now.Before(run.Deadline)
+}
+
+// tidy removes the notes that are of no more use, and the run itself if it has no entry left and is not the latest.
+func (p pruner) tidy(ctx context.Context, run *Run, later Catalog) error {
+	if p.mayRun(run) {
 		return nil
-	})
-	return runs, err
+	}
+	isEmpty, isLeftOver := len(later) > 0, map[string]bool{}
+	for _, c := range run.Copies {
+		notes := c.notes
+		if c.Committed {
+			isEmpty, notes = false, c.Notes(Stored)
+		} else if later.canContinue(c) {
+			isEmpty, notes = false, nil
+		}
+		for _, name := range notes {
+			isLeftOver[c.file(name)] = true
+		}
+	}
+	if !isEmpty && len(isLeftOver) == 0 {
+		return nil
+	}
+	if isEmpty { // without the manifest, the marker would make the run look unfinished
+		if _, err := p.removeUnlocked(ctx, path.Join(catalogFolder, run.Name, startedFile)); err != nil {
+			return err
+		}
+	}
+	for _, name := range run.files {
+		isLeftOver[path.Join(catalogFolder, run.Name, name)] = isEmpty
+	}
+	return p.sweep(ctx, catalogFolder+"/"+run.Name, func(name string) bool { return !isLeftOver[name] })
 }
 
-// forComplete visits the complete runs. A damaged one is an error, because the files that it needs are unknown.
-func (r *Repository) forComplete(ctx context.Context, folders []Folder, visit func(Folder, *Manifest) error) error {
-	for _, folder := range folders {
-		if !folder.Complete {
-			continue
+// canContinue reports whether, after these runs, the next backup has a use for what an earlier attempt stored.
+func (catalog Catalog) canContinue(c *Copy) bool {
+	return len(c.Notes(Stored)) > 0 && !slices.ContainsFunc(catalog, func(run *Run) bool {
+		return run.Copy(c.folder) != nil || run.Omits(c.folder)
+	})
+}
+
+// collect removes the data of the stored runs that no entry needs. It keeps all files of an item whose needs are unknown.
+func (p pruner) collect(ctx context.Context, before Catalog, stored []string) error {
+	catalog, catalogErr := p.Catalog(ctx)
+	pinned, err := p.pinned(ctx, p.now)
+	if err := cmp.Or(catalogErr, err); err != nil {
+		return err
+	}
+	// A listing is not atomic, so it can lack records of a run that has ended meanwhile.
+	isNew := func(run *Run) bool { return before.Find(run.Name) == nil }
+	if slices.ContainsFunc(before, p.mayRun) || slices.ContainsFunc(catalog, isNew) {
+		slog.Info("Leaving the data to a later prune, because a backup may be running")
+		return nil
+	}
+	var unknown error
+	needs := map[string]func(string) bool{}
+	keeps := func(name string) bool {
+		run, folder, _ := splitPath(name)
+		if folder == "" || catalog.entry(run, folder) != nil {
+			return true
 		}
-		manifest, err := r.Manifest(ctx, folder.Run)
-		if err == nil {
-			err = visit(folder, manifest)
+		if needs[folder] == nil {
+			test, err := p.inherited(ctx, catalog, folder, pinned[folder])
+			needs[folder], unknown = test, cmp.Or(unknown, err)
 		}
-		if failure.Reason(err) == task.Corrupt {
-			return fmt.Errorf("%w. No data is pruned until you repair that run, or discard it by deleting %s", err,
-				r.stored(runPath(folder.Run, manifestFile)))
+		return needs[folder](name)
+	}
+	for _, run := range stored {
+		err = cmp.Or(err, p.sweep(ctx, runsFolder+"/"+run, keeps))
+	}
+	return cmp.Or(err, unknown)
+}
+
+func (catalog Catalog) entry(name, folder string) *Copy {
+	if run := catalog.Find(name); run != nil {
+		return run.Copies[folder]
+	}
+	return nil
+}
+
+// inherited returns a test for the files that the copies of an item need, also with an error. It keeps only their
+// hashes in memory, and a collision merely retains a file.
+func (p pruner) inherited(
+	ctx context.Context, catalog Catalog, folder string, pinned []string,
+) (func(name string) bool, error) {
+	all := func(string) bool { return true }
+	for _, run := range pinned {
+		if c := catalog.entry(run, folder); c == nil || !c.Committed { // a restore has read the record just in time
+			return all, nil
 		}
+	}
+	seed, hashes := maphash.MakeSeed(), map[uint64]bool{}
+	for _, run := range catalog {
+		if c := run.Copies[folder]; c != nil && c.Committed {
+			if err := p.eachFile(ctx, c, func(name string) { hashes[maphash.String(seed, name)] = true }); err != nil {
+				return all, fmt.Errorf("%w. No data of %s is pruned until that copy expires, you repair it, or you discard "+
+					"it by deleting %s", err, folder, p.stored(c.file(recordFile)))
+			}
+		}
+	}
+	return func(name string) bool { return hashes[maphash.String(seed, name)] }, nil
+}
+
+// eachFile visits the files that a copy has inherited.
+func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name string)) error {
+	if c.Summary != nil && c.Kind == task.Stream {
+		for _, name := range []string{jsm.SnapshotMetaFile, jsm.SnapshotDataFile} { // a legacy archive is never inherited
+			visit(c.Path(c.StoredIn, name))
+		}
+		return nil
+	}
+	var record Item
+	if err := r.load(ctx, c.file(recordFile), &record); err != nil {
+		return err
+	}
+	index, err := r.Index(ctx, record)
+	if err != nil {
+		return err
+	}
+	defer index.Close()
+	for object, err := range index.Objects() {
 		if err != nil {
 			return err
+		}
+		if object.Run != c.run {
+			visit(record.ObjectPath(object))
 		}
 	}
 	return nil
 }
 
-// isAbandoned reports whether a folder is what remains of a failed backup or of an expired run.
-func (r *Repository) isAbandoned(
-	ctx context.Context, folder Folder, later []Folder, writer string, now time.Time,
-) bool {
-	if folder.Complete {
-		return false
-	}
-	stamp, _, _ := strings.Cut(folder.Run, "-")
-	started, err := time.Parse("20060102T150405Z", stamp)
-	if err == nil && now.Sub(started) > abandonAfter {
-		return true
-	}
-	if folder.Started { // only the runs of one writer do not overlap
-		if its, err := r.read(ctx, runPath(folder.Run, startedFile)); err != nil || string(its) != writer+"\n" {
-			return false
+// sweep removes the files in a folder, except those to keep and those that are locked.
+func (r *Repository) sweep(ctx context.Context, folder string, keep func(name string) bool) error {
+	group, groupCtx := newGroup(ctx)
+	hasRemoved := false
+	err := r.walk(groupCtx, folder, func(name string, _ int64) {
+		if groupCtx.Err() == nil && !keep(name) {
+			hasRemoved = true
+			group.Go(func() error {
+				_, err := r.removeUnlocked(groupCtx, name)
+				return err
+			})
 		}
-	}
-	return slices.ContainsFunc(later, func(other Folder) bool { return other.Complete })
-}
-
-// collect removes the files of dead runs that no complete run needs.
-func (r *Repository) collect(ctx context.Context, dead []string, now time.Time) error {
-	folders, err := r.Folders(ctx)
-	if err != nil {
-		return err
-	}
-	pinned, err := r.pinned(ctx, now)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(dead, func(run string) bool { return pinned[run] }) {
-		slog.Info("Leaving files to a later prune, because a restore is reading an expired run")
-		return nil
-	}
-	inUse, err := r.inherited(ctx, folders)
-	if err != nil {
-		return err
-	}
-	for _, folder := range folders {
-		if !folder.Complete && !folder.Started && slices.Contains(dead, folder.Run) {
-			err = cmp.Or(err, r.sweep(ctx, folder.Run, inUse))
-		}
+	})
+	if err = cmp.Or(group.Wait(), err); err == nil && hasRemoved && r.IsVolume() {
+		err = destinationError("cleaning up", folder, operations.Rmdirs(ctx, r.files, r.stored(folder), false))
 	}
 	return err
-}
-
-// inherited returns a test for the files that complete runs need from other runs. It keeps only their hashes in memory,
-// and a collision merely retains a file.
-func (r *Repository) inherited(ctx context.Context, folders []Folder) (func(name string) bool, error) {
-	seed, hashes := maphash.MakeSeed(), map[uint64]bool{}
-	add := func(run string, item Item) error {
-		index, err := r.Index(ctx, run, item)
-		if err != nil {
-			return err
-		}
-		defer index.Close()
-		for object, err := range index.Objects() {
-			if err != nil {
-				return err
-			}
-			if object.Run != run {
-				hashes[maphash.String(seed, item.ObjectPath(object))] = true
-			}
-		}
-		return nil
-	}
-	err := r.forComplete(ctx, folders, func(folder Folder, manifest *Manifest) (err error) {
-		for _, item := range manifest.Items {
-			if err == nil && item.Kind == task.Bucket {
-				err = add(folder.Run, item)
-			}
-		}
-		return err
-	})
-	return func(name string) bool { return hashes[maphash.String(seed, name)] }, err
-}
-
-// sweep removes the files of a run, except those to keep.
-func (r *Repository) sweep(ctx context.Context, run string, keep func(name string) bool) error {
-	folder := r.stored(runsFolder + "/" + run)
-	group, groupCtx := newGroup(ctx)
-	err := walk.ListR(groupCtx, r.files, folder, true, -1, walk.ListObjects, func(entries fs.DirEntries) error {
-		for _, entry := range entries {
-			if name, ours := r.plain(entry.Remote()); ours && !keep(name) {
-				group.Go(func() error { return r.remove(groupCtx, name) })
-			}
-		}
-		return groupCtx.Err()
-	})
-	if err = cmp.Or(group.Wait(), err); err == nil && r.IsVolume() {
-		err = operations.Rmdirs(ctx, r.files, folder, false)
-	}
-	return destinationError("cleaning up", "run "+run, err)
 }

@@ -1,15 +1,15 @@
 // Package repository stores backup runs in an S3 bucket or a directory, through rclone's backends and cipher.
 // docs/reference/backup-format.md describes the layout.
 //
-// A run exists once its manifest does. A backup writes the manifest last, and a prune removes it first. Files are
-// never rewritten after that, so no failure can harm an earlier run.
+// A copy of a stream or bucket exists once its record in the catalog does. A backup writes the record last, and a prune
+// removes it first. No file is ever rewritten, and only a prune needs to delete.
 //
 // S3 services have no common locks. Concurrent operations instead each write first and then look for the other, so
 // that at least one of them notices:
 //
-//   - A backup writes its manifest, then checks that its start marker and its base run still exist. A prune removes
-//     markers and manifests, then lists the runs again to find the files that are in use.
-//   - A restore writes a pin, then reads the manifest. A prune removes manifests, then reads the pins again.
+//   - A backup writes its start marker, then reads the catalog to find what it can inherit. A prune removes records,
+//     then reads the catalog again, and leaves all data in place if a backup may be running.
+//   - A restore writes a pin, then reads the records. A prune removes records, then reads the pins again.
 package repository
 
 import (
@@ -25,9 +25,11 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/rclone/rclone/backend/crypt"
 	_ "github.com/rclone/rclone/backend/local" // registers the backend
 	_ "github.com/rclone/rclone/backend/s3"    // registers the backend
@@ -49,6 +51,8 @@ type Repository struct {
 	files fs.Fs
 	// cipher is nil without encryption.
 	cipher *crypt.Cipher
+	// locks is nil without Object Lock.
+	locks *s3.Client
 	// volume is the mount point of a PVC, or "" for S3.
 	volume      string
 	scratch     string
@@ -60,7 +64,9 @@ func Open(ctx context.Context, destination task.Destination, scratch string) (*R
 	r := &Repository{volume: destination.Directory, scratch: scratch}
 	var err error
 	if destination.S3 != nil {
-		r.files, err = openS3(ctx, destination, scratch)
+		if r.files, err = openS3(ctx, destination, scratch); destination.ObjectLock {
+			r.locks = NewS3(ctx, *destination.S3)
+		}
 	} else if _, err = os.Stat(r.volume); err == nil {
 		r.files, err = openBackend(ctx, "local", filepath.Join(r.volume, destination.Path),
 			configmap.Simple{"no_preallocate": "true", "no_check_updated": "true"})
@@ -80,23 +86,28 @@ func Open(ctx context.Context, destination task.Destination, scratch string) (*R
 func openS3(ctx context.Context, destination task.Destination, scratch string) (fs.Fs, error) {
 	ctx, config := fs.AddConfig(ctx)
 	config.LowLevelRetries, config.Transfers = 2, Transfers
-	s3 := destination.S3
-	if s3.CA != nil {
-		if !x509.NewCertPool().AppendCertsFromPEM(s3.CA) { // rclone would exit
+	service := destination.S3
+	if service.CA != nil {
+		if !x509.NewCertPool().AppendCertsFromPEM(service.CA) { // rclone would exit
 			return nil, errors.New("its CA bundle has no certificate in PEM format")
 		}
 		config.CaCert = []string{filepath.Join(scratch, "destination-ca.pem")}
-		if err := os.WriteFile(config.CaCert[0], s3.CA, 0o600); err != nil {
+		if err := os.WriteFile(config.CaCert[0], service.CA, 0o600); err != nil {
 			return nil, err
 		}
 	}
-	return openBackend(ctx, "s3", path.Join(destination.Bucket, destination.Path), configmap.Simple{
-		"provider": "Other", "endpoint": s3.Endpoint, "region": s3.Region,
-		"access_key_id": s3.AccessKeyID, "secret_access_key": s3.SecretAccessKey,
-		"force_path_style": strconv.FormatBool(!s3.VirtualHosted), "upload_concurrency": "2",
+	settings := configmap.Simple{
+		"provider": "Other", "endpoint": service.Endpoint, "region": service.Region,
+		"access_key_id": service.AccessKeyID, "secret_access_key": service.SecretAccessKey,
+		"force_path_style": strconv.FormatBool(!service.VirtualHosted), "upload_concurrency": "2",
 		// One request per object is enough, because verification reads the data back.
 		"no_check_bucket": "true", "no_head": "true", "no_head_object": "true",
-	})
+		"upload_cutoff": fs.SizeSuffix(multipartSize).String(),
+	}
+	if !destination.AsOf.IsZero() {
+		settings["version_at"] = destination.AsOf.UTC().Format(time.RFC3339)
+	}
+	return openBackend(ctx, "s3", path.Join(destination.Bucket, destination.Path), settings)
 }
 
 func openBackend(ctx context.Context, name, root string, settings configmap.Simple) (fs.Fs, error) {
@@ -114,18 +125,18 @@ func newCipher(password string) (*crypt.Cipher, error) {
 	return crypt.NewCipher(fs.ConfigMap(backend.Prefix, backend.Options, "", configmap.Simple{"password": obscured}))
 }
 
-// encryptedRuns matches the name that runsFolder has under any key.
-var encryptedRuns = regexp.MustCompile(`^[0-9a-v]{26}$`)
+// encryptedCatalog matches the name that catalogFolder has under any key.
+var encryptedCatalog = regexp.MustCompile(`^[0-9a-v]{26}$`)
 
 // checkKey fails if the folder has runs, but none under this key. They would otherwise look like an empty repository.
 func (r *Repository) checkKey(ctx context.Context) error {
 	names, err := r.listStored(ctx, "")
 	switch {
-	case err != nil || slices.Contains(names, r.stored(runsFolder)):
+	case err != nil || slices.Contains(names, r.stored(catalogFolder)):
 		return err
-	case slices.Contains(names, runsFolder):
+	case slices.Contains(names, catalogFolder):
 		return failure.New(task.WrongKey, "its backups are not encrypted. Remove the key, or use another path")
-	case !slices.ContainsFunc(names, encryptedRuns.MatchString):
+	case !slices.ContainsFunc(names, encryptedCatalog.MatchString):
 		return nil
 	case r.cipher == nil:
 		return failure.New(task.WrongKey, "its backups are encrypted. Set their key, or use another path")

@@ -1,4 +1,4 @@
-// Package retention decides which backup runs to remove. It does no I/O.
+// Package retention decides which copies of one stream or bucket to remove, and which to restore. It does no I/O.
 package retention
 
 import (
@@ -10,107 +10,123 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// A Run is a complete run at the destination.
-type Run struct {
-	// Name orders the runs.
-	Name     string
-	Started  time.Time
-	Verified bool
+// A Copy is the state of the item in one run.
+type Copy struct {
+	// Run orders the copies.
+	Run     string
+	Started time.Time
 	// Writer is the UID of the schedule that wrote the run.
-	Writer string
-	// Pinned is true while a restore reads the run.
-	Pinned bool
-	// Entries has the number of messages or objects of each stream and bucket.
-	Entries map[string]int64
+	Writer   string
+	Verified bool
+	// Absent means that the run has shown that the item no longer exists or is not selected. That counts as a verified
+	// copy without data. A run in which the item failed shows nothing, and has no Copy.
+	Absent bool
+	// Partial means that the copy lacks entries that could not be read.
+	Partial bool
+	// Pinned is true while a restore reads the copy. Released is true if the user has given up its hold.
+	Pinned, Released bool
+	// Weight falls when the item loses data. It is usually the number of entries.
+	Weight int64
 }
+
+// The reasons for which an expired copy is held.
+const (
+	// BeforeLoss is one of the last copies from before the item vanished or was emptied.
+	BeforeLoss = "BeforeLoss"
+	// LastComplete is the last verified copy that lacks nothing.
+	LastComplete = "LastComplete"
+	// Locked is a copy that Object Lock retains. Only the destination shows that.
+	Locked = "Locked"
+)
 
 // collapse is the factor by which a stream or bucket must shrink to count as emptied. It is not enough to look for
 // zero, because clients go on writing after a loss.
 const collapse = 10
 
-// Expired returns the names of the runs to remove, oldest first. Besides what the policy keeps, these always remain:
+func newestFirst(copies []Copy) []Copy {
+	return slices.SortedFunc(slices.Values(copies), func(a, b Copy) int { return strings.Compare(b.Run, a.Run) })
+}
+
+func onlyVerified(copies []Copy) []Copy {
+	return slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return !c.Verified })
+}
+
+// Expired returns the runs whose copies are to be removed, oldest first, and the reason for each that is held instead.
+// Besides what the policy keeps, these always remain:
 //
-//   - the newest verified run, and every run after it
-//   - pinned runs
-//   - the runs of another writer that are not adopted, which do not count for the policy either
-//   - for each stream or bucket that was emptied or has vanished, the last verified runs from before, and any
-//     unverified ones that are as recent: verification may have failed only as long as the data was there
-func Expired(runs []Run, policy task.Retention, now time.Time) []string {
+//   - the newest verified copy, and every copy after it
+//   - pinned copies
+//   - the copies of another writer that are not adopted, which do not count for the policy either
+func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []string, held map[string]string) {
 	if policy.KeepsAll() {
-		return nil
+		return nil, nil
 	}
-	newestFirst := slices.SortedFunc(slices.Values(runs), func(a, b Run) int { return strings.Compare(b.Name, a.Name) })
-	covered := slices.DeleteFunc(newestFirst, func(run Run) bool { return !policy.Covers(run.Name, run.Writer) })
+	covered := slices.DeleteFunc(newestFirst(copies), func(c Copy) bool { return !policy.Covers(c.Run, c.Writer) })
 	writers := map[string]bool{policy.Writer: true}
-	for _, run := range covered {
-		writers[run.Writer] = true
+	for _, c := range covered {
+		writers[c.Writer] = true
 	}
-	// Adopted runs can be those of a rehearsal, with old data, so they push out only runs of the same writer.
-	stays := map[string]bool{}
-	for writer := range writers {
-		group := slices.DeleteFunc(slices.Clone(covered), func(run Run) bool {
-			return run.Writer != writer && run.Writer != policy.Writer
+	// Adopted copies can be those of a rehearsal, with old data, so they push out only copies of the same writer.
+	kept, reasons, held := map[string]bool{}, map[string]string{}, map[string]string{}
+	for _, writer := range slices.Sorted(maps.Keys(writers)) {
+		group := slices.DeleteFunc(slices.Clone(covered), func(c Copy) bool {
+			return c.Writer != writer && c.Writer != policy.Writer
 		})
-		expired := expire(group, policy, now)
-		for _, run := range group {
-			stays[run.Name] = stays[run.Name] || !slices.Contains(expired, run.Name)
+		keep(kept, group, policy, now)
+		hold(reasons, group, max(policy.KeepLast, 1))
+	}
+	for _, c := range slices.Backward(covered) {
+		if isOver := !kept[c.Run] && !c.Absent; isOver && reasons[c.Run] != "" && !c.Released {
+			held[c.Run] = reasons[c.Run]
+		} else if isOver {
+			expired = append(expired, c.Run)
 		}
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(stays)), func(name string) bool { return stays[name] })
+	return expired, held
 }
 
-// expire applies the policy to the given runs without checking which schedule wrote them.
-func expire(newestFirst []Run, policy task.Retention, now time.Time) []string {
-	verified := slices.DeleteFunc(slices.Clone(newestFirst), func(run Run) bool { return !run.Verified })
-	count := max(policy.KeepLast, 1)
-	kept := beforeCollapse(verified, count)
-	for _, run := range verified[:min(count, len(verified))] {
-		kept[run.Name] = true
-	}
-	if newest := slices.IndexFunc(newestFirst, func(run Run) bool { return run.Verified }); newest >= 0 {
-		maps.Copy(kept, beforeCollapse(newestFirst[newest:], count))
-	}
-	var expired []string
-	superseded := false
-	for _, run := range newestFirst {
-		if superseded && !kept[run.Name] && !run.Pinned && !isRecent(run, policy, now) {
-			expired = append(expired, run.Name)
+// keep applies the policy without checking which schedule wrote the copies.
+func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now time.Time) {
+	newer := 0
+	for _, c := range newestFirst {
+		isCounted := c.Verified && newer < policy.KeepLast
+		isRecent := policy.KeepFor > 0 && now.Sub(c.Started) <= policy.KeepFor
+		if newer == 0 || isCounted || isRecent || c.Pinned {
+			kept[c.Run] = true
 		}
-		superseded = superseded || run.Verified
-	}
-	return expired
-}
-
-func isRecent(run Run, policy task.Retention, now time.Time) bool {
-	return policy.KeepFor > 0 && now.Sub(run.Started) <= policy.KeepFor
-}
-
-// A history follows the size of one item from the newest run to the oldest.
-type history struct {
-	// ceiling is the size to which older runs are compared, and peak is the largest size so far.
-	ceiling, peak int64
-	// larger counts the runs that were far above the ceiling.
-	larger int
-}
-
-// beforeCollapse returns, for each item, up to count runs in which it was far larger than in the newer ones.
-func beforeCollapse(newestFirst []Run, count int) map[string]bool {
-	kept, histories := map[string]bool{}, map[string]history{}
-	for i, run := range newestFirst {
-		for item, entries := range run.Entries {
-			h := histories[item]
-			h.peak = max(h.peak, entries)
-			if i > 0 && entries > collapse*h.ceiling {
-				kept[run.Name] = true
-				h.larger++
-			} else {
-				h.ceiling = max(h.ceiling, entries)
-			}
-			if h.larger == count {
-				h.ceiling, h.larger = h.peak, 0
-			}
-			histories[item] = h
+		if c.Verified {
+			newer++
 		}
 	}
-	return kept
+}
+
+// hold includes unverified copies from before a loss: verification may have failed only as long as the data was there.
+func hold(reasons map[string]string, newestFirst []Copy, count int) {
+	verified := onlyVerified(newestFirst)
+	if i := slices.IndexFunc(verified, func(c Copy) bool { return !c.Partial }); i != -1 {
+		reasons[verified[i].Run] = LastComplete
+	}
+	holdBeforeCollapse(reasons, verified, count)
+	if newest := slices.IndexFunc(newestFirst, func(c Copy) bool { return c.Verified }); newest != -1 {
+		holdBeforeCollapse(reasons, newestFirst[newest:], count)
+	}
+}
+
+// holdBeforeCollapse holds, for each collapse, up to count copies that are far larger than the newer ones.
+func holdBeforeCollapse(reasons map[string]string, newestFirst []Copy, count int) {
+	// Older copies are compared to the ceiling. larger counts those that were far above it.
+	var ceiling, peak int64
+	larger := 0
+	for i, c := range newestFirst {
+		peak = max(peak, c.Weight)
+		if i > 0 && c.Weight > collapse*ceiling {
+			reasons[c.Run] = BeforeLoss
+			larger++
+		} else {
+			ceiling = max(ceiling, c.Weight)
+		}
+		if larger == count {
+			ceiling, larger = peak, 0
+		}
+	}
 }

@@ -385,14 +385,12 @@ func settingsOf(target task.Target) (saved settings) {
 
 // RestoreSettings applies the settings from a backup that began at the given time. Call it after the objects are
 // restored, because a quota could refuse them.
-func (c *Cluster) RestoreSettings(ctx context.Context, buckets []Bucket, began time.Time) error {
-	for _, bucket := range buckets {
-		if update := bucket.missingSettings(began); update != (adminapi.BucketUpdate{}) {
-			if _, err := c.garage.UpdateBucket(ctx, bucket.id, update); err != nil {
-				return c.explain(err)
-			}
-			c.access.Emit("SettingsRestored", "Restored the settings of bucket %s", bucket.As)
+func (c *Cluster) RestoreSettings(ctx context.Context, bucket Bucket, began time.Time) error {
+	if update := bucket.missingSettings(began); update != (adminapi.BucketUpdate{}) {
+		if _, err := c.garage.UpdateBucket(ctx, bucket.id, update); err != nil {
+			return c.explain(err)
 		}
+		c.access.Emit("SettingsRestored", "Restored the settings of bucket %s", bucket.As)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func missing(format string, args ...any) error {
 
 // Destination reads the Secrets of a destination, in which folder is a schedule's. The caller mounts a PVC.
 func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, folder string) (task.Destination, error) {
-	to := task.Destination{Path: path.Join(spec.Prefix, folder), Bucket: spec.S3.Bucket}
+	to := task.Destination{Path: path.Join(spec.Prefix, folder), Bucket: spec.S3.Bucket, ObjectLock: spec.S3.ObjectLock}
 	var failure error
 	// The keys are fixed, so that a spec cannot send another kind of secret to an endpoint of its choice.
 	read := func(name string, keys ...string) string {

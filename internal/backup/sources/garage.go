@@ -29,6 +29,8 @@ import (
 type Cluster struct {
 	Name   client.ObjectKey
 	Target connect.Target
+	// Err is why a cluster that Clusters returns cannot be used.
+	Err error
 
 	access Access
 	garage connect.Connection
@@ -47,7 +49,7 @@ func (a Access) Clusters(ctx context.Context, sources []v1alpha1.GarageSource) (
 		}
 		cluster, err := a.Cluster(ctx, source.ClusterRef)
 		if err != nil {
-			return nil, err
+			cluster = &Cluster{Name: a.locate(source.ClusterRef), Err: err}
 		}
 		clusters = append(clusters, cluster)
 	}

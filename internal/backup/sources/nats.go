@@ -44,6 +44,8 @@ type Account struct {
 	// Name is that of the NatsConnection, and Select has the streams that a backup selects.
 	Name   client.ObjectKey
 	Select task.Selection
+	// Err is why an account that Accounts returns cannot be used.
+	Err error
 
 	settings task.Connection
 	// managed is the NatsAccount in which a temporary user can be created, or zero.
@@ -54,7 +56,9 @@ type Account struct {
 func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (accounts []Account, _ error) {
 	for _, source := range sources {
 		refs, err := a.selectConnections(ctx, source)
-		if err != nil {
+		if resource.ReasonOf(err) == v1alpha1.ReasonSourceNotReady {
+			accounts = append(accounts, Account{Name: client.ObjectKey{Name: task.Any}, Err: err})
+		} else if err != nil {
 			return nil, err
 		}
 		for _, ref := range refs {
@@ -63,10 +67,7 @@ func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (ac
 					"spec.sources.nats selects two NatsConnections named %s, or one twice", ref.Name)
 			}
 			account, err := a.Account(ctx, ref)
-			if err != nil {
-				return nil, err
-			}
-			account.Select = task.Selection(source.Streams)
+			account.Select, account.Err = task.Selection(source.Streams), err
 			accounts = append(accounts, account)
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -138,7 +139,8 @@ func unmatched(field string, patterns, names []string) (fields []string) {
 		return []string{field}
 	}
 	for _, pattern := range patterns {
-		if !slices.ContainsFunc(names, task.Selection{Include: []string{pattern}}.Matches) {
+		isUnknown := slices.Contains(names, task.Any)
+		if !isUnknown && !slices.ContainsFunc(names, task.Selection{Include: []string{pattern}}.Matches) {
 			fields = append(fields, fmt.Sprintf("%q in %s", pattern, field))
 		}
 	}

@@ -15,7 +15,7 @@ const (
 
 // allowedSubjects returns the subjects to which a Job publishes. Without streams to restore, they change nothing.
 func allowedSubjects(domain string, restored []task.Target) (subjects []string) {
-	var requests []string
+	requests := []string{"STREAM.LIST", "STREAM.INFO.*"} // a restore checks origins and followers
 	subjects = []string{"$JS.SNAPSHOT.ACK.>"}
 	if len(restored) == 0 {
 		requests = []string{"STREAM.NAMES", "STREAM.INFO.*", "STREAM.SNAPSHOT.*", "STREAM.MSG.GET.*"}
@@ -24,7 +24,7 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 		restored = []task.Target{{As: "*"}}
 	}
 	for _, stream := range restored {
-		for _, verb := range []string{"INFO", "SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
+		for _, verb := range []string{"SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
 			requests = append(requests, "STREAM."+verb+"."+stream.As)
 		}
 		subjects = append(subjects, "$JS.SNAPSHOT.RESTORE."+stream.As+".>")

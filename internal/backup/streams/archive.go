@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,6 +37,10 @@ type archive struct {
 	legacy bool
 	// messages and tombstones are counted when a snapshot is taken, unless it is legacy.
 	messages, tombstones uint64
+	// consumers has the hashes of their configurations and states.
+	consumers []string
+	// end is the last sequence of the snapshot itself, without messages that were added.
+	end uint64
 }
 
 // count counts a message. A tombstone is what remains of a deleted key or object.
@@ -71,19 +76,23 @@ func isLegacy(item repository.Item) bool {
 	return legacy
 }
 
-// fetch downloads a stream of a run, and checks the hashes of its files.
-func fetch(ctx context.Context, repo *repository.Repository, run string, item repository.Item) (*archive, error) {
-	meta, err := repo.Fetch(ctx, item.Path(run, jsm.SnapshotMetaFile), item.Files[jsm.SnapshotMetaFile])
+// fetch downloads a copy, and checks the hashes of its files.
+func fetch(ctx context.Context, repo *repository.Repository, item repository.Item) (a *archive, err error) {
+	a = &archive{legacy: isLegacy(item)}
+	if a.description, err = fetchDescription(ctx, repo, item); err == nil {
+		a.file, err = repo.Fetch(ctx, item.Path(item.StoredIn, a.fileName()), item.Files[a.fileName()])
+	}
+	return a, err
+}
+
+func fetchDescription(ctx context.Context, repo *repository.Repository, item repository.Item) (d description, _ error) {
+	meta, err := repo.Fetch(ctx, item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Files[jsm.SnapshotMetaFile])
 	if err != nil {
-		return nil, err
+		return d, err
 	}
 	defer meta.Close()
-	a := &archive{legacy: isLegacy(item)}
-	if err := json.NewDecoder(meta).Decode(&a.description); err != nil {
-		return nil, err
-	}
-	a.file, err = repo.Fetch(ctx, item.Path(run, a.fileName()), item.Files[a.fileName()])
-	return a, err
+	err = json.NewDecoder(meta).Decode(&d)
+	return d, err
 }
 
 // walk visits the entries of an archive up to its end marker.
@@ -122,6 +131,9 @@ func (c *Client) record(ctx context.Context, stream string, a *archive, to io.Wr
 			if message, is := entry.(*backup.Message); is {
 				return a.count(message)
 			}
+			if consumer, is := entry.(*backup.Consumer); is {
+				a.consumers = append(a.consumers, fmt.Sprintf("%x", sha256.Sum256(consumer.Data)))
+			}
 			return nil
 		})
 		if a.legacy = errors.Is(err, backup.ErrNotV2Backup); err == nil || a.legacy {
@@ -129,6 +141,7 @@ func (c *Client) record(ctx context.Context, stream string, a *archive, to io.Wr
 		}
 		return failure.Wrap(task.SourceFailed, err)
 	})
+	a.end = a.State.LastSeq
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"hash/maphash"
@@ -26,15 +27,30 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// Backup writes a stream to a run, and returns the item with its totals. It returns nil if the stream was deleted.
+// Backup writes a stream to a run, unless the previous copy is the same, and returns the item with its totals. It
+// returns nil if the stream was deleted.
 func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repository.Item) (*repository.Item, error) {
-	a, err := c.capture(ctx, draft, item)
+	entry, _ := draft.Earlier(item)
+	base, err := draft.Base(ctx, entry)
+	if err != nil {
+		return nil, err
+	}
+	a, err := c.capture(ctx, draft, &item, base)
 	if a == nil {
 		return nil, err
 	}
 	defer a.close()
-	item.Entries, item.Bytes, item.Files = int64(a.State.Msgs), int64(a.State.Bytes), map[string]repository.Digest{}
-	item.Tombstones = int64(a.tombstones)
+	a.summarize(&item)
+	if item.Fingerprint == base.Fingerprint && a.file != nil && !a.legacy && !entry.IsDamaged() {
+		item.StoredIn, item.Files, item.Upkeep = base.StoredIn, base.Files, base.Upkeep
+		item.Unchecked = base.Unchecked && !entry.IsVerified()
+		exist, err := draft.Extend(ctx, &item.Upkeep,
+			item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Path(item.StoredIn, a.fileName()))
+		if exist || err != nil {
+			return &item, err
+		}
+	}
+	item.StoredIn, item.Files, item.Upkeep = draft.Run, map[string]repository.Digest{}, draft.Fresh()
 	meta, err := json.MarshalIndent(a.description, "", "  ")
 	if err == nil {
 		item.Files[jsm.SnapshotMetaFile], err = draft.PutBytes(ctx, item.Path(draft.Run, jsm.SnapshotMetaFile), meta)
@@ -45,20 +61,43 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	return &item, err
 }
 
-// capture returns a complete snapshot, or nil if the stream was deleted. One that needs no second pass goes straight to
-// a volume. Only the first attempt does, because the volume may be too slow for the server.
-func (c *Client) capture(ctx context.Context, draft *repository.Draft, item repository.Item) (a *archive, err error) {
+func (a *archive) summarize(item *repository.Item) {
+	state := a.State
+	item.Entries, item.Bytes, item.LastSequence = int64(state.Msgs), int64(state.Bytes), state.LastSeq
+	if item.Weight = item.Entries - int64(a.tombstones); drains(a.Config) {
+		item.Weight = int64(state.LastSeq) // which falls only if the stream is created again
+	}
+	// Messages never change, so any difference shows in the state.
+	slices.Sort(a.consumers)
+	identity, _ := json.Marshal([]any{a.Config, state, a.consumers, a.legacy}) // they were JSON
+	item.Fingerprint = fmt.Sprintf("%x", sha256.Sum256(identity))
+}
+
+// drains reports whether acknowledgements remove messages.
+func drains(config object) bool { return config.text("retention") != "limits" }
+
+// capture returns a complete snapshot, or nil if the stream was deleted. One that has new messages and needs no second
+// pass goes straight to a volume. Only the first attempt does, because the volume may be too slow for the server.
+func (c *Client) capture(
+	ctx context.Context, draft *repository.Draft, item *repository.Item, base repository.Item,
+) (a *archive, err error) {
 	mayBeDirect := draft.IsVolume() && c.readsArchives()
 	err = failure.Retry(ctx, func() error {
 		// A cluster does not answer a snapshot request for a stream that does not exist.
 		current, err := c.describe(ctx, item.Name)
 		switch {
 		case err != nil || current == nil:
-		case mayBeDirect && !replacesMessages(current.Config):
+		case mayBeDirect && !replacesMessages(current.Config) && current.State.LastSeq != base.LastSequence:
 			mayBeDirect = false
-			a, err = c.directSnapshot(ctx, draft, item)
+			a, err = c.directSnapshot(ctx, draft, *item)
 		default:
 			a, err = c.completeSnapshot(ctx, draft.Repository, item.Name)
+		}
+		if a != nil {
+			if err = c.checkLoss(ctx, a, current, item, base); err != nil {
+				a.close()
+				a = nil
+			}
 		}
 		if current == nil || hasCode(err, codeStreamNotFound) {
 			return c.checkDeleted(ctx, item.Name)
@@ -66,6 +105,60 @@ func (c *Client) capture(ctx context.Context, draft *repository.Draft, item repo
 		return err
 	})
 	return a, err
+}
+
+// maxDetails is the number of deleted messages up to which the server is asked to list them. It reports lost messages
+// only together with that list.
+const maxDetails = 500_000
+
+// checkLoss records in the item what the server could not read from its disk. A snapshot skips that silently.
+func (c *Client) checkLoss(
+	ctx context.Context, a *archive, before *description, item *repository.Item, base repository.Item,
+) error {
+	var after description
+	request := object{"deleted_details": before.State.NumDeleted <= maxDetails}
+	if err := c.call(ctx, "STREAM.INFO."+item.Name, request, &after); err != nil {
+		return err
+	}
+	leader := after.Cluster.text("leader")
+	if leader != before.Cluster.text("leader") {
+		return failure.New(task.SourceFailed, "the stream's leader changed during the snapshot")
+	}
+	var reported []uint64
+	if after.State.Lost != nil {
+		reported = after.State.Lost.Msgs
+	}
+	lost := stillMissing(reported, after.State)
+	if len(lost) == 0 && base.LostBy == leader { // a restart makes the server forget the loss
+		lost = stillMissing(base.Lost, after.State)
+	}
+	// The server may also go on counting a message that it cannot read.
+	if item.Lacks = int64(len(lost)); !a.legacy {
+		item.Lacks = max(item.Lacks, int64(after.State.Msgs)-int64(after.State.LastSeq-a.end)-int64(a.messages))
+	}
+	if item.Lacks == 0 {
+		return nil
+	}
+	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk", item.Lacks)
+	if after.Config.number("num_replicas") > 1 {
+		item.Lost, item.LostBy = lost[max(len(lost)-100, 0):], leader
+		item.Problem += ", which other replicas may have. Move the leader away from " + leader + ", and replace that replica"
+	}
+	return nil
+}
+
+// stillMissing returns the lost sequences that the server has neither received again nor left behind.
+func stillMissing(lost []uint64, state api.StreamState) []uint64 {
+	isHeadLost := slices.Contains(lost, state.FirstSeq-1)
+	listsAll := uint64(len(state.Deleted))+state.Msgs+state.FirstSeq > state.LastSeq
+	return slices.DeleteFunc(slices.Clone(lost), func(sequence uint64) bool {
+		if sequence < state.FirstSeq {
+			return !isHeadLost
+		}
+		_, isGap := slices.BinarySearch(state.Deleted, sequence)
+		isBack := listsAll && !isGap
+		return isBack || sequence > state.LastSeq
+	})
 }
 
 // directSnapshot writes a snapshot to the run without a local copy.
@@ -154,7 +247,7 @@ func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *a
 	}
 	slog.Info("Adding messages that replaced others during the snapshot", "stream", t.stream, "messages", len(t.found))
 	sequences := slices.Sorted(maps.Keys(t.found))
-	completed := &archive{description: a.description, tombstones: a.tombstones}
+	completed := new(*a)
 	state := &completed.State
 	state.Msgs, state.Bytes = a.messages+uint64(len(sequences)), state.Bytes+uint64(t.size)
 	state.FirstSeq, state.LastSeq = max(state.FirstSeq, 1), sequences[len(sequences)-1]

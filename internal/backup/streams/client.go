@@ -164,8 +164,11 @@ func (c *Client) request(ctx context.Context, subject string, body []byte, respo
 type description struct {
 	Config object          `json:"config"`
 	State  api.StreamState `json:"state"`
-	// Cluster is set only in the answer to STREAM.INFO.
-	Cluster object `json:"cluster,omitempty"`
+	// The other fields are set only in the answer to STREAM.INFO.
+	Cluster object    `json:"cluster,omitempty"`
+	Created time.Time `json:"created,omitzero"`
+	Mirror  object    `json:"mirror,omitempty"`
+	Sources []object  `json:"sources,omitempty"`
 }
 
 var errNoLeader = failure.New(task.SourceFailed, "the stream has no leader")

@@ -35,42 +35,65 @@ const (
 type Restore struct {
 	Client     *Client
 	Repository *repository.Repository
-	Manifest   *repository.Manifest
 	Item       repository.Item
 	Target     task.Target
 	// ID is task.Task.RestoreID.
 	ID string
+	// Accepts reports whether the user has acknowledged an effect.
+	Accepts func(task.Item) bool
+	// Peers has the restores into the same account, by Target.As.
+	Peers map[string]*Restore
+
+	archived description
+	// origins has the last sequence of each origin that is or was restored.
+	origins map[string]uint64
+	// wasUnused is true if the target had no message before any stream was restored.
+	wasUnused bool
 }
 
-func (r Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
+func (r *Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
 
-func (r Restore) hasMark(current *description, key string) bool {
+func (r *Restore) hasMark(current *description, key string) bool {
 	return current != nil && r.ID != "" && current.Config.child("metadata").text(key) == r.ID
 }
 
-// Conflict returns the target with its current size if the restore needs an acknowledgement that it lacks, or nil.
-func (r Restore) Conflict(ctx context.Context) (*task.Item, error) {
+// Conflicts returns the effects of the restore on this stream, and the target with its current size if that has data
+// and no acknowledgement. Call it before any other method.
+func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	if !r.Client.readsArchives() && (!isLegacy(r.Item) || r.isRenamed()) {
 		return nil, failure.New(task.SourceFailed, "nats-server %s can neither read the archives of 2.15 nor restore "+
 			"under another name. Restore into 2.15 or later", r.Client.conn.ConnectedServerVersion())
 	}
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if _, met := r.Client.unloaded.Load(r.Target.As); met && err == nil && current == nil {
-		return &task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}, nil
+	if err == nil {
+		r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
 	}
-	if err != nil || r.hasMark(current, restoredKey) || r.mayReplace(current) {
+	if err != nil || r.hasMark(current, restoredKey) {
 		return nil, err
 	}
-	return &task.Item{
-		Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As,
-		Entries: int64(current.State.Msgs), Bytes: int64(current.State.Bytes),
-	}, nil
+	conflicts, err := r.predict(ctx)
+	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
+	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
+	if current != nil {
+		isUnloaded, r.wasUnused = false, r.wasUnused || isUnused(current)
+		target.Entries, target.Bytes = int64(current.State.Msgs), int64(current.State.Bytes)
+	}
+	if isUnloaded || !r.mayReplace(current) {
+		conflicts = append(conflicts, target)
+	}
+	return conflicts, err
 }
 
-// mayReplace allows an acknowledged target, an unused one, and a partial restore to which no client has written.
-func (r Restore) mayReplace(current *description) bool {
-	return current == nil || r.Target.Overwrite || isUnused(current) || r.hasMark(current, restoringKey) &&
-		!current.isLeaderless() && (current.State.Msgs == 0 || !current.State.LastTime.After(r.Manifest.Finished))
+// mayReplace allows an acknowledged target, an unused one, and one to which no client has written: a partial restore,
+// or a stream without subjects that has only just taken messages from a restored origin.
+func (r *Restore) mayReplace(current *description) bool {
+	if current == nil || r.Target.Overwrite || isUnused(current) {
+		return true
+	}
+	isUnwritten := current.State.Msgs == 0 || !current.State.LastTime.After(r.Item.Finished)
+	isPartial := r.hasMark(current, restoringKey) && !current.isLeaderless() && isUnwritten
+	isDerived := r.wasUnused && current.Config["subjects"] == nil && r.restoresOriginsOf(current.Config)
+	return isPartial || isDerived
 }
 
 // isUnused reports whether a stream has never had a message. Being empty is not enough: a busy work queue often is.
@@ -80,25 +103,23 @@ func isUnused(stream *description) bool {
 }
 
 // Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
-func (r Restore) Apply(ctx context.Context) error {
+func (r *Restore) Apply(ctx context.Context) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
 	if err != nil || r.hasMark(current, restoredKey) {
 		return err
 	}
-	a, err := fetch(ctx, r.Repository, r.Manifest.Run, r.Item)
+	a, err := r.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.close()
-	if a.legacy && r.Client.readsArchives() {
-		if a, err = convert(ctx, r.Repository, a); err != nil {
-			return err
-		}
-		defer a.close()
-	}
 	config := r.config(a.Config, current)
-	if err := r.checkMessageSizes(a); err != nil {
+	found, err := r.examine(a)
+	if err != nil {
 		return err
+	}
+	if expiry := r.expiry(found); found.expired > 0 && !r.Accepts(expiry) {
+		return failure.New(task.WouldOverwrite, "%s", expiry.Problem)
 	}
 	if err := r.replaceOrPutBack(ctx, a, config, current); err != nil {
 		return err
@@ -108,7 +129,7 @@ func (r Restore) Apply(ctx context.Context) error {
 
 // replaceOrPutBack holds a snapshot of the target meanwhile, because the server examines a restore only after the
 // target is gone. A target that cannot be read is still replaced: that may be the reason for the restore.
-func (r Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
+func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
 	var previous *archive
 	var err error
 	if current != nil && !r.hasMark(current, restoringKey) {
@@ -130,7 +151,7 @@ func (r Restore) replaceOrPutBack(ctx context.Context, a *archive, config object
 }
 
 // putBack restores the target's snapshot, and returns the cause with the outcome.
-func (r Restore) putBack(ctx context.Context, previous *archive, cause error) error {
+func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
 	if err == nil && current != nil && !r.hasMark(current, restoringKey) && !isUnused(current) {
 		return cause // it was not deleted, or a client uses its successor
@@ -146,22 +167,18 @@ func (r Restore) putBack(ctx context.Context, previous *archive, cause error) er
 	return fmt.Errorf("%w. The earlier stream was put back", cause)
 }
 
-// checkMessageSizes finds a refusal that the server would report only after the target is gone.
-func (r Restore) checkMessageSizes(a *archive) error {
-	if a.legacy {
-		return nil
+// open downloads the archive, in the format of the target's server.
+func (r *Restore) open(ctx context.Context) (*archive, error) {
+	a, err := fetch(ctx, r.Repository, r.Item)
+	if err != nil || !a.legacy || !r.Client.readsArchives() {
+		return a, err
 	}
-	return walk(a.open(), func(entry backup.Item) error {
-		if m, is := entry.(*backup.Message); is && m.HdrSize+m.PayloadSize > r.Client.conn.MaxPayload() {
-			return failure.New(task.SourceFailed, "message %d has %d bytes. Raise max_payload, which is %d",
-				m.Seq, m.HdrSize+m.PayloadSize, r.Client.conn.MaxPayload())
-		}
-		return nil
-	})
+	defer a.close()
+	return convert(ctx, r.Repository, a)
 }
 
 // config returns the configuration with which the stream is written.
-func (r Restore) config(archived object, current *description) object {
+func (r *Restore) config(archived object, current *description) object {
 	config := maps.Clone(archived)
 	config["name"] = r.Target.As
 	config["max_msg_size"] = -1 // the stream may have messages from before its limit was lowered
@@ -188,13 +205,13 @@ func (r Restore) config(archived object, current *description) object {
 }
 
 // detach keeps a copy apart from the live streams. A mirror or sources would repeat what happened after the backup, and
-// could share the original's consumer.
-func (r Restore) detach(config object) {
+// could share the original's consumer. Its messages do not expire, so that an old backup can be read.
+func (r *Restore) detach(config object) {
 	r.moveSubjects(config, "subjects")
 	if kind, bucket := r.newBucket(); kind != "" && config["mirror"] != nil {
 		config["subjects"] = []string{kind + bucket + ".>"}
 	}
-	for _, field := range []string{"republish", "sources", "mirror", "mirror_direct"} {
+	for _, field := range []string{"republish", "sources", "mirror", "mirror_direct", "max_age"} {
 		delete(config, field)
 	}
 }
@@ -203,7 +220,7 @@ func isMarker(key string, _ any) bool { return strings.HasPrefix(key, markerPref
 
 // withoutOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then take
 // the object back, whatever its UID. A copy under another name belongs to no resource.
-func (r Restore) withoutOwner(config object) map[string]any {
+func (r *Restore) withoutOwner(config object) map[string]any {
 	metadata := map[string]any{}
 	maps.Copy(metadata, config.child("metadata"))
 	delete(metadata, ownerKey)
@@ -218,7 +235,7 @@ func (r Restore) withoutOwner(config object) map[string]any {
 var errNameInUse = failure.New(task.SourceFailed, "the server reports that the name is in use")
 
 // replace deletes the target and sends the archive. It adapts the configuration if the server refuses it.
-func (r Restore) replace(ctx context.Context, a *archive, config object) (err error) {
+func (r *Restore) replace(ctx context.Context, a *archive, config object) (err error) {
 	for range 8 {
 		if err = r.deleteTarget(ctx); err != nil {
 			return err
@@ -235,7 +252,7 @@ func (r Restore) replace(ctx context.Context, a *archive, config object) (err er
 	return err
 }
 
-func (r Restore) deleteTarget(ctx context.Context) error {
+func (r *Restore) deleteTarget(ctx context.Context) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
 	if _, begun := r.Client.begun.Load(r.Target.As); err != nil || current == nil && !begun && !r.Target.Overwrite {
 		return err
@@ -255,7 +272,7 @@ func (r Restore) deleteTarget(ctx context.Context) error {
 
 // adapt changes what ties a configuration to its original cluster, and reports whether that addresses the error. The
 // server wraps some of these errors, so that only their text is left.
-func (r Restore) adapt(config object, err error) bool {
+func (r *Restore) adapt(config object, err error) bool {
 	switch text := err.Error(); {
 	case strings.Contains(text, "not supported in non-clustered mode") && config["num_replicas"] != 1:
 		config["num_replicas"] = 1
@@ -271,7 +288,7 @@ func (r Restore) adapt(config object, err error) bool {
 	return true
 }
 
-func (r Restore) edits(a *archive, config object) edits {
+func (r *Restore) edits(a *archive, config object) edits {
 	if a.legacy {
 		return edits{}
 	}
@@ -285,15 +302,19 @@ func (r Restore) edits(a *archive, config object) edits {
 			consumer["pause_until"] = "2200-01-01T00:00:00Z" // its subscribers belong to the original
 		}
 	}}
-	if kind, _ := r.newBucket(); kind != "" {
-		changes.message = r.moveMessage
+	if r.isRenamed() {
+		changes.message = func(m *backup.Message) error {
+			return cmp.Or(editHeader(m, ttlHeader, func(string) string { return "never" }), r.moveMessage(m))
+		}
+	} else if len(r.origins) > 0 {
+		changes.message = func(m *backup.Message) error { return editHeader(m, sourceHeader, r.relink) }
 	}
 	return changes
 }
 
 // newBucket returns the first token, with its dot, and the second token of the subjects of a renamed key-value bucket
 // or object store. Both are empty for any other stream.
-func (r Restore) newBucket() (kind, bucket string) {
+func (r *Restore) newBucket() (kind, bucket string) {
 	for stream, subject := range map[string]string{"KV_": "$KV.", "OBJ_": "$O."} {
 		name, is := strings.CutPrefix(r.Target.As, stream)
 		if is && strings.HasPrefix(r.Item.Name, stream) && r.isRenamed() {
@@ -304,7 +325,7 @@ func (r Restore) newBucket() (kind, bucket string) {
 }
 
 // move replaces whichever bucket a subject names, because a mirror has the subjects of its origin.
-func (r Restore) move(subject string) string {
+func (r *Restore) move(subject string) string {
 	kind, bucket := r.newBucket()
 	named, isOfKind := strings.CutPrefix(subject, kind)
 	if _, key, hasKey := strings.Cut(named, "."); kind != "" && isOfKind && hasKey {
@@ -314,7 +335,7 @@ func (r Restore) move(subject string) string {
 }
 
 // moveSubjects applies move to fields that have a subject or a list of them.
-func (r Restore) moveSubjects(config object, fields ...string) {
+func (r *Restore) moveSubjects(config object, fields ...string) {
 	for _, field := range fields {
 		switch value := config[field].(type) {
 		case string:
@@ -331,7 +352,7 @@ func (r Restore) moveSubjects(config object, fields ...string) {
 }
 
 // moveMessage renames the bucket in a message's subject, and in the description of an object.
-func (r Restore) moveMessage(message *backup.Message) error {
+func (r *Restore) moveMessage(message *backup.Message) error {
 	message.Subject = r.move(message.Subject)
 	bucket := strings.TrimPrefix(r.Target.As, "OBJ_")
 	if !strings.HasPrefix(message.Subject, "$O."+bucket+".M.") {
@@ -355,7 +376,7 @@ func (r Restore) moveMessage(message *backup.Message) error {
 }
 
 // finish marks the stream as complete.
-func (r Restore) finish(ctx context.Context, archived object) error {
+func (r *Restore) finish(ctx context.Context, archived object) error {
 	var current description
 	if err := r.Client.call(ctx, "STREAM.INFO."+r.Target.As, nil, &current); err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
@@ -25,7 +24,7 @@ func TestEmptyAnswerCountsOnlyFromALeader(t *testing.T) {
 		if err := json.Unmarshal([]byte(c.info), &current); err != nil {
 			t.Fatal(err)
 		}
-		r := Restore{ID: "id", Manifest: &repository.Manifest{}, Target: task.Target{Overwrite: c.overwrite}}
+		r := Restore{ID: "id", Target: task.Target{Overwrite: c.overwrite}}
 		if got := r.mayReplace(&current); got != c.want {
 			t.Errorf("%s: mayReplace is %t, want %t", name, got, c.want)
 		}
@@ -35,7 +34,8 @@ func TestEmptyAnswerCountsOnlyFromALeader(t *testing.T) {
 func TestCopyOfAMirrorDoesNotFollowItsOrigin(t *testing.T) {
 	archived := object{"mirror": map[string]any{"name": "ORIGIN"}, "mirror_direct": true}
 	for as, want := range map[string]bool{"COPY": false, "MIRROR": true} {
-		r := Restore{Item: repository.Item{Item: task.Item{Name: "MIRROR"}}, Target: task.Target{As: as}}
+		r := Restore{Target: task.Target{As: as}}
+		r.Item.Name = "MIRROR"
 		config := r.config(archived, nil)
 		if (config["mirror"] != nil) != want || (config["mirror_direct"] != nil) != want {
 			t.Errorf("%s has the configuration %v, want a mirror: %t", as, config, want)

@@ -30,8 +30,8 @@ import (
 const partCost, messageCost = 12 << 20, 100
 
 // Verify restores a stream into a throwaway server, reads it back, and compares it with the archive.
-func Verify(ctx context.Context, repo *repository.Repository, run string, item repository.Item) error {
-	a, err := fetch(ctx, repo, run, item)
+func Verify(ctx context.Context, repo *repository.Repository, item repository.Item) error {
+	a, err := fetch(ctx, repo, item)
 	if err != nil {
 		return err
 	}

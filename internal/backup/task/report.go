@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // A Report is one line of the agent's output. It has one of its fields.
@@ -26,14 +28,19 @@ type Progress struct {
 type Result struct {
 	// Failure is nil if the operation succeeded.
 	Failure *Failure `json:"failure,omitempty"`
-	// Run names the run of Items.
+	// Run names the newest run of Items.
 	Run   string `json:"run,omitempty"`
 	Items []Item `json:"items,omitempty"`
-	// Runs lists the complete runs at the destination, oldest first, after Prune and Inspect.
+	// Missing lists what has failed, entirely or in part, with its Problem.
+	Missing []Item `json:"missing,omitempty"`
+	// Held lists the copies that Prune has kept although they have expired, with the reason as their Problem.
+	Held []Item `json:"held,omitempty"`
+	// Runs lists the runs at the destination, oldest first, after Prune and Inspect.
 	Runs []Run `json:"runs,omitempty"`
-	// Removed names the runs that Prune deleted.
+	// Removed names the runs from which Prune deleted copies.
 	Removed []string `json:"removed,omitempty"`
-	// Conflicts lists the targets of a Restore that have data, by their names on the server, with their current size.
+	// Conflicts lists the targets of a Restore that have data, by their names on the server, with their current size. It
+	// also lists the streams on which the restore would have an Effect.
 	Conflicts []Item `json:"conflicts,omitempty"`
 }
 
@@ -42,7 +49,7 @@ const maxListed = 50_000
 
 // UnmarshalJSON checks the lengths of the lists before it allocates them.
 func (r *Result) UnmarshalJSON(data []byte) error {
-	var lists struct{ Items, Runs, Removed, Conflicts boundedList }
+	var lists struct{ Items, Missing, Held, Runs, Removed, Conflicts boundedList }
 	if err := json.Unmarshal(data, &lists); err != nil {
 		return err
 	}
@@ -87,8 +94,10 @@ const (
 	WrongKey Reason = "WrongKey"
 	// Corrupt means that a file of the run is missing, or differs from what was written.
 	Corrupt Reason = "Corrupt"
-	// RunNotFound means that the destination has no complete run of that name.
+	// RunNotFound means that the destination has no such run or copy.
 	RunNotFound Reason = "RunNotFound"
+	// Differs means that a restored target does not have what its copy has.
+	Differs Reason = "Differs"
 	// WouldOverwrite accompanies Result.Conflicts.
 	WouldOverwrite Reason = "WouldOverwrite"
 	// Interrupted means that the agent was stopped, or ended without a Result. The controller tries again.
@@ -104,7 +113,21 @@ const (
 	Bucket Kind = "Bucket"
 )
 
-// An Item is one stream or bucket.
+// An Effect is a predicted difference between a backup and the result of its restore.
+type Effect string
+
+// The effects.
+const (
+	// Expiry removes restored messages at once.
+	Expiry Effect = "Expiry"
+	// Replication can make a mirror or a stream with sources repeat or skip messages.
+	Replication Effect = "Replication"
+)
+
+// Any is the Name or Source of a missing item that stands for all, because they could not be listed.
+const Any = "*"
+
+// An Item is one stream or bucket, or its copy in one run.
 type Item struct {
 	Kind   Kind   `json:"kind"`
 	Source string `json:"source"`
@@ -112,25 +135,59 @@ type Item struct {
 	// Entries is the number of messages or objects, and Bytes is their size.
 	Entries int64 `json:"entries,omitempty"`
 	Bytes   int64 `json:"bytes,omitempty"`
+	// Run has the copy. Lacks counts the messages or objects that its backup could not read.
+	Run   string `json:"run,omitempty"`
+	Lacks int64  `json:"lacks,omitempty"`
+	// Checked is when the file of a verified copy that was read back longest ago was last read.
+	Checked time.Time `json:"checked,omitzero"`
+	// Found is the number of the copy's entries that a Restore has found in the target afterwards.
+	Found *int64 `json:"found,omitempty"`
+	// Problem explains a failure, an Effect, or why Inspect doubts its choice. Vanished is true if the only doubt is that
+	// the latest run no longer has the item.
+	Problem  string `json:"problem,omitempty"`
+	Effect   Effect `json:"effect,omitempty"`
+	Vanished bool   `json:"vanished,omitempty"`
 	// Settings is Target.Settings. Only Inspect needs to return it.
 	Settings json.RawMessage `json:"settings,omitempty"`
 	// Namespace is that of the source, if the restore's schedule names one. The controller sets it after Inspect.
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// A Run summarizes one complete run.
+// String names the item.
+func (i Item) String() string { return fmt.Sprintf("%s %s/%s", i.Kind, i.Source, i.Name) }
+
+// Covers reports whether the item is the other one, or stands for it.
+func (i Item) Covers(other Item) bool {
+	matches := func(own, name string) bool { return own == name || own == Any }
+	return i.Kind == other.Kind && matches(i.Source, other.Source) && matches(i.Name, other.Name)
+}
+
+// Failed returns the item's name with a problem. A Result can have thousands of them, so the text is bounded.
+func (i Item) Failed(format string, args ...any) Item {
+	return Item{Kind: i.Kind, Source: i.Source, Name: i.Name, Problem: fmt.Sprintf("%.480s", fmt.Sprintf(format, args...))}
+}
+
+// Problems describes the first few items with their problems.
+func Problems(items []Item) string {
+	var clauses []string
+	for _, item := range items {
+		clauses = append(clauses, item.String()+": "+item.Problem)
+	}
+	return msgfmt.Reasons(clauses)
+}
+
+// A Run summarizes the copies of one run. It is Verified if any is, and Partial unless all exist and are.
 type Run struct {
 	Name     string    `json:"name"`
 	Started  time.Time `json:"started"`
 	Verified bool      `json:"verified,omitempty"`
+	Partial  bool      `json:"partial,omitempty"`
 	// Writer is the UID of the schedule that wrote the run.
 	Writer string `json:"writer,omitempty"`
 	// Items is the number of streams and buckets. Entries and Bytes are their sums.
 	Items   int   `json:"items,omitempty"`
 	Entries int64 `json:"entries,omitempty"`
 	Bytes   int64 `json:"bytes,omitempty"`
-	// Unselected is the part of Entries that is in items which Task.Filters leave out.
-	Unselected int64 `json:"unselected,omitempty"`
 }
 
 // reportPrefix tells reports from other lines, because a Pod's log also has standard error.

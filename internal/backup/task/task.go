@@ -3,18 +3,23 @@
 // The controller mounts a Task from a Secret and starts "backup-agent FILE". The agent writes its Progress and one
 // final Result to standard output, and the controller reads them from the Pod's log. A Job therefore needs no access to
 // the Kubernetes API. An operation has succeeded only if the agent exited with status 0 and its Result has no Failure.
+//
+// The unit of every operation is one stream or bucket. A Result with a Failure can therefore have Items too.
 package task
 
 import (
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -25,14 +30,15 @@ type Operation string
 const (
 	// Backup writes the run Task.Run, and returns its items.
 	Backup Operation = "Backup"
-	// Verify reads the run back, and marks it as verified.
+	// Verify reads the run's copies back, and returns those that it has marked as verified.
 	Verify Operation = "Verify"
-	// Prune applies Task.Retention, removes abandoned runs, and returns the runs that remain.
+	// Prune applies Task.Retention, and returns the runs that remain and the last verified copy of each item. Task.Run is
+	// the schedule's latest run, whose backup has ended.
 	Prune Operation = "Prune"
-	// Inspect returns all runs, and the items of Task.Run. If that is empty, it selects the newest verified run, and
-	// leaves Result.Run empty if there is none. It writes nothing.
+	// Inspect returns all runs, and the copies of Task.Run. If that is empty, it chooses a verified copy of each item. It
+	// writes nothing.
 	Inspect Operation = "Inspect"
-	// Restore checks every target first. If one has data and no Overwrite, it changes nothing and returns Conflicts.
+	// Restore checks every target first. If it finds Conflicts that the user has not acknowledged, it changes nothing.
 	Restore Operation = "Restore"
 )
 
@@ -55,18 +61,32 @@ type Task struct {
 	NATS   []NATS   `json:"nats,omitempty"`
 	Garage []Garage `json:"garage,omitempty"`
 
-	// Filters, if there are any, choose the items that Inspect does not count in Run.Unselected.
-	Filters []Filter `json:"filters,omitempty"`
-	// SamplePercent, from 1 to 100, is the share of each bucket's objects that Verify reads back.
+	// Unavailable has the sources that a Backup must record as missing.
+	Unavailable []Item `json:"unavailable,omitempty"`
+	// Choice tells Inspect what to do about lost items, and Until, if set, makes it ignore later runs.
+	Choice Choice `json:"choice,omitempty"`
+	Until  string `json:"until,omitempty"`
+	// SamplePercent, from 1 to 100, is the share of the inherited files that Verify reads back.
 	SamplePercent int       `json:"samplePercent,omitempty"`
 	Retention     Retention `json:"retention,omitzero"`
 
 	// RestoreID is the same in every attempt of one restore. A stream that an earlier attempt restored is no conflict.
 	RestoreID string `json:"restoreID,omitempty"`
 	// Resume is true if an earlier attempt may have written objects. A bucket that is not empty is then a conflict only
-	// if the restore would replace an object with other content.
+	// if the restore would replace an object with other content. Verify skips the copies that are verified.
 	Resume bool `json:"resume,omitempty"`
+	// Accepted has the acknowledged conflicts that have an Effect.
+	Accepted []Item `json:"accepted,omitempty"`
 }
+
+// A Choice selects the copy of an item that has vanished or shrunk. Without one, such a copy has a Problem.
+type Choice string
+
+// The choices.
+const (
+	Newest     Choice = "Newest"
+	BeforeLoss Choice = "BeforeLoss"
+)
 
 // A Destination is the folder of one schedule. Exactly one of S3 and Directory is set.
 type Destination struct {
@@ -78,6 +98,10 @@ type Destination struct {
 	Path string `json:"path"`
 	// Password, if set, is the password of rclone's crypt backend, not obscured.
 	Password string `json:"password,omitempty"`
+	// ObjectLock means that the bucket locks each new file for a time.
+	ObjectLock bool `json:"objectLock,omitempty"`
+	// AsOf, if set, shows a versioned bucket as it was at that time, and read-only.
+	AsOf time.Time `json:"asOf,omitzero"`
 }
 
 // S3 is an endpoint and its credentials. Requests use path-style addresses unless VirtualHosted is set.
@@ -137,6 +161,8 @@ type Target struct {
 	Name string `json:"name"`
 	// Settings are a bucket's settings. Backup stores them unchanged, and Inspect returns them.
 	Settings json.RawMessage `json:"settings,omitempty"`
+	// Run has the copy for a Restore.
+	Run string `json:"run,omitempty"`
 	// As is the name on the server in a Restore, where it is always set. The controller has created a bucket already.
 	As string `json:"as,omitempty"`
 	// Overwrite allows a Restore to replace a stream that was used, or to write into a bucket that has objects.
@@ -158,37 +184,22 @@ func (s Selection) Matches(name string) bool {
 	return (len(s.Include) == 0 || slices.ContainsFunc(s.Include, matches)) && !slices.ContainsFunc(s.Exclude, matches)
 }
 
-// A Filter chooses items of one source.
-type Filter struct {
-	Kind   Kind      `json:"kind"`
-	Source string    `json:"source"`
-	Names  Selection `json:"names,omitzero"`
-}
-
-// Matches reports whether the filter chooses the item.
-func (f Filter) Matches(item Item) bool {
-	return item.Kind == f.Kind && item.Source == f.Source && f.Names.Matches(item.Name)
-}
-
-// Selects reports whether the task's filters choose the item.
-func (t Task) Selects(item Item) bool {
-	return len(t.Filters) == 0 || slices.ContainsFunc(t.Filters, func(f Filter) bool { return f.Matches(item) })
-}
-
 var runName = regexp.MustCompile(`^\d{8}T\d{6}Z-`)
 
 // IsRunName reports whether the name starts with a time, by which runs are ordered.
 func IsRunName(name string) bool { return runName.MatchString(name) }
 
-// Retention keeps a run if either rule that is set keeps it. The zero value keeps every run.
+// Retention keeps a copy if either rule that is set keeps it. Without a rule, nothing is ever deleted.
 type Retention struct {
-	// KeepLast is a number of verified runs.
+	// KeepLast is a number of verified copies of each item.
 	KeepLast int           `json:"keepLast,omitempty"`
 	KeepFor  time.Duration `json:"keepFor,omitempty"`
 	// Writer is the UID of the schedule that has these rules.
 	Writer string `json:"writer,omitempty"`
 	// AdoptUntil is the name of the newest run of another writer that the user has put under these rules.
 	AdoptUntil string `json:"adoptUntil,omitempty"`
+	// Released has the comma-separated tokens of the held copies that the user has given up.
+	Released string `json:"released,omitempty"`
 }
 
 // KeepsAll reports whether no rule is set.
@@ -197,6 +208,16 @@ func (r Retention) KeepsAll() bool { return r.KeepLast <= 0 && r.KeepFor <= 0 }
 // Covers reports whether the rules apply to a run. A restored copy of a schedule in another Kubernetes cluster cannot
 // be told from a recreated schedule, so only the user can give one the runs of another.
 func (r Retention) Covers(run, writer string) bool { return writer == r.Writer || run <= r.AdoptUntil }
+
+// ReleaseToken names one copy, for this schedule object only.
+func (r Retention) ReleaseToken(item Item) string {
+	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%s %s %s", r.Writer, item.Run, item)))
+}
+
+// Releases reports whether the user has given up the copy with the token.
+func (r Retention) Releases(token string) bool {
+	return token != "" && slices.Contains(strings.Split(r.Released, ","), token)
+}
 
 // maxDecoded bounds the memory that a Secret or a log can occupy. Their namespace's users can write both.
 const maxDecoded = 16 << 20

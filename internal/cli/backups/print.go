@@ -9,9 +9,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Listing has the runs in one schedule's folder.
@@ -20,9 +24,63 @@ type Listing struct {
 	Title string         `json:"title"`
 	Runs  []v1alpha1.Run `json:"runs"`
 	// Run is the selected run, if any, and Items has some or all of its streams and buckets.
-	Run   string          `json:"run,omitempty"`
-	Total v1alpha1.Totals `json:"total,omitzero"`
-	Items []v1alpha1.Item `json:"items,omitempty"`
+	Run     string          `json:"run,omitempty"`
+	Total   v1alpha1.Totals `json:"total,omitzero"`
+	Items   []v1alpha1.Item `json:"items,omitempty"`
+	Missing []v1alpha1.Item `json:"missing,omitempty"`
+	// Inventory is that of the schedule's last backup.
+	v1alpha1.Inventory
+	schedule client.Object
+}
+
+// With returns the listing with the inventory of a schedule.
+func (l Listing) With(schedule *v1alpha1.HoldfastBackupSchedule) Listing {
+	l.schedule, l.Inventory = schedule, schedule.Status.Inventory
+	return l
+}
+
+func (l Listing) printInventory(p *view.Printer) {
+	copies, held := [][]string{{"KIND", "NAME", "AGE", "OLDEST CHECK", "LACKS"}}, [][]string{{
+		"KIND", "NAME", "RUN", "SIZE", "REASON", "TOKEN",
+	}}
+	for _, c := range l.Copies {
+		copies = append(copies, []string{c.Kind, ItemName(c.Item), Age(c.StartedAt), Age(c.CheckedAt), count(c.Lacks)})
+	}
+	for _, c := range l.Held {
+		held = append(held, []string{c.Kind, ItemName(c.Item), c.Run, view.Size(c.Bytes), c.Reason, c.ReleaseToken})
+	}
+	if len(l.Copies) > 0 {
+		p.Heading("Last verified copies")
+		p.Table(copies)
+	}
+	if len(l.Held) == 0 {
+		return
+	}
+	p.Heading("Expired copies that are held")
+	if p.Table(held); l.Held[0].ReleaseToken != "" {
+		release := consent.Consent{On: l.schedule, Key: v1alpha1.AnnotationRelease, Token: l.Held[0].ReleaseToken}
+		p.Line("  To discard copies at the next backup, list their tokens with commas. For the first:")
+		p.Line("    " + wait.Quote(jobs.Lasting(release.Remedy("")).Command))
+	}
+}
+
+// Age returns the age of a copy or a check.
+func Age(t *metav1.Time) string {
+	if t == nil {
+		return "never"
+	}
+	return view.Age(t.Time)
+}
+
+func count(number int64) string { return strconv.FormatInt(number, 10) }
+
+// PrintProblems writes the problem of each item that has one.
+func PrintProblems(p *view.Printer, label string, items []v1alpha1.Item) {
+	for _, item := range items {
+		if item.Problem != "" {
+			p.Field(view.Red, label, item.Kind+" "+ItemName(item)+": "+item.Problem)
+		}
+	}
 }
 
 // Listings is the output of the backups command.
@@ -41,6 +99,8 @@ func (all Listings) Print(p *view.Printer) {
 			p.Heading("Contents of " + l.Run)
 			PrintItems(p, l.Items, l.Total.Items)
 		}
+		PrintProblems(p, "Missing", l.Missing)
+		l.printInventory(p)
 	}
 }
 
@@ -48,9 +108,10 @@ func (all Listings) Print(p *view.Printer) {
 func runRows(runs []v1alpha1.Run) [][]string {
 	rows := [][]string{{"RUN", "AGE", "VERIFIED", "ITEMS", "ENTRIES", "SIZE", "SCHEDULE UID"}}
 	for _, run := range slices.Backward(runs) {
+		verified := map[bool]string{true: "partly", false: "yes"}[run.Partial]
 		rows = append(rows, []string{
 			run.Name, view.Age(ptr.Deref(run.StartedAt, metav1.Time{}).Time),
-			map[bool]string{true: "yes", false: "no"}[run.Verified],
+			map[bool]string{true: verified, false: "no"}[run.Verified],
 			strconv.FormatInt(run.Items, 10), strconv.FormatInt(run.Entries, 10), view.Size(run.Bytes), run.ScheduleUID,
 		})
 	}
@@ -65,8 +126,16 @@ func runRows(runs []v1alpha1.Run) [][]string {
 // PrintItems writes a table of streams and buckets. total is their number, of which a status lists only the first.
 func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
 	rows := [][]string{{"KIND", "NAME", "ENTRIES", "SIZE"}}
+	hasRuns := slices.ContainsFunc(items, func(item v1alpha1.Item) bool { return item.Run != items[0].Run })
+	if hasRuns {
+		rows[0] = append(rows[0], "RUN")
+	}
 	for _, item := range items {
-		rows = append(rows, []string{item.Kind, ItemName(item), strconv.FormatInt(item.Entries, 10), view.Size(item.Bytes)})
+		entries := count(item.Entries)
+		if item.Found != nil {
+			entries = count(*item.Found) + " of " + entries
+		}
+		rows = append(rows, []string{item.Kind, ItemName(item), entries, view.Size(item.Bytes), item.Run}[:len(rows[0])])
 	}
 	if len(items) > 0 {
 		p.Table(rows)
@@ -74,6 +143,7 @@ func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
 	if more := total - int64(len(items)); more > 0 {
 		p.Line(fmt.Sprintf("  and %d more", more))
 	}
+	PrintProblems(p, "Warning", items)
 }
 
 // PrintUncounted warns of the streams among the conflicts that show no entries. An unused stream is no conflict.

@@ -25,26 +25,41 @@ func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retentio
 	}
 	// A run that the old rules seem to remove can be from before a stream was emptied. How many of those stay depends on
 	// keepLast, and on the other adopted runs.
-	runs, mayLoseProtection := make([]retention.Run, 0, len(known)), map[string]bool{}
+	runs, mayLoseProtection := make([]retention.Copy, 0, len(known)), map[string]bool{}
 	for _, run := range known {
-		runs = append(runs, retention.Run{
-			Name: run.Name, Started: ptr.Deref(run.StartedAt, metav1.Time{}).Time, Verified: run.Verified,
+		runs = append(runs, retention.Copy{
+			Run: run.Name, Started: ptr.Deref(run.StartedAt, metav1.Time{}).Time, Verified: run.Verified,
 			Writer: run.ScheduleUID,
 		})
 		mayLoseProtection[run.Name] = keepsFewer(before, after) ||
 			after.AdoptUntil > before.AdoptUntil && run.ScheduleUID != after.Writer
 	}
-	newlyExpired := func(runs []retention.Run) []string {
-		anyway := retention.Expired(runs, before, now)
-		return slices.DeleteFunc(retention.Expired(runs, after, now), func(name string) bool {
+	newlyExpired := func(runs []retention.Copy) []string {
+		anyway, _ := retention.Expired(runs, before, now)
+		expired, _ := retention.Expired(runs, after, now)
+		return slices.DeleteFunc(expired, func(name string) bool {
 			return slices.Contains(anyway, name) && !mayLoseProtection[name]
 		})
 	}
-	next := retention.Run{Name: "~", Started: now, Verified: true, Writer: after.Writer} // the name sorts last
+	next := retention.Copy{Run: "~", Started: now, Verified: true, Writer: after.Writer} // the name sorts last
 	names := slices.Concat(newlyExpired(runs), newlyExpired(append(runs, next)))
+	for i, run := range known { // an item that has failed in the partial runs has only the others
+		runs[i].Verified = run.Verified && !run.Partial
+	}
+	names = slices.Concat(names, newlyExpired(runs), newlyExpired(append(runs, next)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		lost = append(lost, loss.Whole("backup", name))
+	}
+	return lost
+}
+
+// Released returns the held copies that the policy gives up.
+func Released(held []v1alpha1.HeldCopy, policy task.Retention) (lost loss.Loss) {
+	for _, c := range held {
+		if policy.Releases(c.ReleaseToken) {
+			lost = append(lost, loss.Whole("backup", c.Run+" of "+ItemName(c.Item)))
+		}
 	}
 	return lost
 }

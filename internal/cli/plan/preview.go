@@ -139,6 +139,7 @@ func previewSchedule(
 	}
 	steps.Discard("the change lets the next backup prune more runs",
 		backups.Expiring(live.Name, live.Status.Runs, jobs.Retention(&live), jobs.Retention(object), time.Now()))
+	steps.Discard("the next backup prunes the released copies", backups.Released(live.Status.Held, jobs.Retention(object)))
 	return steps, nil
 }
 

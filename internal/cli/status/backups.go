@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -29,9 +30,11 @@ type Schedule struct {
 	Sources   []string `json:"sources,omitempty"`
 	// LastVerified is the newest verified run, if there is one.
 	LastVerified v1alpha1.Run `json:"lastVerified,omitzero"`
-	NextRun      *metav1.Time `json:"nextRun,omitempty"`
-	Waits        common.Waits `json:"waits,omitempty"`
-	Warnings     []string     `json:"warnings,omitempty"`
+	// OldestCopy is the stream or bucket whose last verified copy is oldest.
+	OldestCopy v1alpha1.VerifiedCopy `json:"oldestCopy,omitzero"`
+	NextRun    *metav1.Time          `json:"nextRun,omitempty"`
+	Waits      common.Waits          `json:"waits,omitempty"`
+	Warnings   []string              `json:"warnings,omitempty"`
 
 	outdated bool
 }
@@ -116,6 +119,12 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 	for _, source := range status.Sources {
 		s.Sources = append(s.Sources, strings.ToLower(source.Kind)+"/"+source.Name)
 	}
+	if len(status.Copies) > 0 {
+		s.OldestCopy = status.Copies[0]
+	}
+	if len(status.Held) > 0 {
+		s.Warnings = append(s.Warnings, "Expired copies are held. To list them, run: kubectl holdfast backups -n "+s.Namespace)
+	}
 	if status.ObservedGeneration == 0 {
 		s.Warnings, s.outdated = append(s.Warnings, noBackupStatus), true
 	}
@@ -134,6 +143,9 @@ func (s *Schedule) print(p *view.Printer) {
 	} else {
 		p.Field(view.Green, "Last verified", fmt.Sprintf("%s ago: run %s, %s", view.Age(run.StartedAt.Time), run.Name,
 			view.Size(run.Bytes)))
+	}
+	if c := s.OldestCopy; c.Name != "" && c.Run != s.LastVerified.Name {
+		p.Field(view.Yellow, "Oldest copy", c.Kind+" "+backups.ItemName(c.Item)+": "+backups.Age(c.StartedAt))
 	}
 	p.Field(view.Plain, "Sources", msgfmt.Names(s.Sources))
 	if s.NextRun != nil {

@@ -1,0 +1,163 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/buckets"
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/repository"
+	"github.com/holdfast-dev/holdfast/internal/backup/streams"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+type verifier struct {
+	*agent
+	// earlier has the runs before the one to verify.
+	earlier repository.Catalog
+	exists  func(name string, size int64) bool
+}
+
+func (a *agent) verify(ctx context.Context) error {
+	catalog, err := a.repo.Catalog(ctx)
+	run := catalog.Find(a.Run)
+	if err != nil || run == nil {
+		return cmp.Or(err, failure.New(task.RunNotFound, "the destination has no run %s", a.Run))
+	}
+	v := verifier{agent: a, earlier: catalog[:slices.Index(catalog, run)]}
+	if v.exists, err = a.repo.Inventory(ctx); err != nil {
+		return err
+	}
+	for folder, item := range run.Items {
+		if run.Copy(folder) == nil {
+			a.fail(item.Item, failure.New(task.Corrupt, "its copy.json is missing"))
+		}
+	}
+	copies := repository.Catalog{run}.Latest()
+	// Small copies come first, in case the Job runs out of time.
+	slices.SortStableFunc(copies, func(a, b *repository.Copy) int { return cmp.Compare(a.Bytes, b.Bytes) })
+	var items []task.Item
+	for _, c := range copies {
+		items = append(items, c.Item)
+	}
+	return a.each(ctx, items, func(i int) (err error) {
+		if !a.Resume || !copies[i].IsVerified() {
+			err = v.check(ctx, copies[i])
+		}
+		if err == nil {
+			a.succeed(items[i])
+		}
+		return err
+	})
+}
+
+// check reads what no verification has read, what is not listed with its size, and the shares that are due.
+func (v verifier) check(ctx context.Context, c *repository.Copy) error {
+	rotation, err := v.rotation(ctx, c)
+	if err != nil {
+		return err
+	}
+	item, err := v.repo.Record(ctx, c.Item)
+	if err == nil && item.Kind == task.Stream {
+		err = v.checkStream(ctx, item, rotation)
+	} else if err == nil {
+		err = v.checkBucket(ctx, c, item, rotation)
+	}
+	// An archive that the destination does not deliver must not be inherited either.
+	isUnusable := failure.Reason(err) == task.Corrupt || c.Kind == task.Stream
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err == nil:
+		return v.repo.AddNote(ctx, c, repository.Verified, rotation)
+	case isUnusable && item.LostBy == "" && !c.IsDamaged():
+		return errors.Join(err, v.repo.AddNote(ctx, c, repository.Damaged, nil))
+	}
+	return err
+}
+
+// rotation continues that of the item's last verified copy. Without one, all files are as old as the first copy.
+func (v verifier) rotation(ctx context.Context, c *repository.Copy) (*repository.Rotation, error) {
+	rotation, percent := &repository.Rotation{}, v.SamplePercent
+	if c.IsDamaged() {
+		percent = 100
+	}
+	var err error
+	for _, run := range slices.Backward(v.earlier) {
+		previous := run.Copy(c.Folder())
+		if previous != nil && previous.IsVerified() {
+			*rotation = repository.Rotation{}
+			err = v.repo.ReadNote(ctx, previous, rotation, previous.Notes(repository.Verified)...)
+			break
+		} else if previous != nil {
+			*rotation = repository.Rotation{}
+			rotation.Advance(100, run.Started)
+		}
+	}
+	rotation.Advance(percent, time.Now())
+	return rotation, err
+}
+
+func (v verifier) checkStream(ctx context.Context, item repository.Item, rotation *repository.Rotation) error {
+	if item.LostBy != "" {
+		return failure.New(task.SourceFailed, "%s", item.Problem)
+	}
+	isIntact := !item.Unchecked
+	for name, digest := range item.Files {
+		isIntact = isIntact && v.exists(item.Path(item.StoredIn, name), digest.Size)
+	}
+	if isIntact && rotation.Skips(item.Folder()) {
+		return nil
+	}
+	err := streams.Verify(ctx, v.repo, item)
+	if failure.Reason(err) != task.Corrupt || ctx.Err() != nil {
+		return err
+	}
+	for _, run := range v.earlier { // they have the same files
+		if c := run.Copy(item.Folder()); c != nil && c.StoredIn == item.StoredIn && c.IsVerified() {
+			err = errors.Join(err, v.repo.AddNote(ctx, c, repository.Damaged, nil))
+		}
+	}
+	return err
+}
+
+// checkBucket reads all of a bucket in which it finds damage, so that the next run repairs everything. It records the
+// first findings before that, in case the Job runs out of time.
+func (v verifier) checkBucket(
+	ctx context.Context, c *repository.Copy, item repository.Item, rotation *repository.Rotation,
+) error {
+	checked, hasSkipped := "", false
+	if v.Resume && !c.IsDamaged() {
+		if err := v.repo.ReadNote(ctx, c, &checked, c.Notes(repository.Checked)...); err != nil {
+			return err
+		}
+	}
+	verification := buckets.Verification{Repository: v.repo, Slots: v.slots, Entry: c, Item: item}
+	verification.Skips = func(o repository.Object) bool {
+		isNotDue := !o.Unchecked && v.exists(item.ObjectPath(o), o.Size) && rotation.Skips(o.Key)
+		skips := isNotDue || o.Key <= checked
+		hasSkipped = hasSkipped || skips
+		return skips
+	}
+	damaged, cause := verification.Run(ctx)
+	if damaged == nil {
+		return cause
+	}
+	err := v.repo.AddNote(ctx, c, repository.Damaged, damaged)
+	if len(damaged) > 0 && hasSkipped {
+		err = v.findAllDamage(ctx, verification, damaged)
+	}
+	return errors.Join(cause, err)
+}
+
+func (v verifier) findAllDamage(ctx context.Context, verification buckets.Verification, known []string) error {
+	verification.Skips = func(repository.Object) bool { return false }
+	damaged, _ := verification.Run(ctx) // the first error is the one to report
+	if damaged == nil || len(damaged) > 0 {
+		damaged = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, damaged))))
+	}
+	return v.repo.AddNote(ctx, verification.Entry, repository.Damaged, damaged)
+}

@@ -1,0 +1,312 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/retention"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+const (
+	runsFolder    = "runs"
+	catalogFolder = "catalog"
+
+	startedFile  = "started.json"
+	manifestFile = "manifest.json"
+	recordFile   = "copy.json"
+)
+
+// A Summary is what retention and the choice of a copy need of its record.
+type Summary struct {
+	task.Item
+	// Weight is retention.Copy.Weight.
+	Weight int64 `json:"weight,omitempty"`
+	// StoredIn is the run that has a stream's files.
+	StoredIn string `json:"storedIn,omitempty"`
+}
+
+// An Item is the record of a copy.
+type Item struct {
+	Summary
+	Finished time.Time `json:"finished"`
+	// Files has the files in the item's folder. A bucket's objects are in its index instead.
+	Files map[string]Digest `json:"files"`
+
+	// The other fields are those of a stream. Fingerprint changes with its configuration, messages and consumers.
+	Upkeep
+	Fingerprint  string `json:"fingerprint,omitempty"`
+	LastSequence uint64 `json:"lastSequence,omitempty"`
+	// Lost has some sequences that the leader LostBy has lost, and that other replicas may have.
+	Lost   []uint64 `json:"lost,omitempty"`
+	LostBy string   `json:"lostBy,omitempty"`
+}
+
+// Upkeep is the state of a file that later runs can inherit.
+type Upkeep struct {
+	// Unchecked is true if no verification of an earlier run has read the file.
+	Unchecked bool `json:"unchecked,omitempty"`
+	// Locked is a time until which Object Lock retains the file.
+	Locked time.Time `json:"locked,omitzero"`
+}
+
+// Folder returns the item's folder within any run. It identifies the item.
+func (i Summary) Folder() string {
+	segment := func(name string) string {
+		if isPortable(name) {
+			return name
+		}
+		return hashOf([]byte(name))
+	}
+	kind := "streams"
+	if i.Kind == task.Bucket {
+		kind = "buckets"
+	}
+	return path.Join(kind, segment(i.Source), segment(i.Name))
+}
+
+// Path returns the path of one of the item's files in a run.
+func (i Summary) Path(run, file string) string {
+	return path.Join(runsFolder, run, i.Folder()) + "/" + file
+}
+
+func hashOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+
+// A Manifest describes a run. Its start marker has the same form.
+type Manifest struct {
+	Writer  string    `json:"writer,omitempty"`
+	Started time.Time `json:"started"`
+	// Deadline is when the backup has ended at the latest.
+	Deadline time.Time `json:"deadline"`
+	// Items repeats the records by Summary.Folder, which saves reading each. It includes those that were pruned since.
+	Items   map[string]*Summary `json:"items,omitempty"`
+	Missing []task.Item         `json:"missing,omitempty"`
+}
+
+// A Run is one attempt of a backup.
+type Run struct {
+	Manifest
+	Name string
+	// Ended is true if the manifest could be read. Otherwise the run says nothing about the items that it lacks.
+	Ended bool
+	// Copies has the entries by Summary.Folder.
+	Copies map[string]*Copy
+	files  []string
+}
+
+// A Copy is the catalog's entry for one item in one run.
+type Copy struct {
+	// Summary is nil if the copy has no record, or a damaged one.
+	*Summary
+	// Committed is true if the record exists.
+	Committed   bool
+	run, folder string
+	// notes has the sorted names of the entry's other files.
+	notes []string
+}
+
+func (c *Copy) file(name string) string { return path.Join(catalogFolder, c.run, c.folder, name) }
+
+// A Catalog has the runs, oldest first.
+type Catalog []*Run
+
+// splitPath takes apart a path in runsFolder or catalogFolder. folder is empty for a file of the run itself.
+func splitPath(name string) (run, folder, file string) {
+	switch parts := strings.SplitN(name, "/", 6); len(parts) {
+	case 3:
+		return parts[1], "", parts[2]
+	case 6:
+		return parts[1], path.Join(parts[2:5]...), parts[5]
+	}
+	return "", "", ""
+}
+
+// Catalog reads the catalog. A damaged file affects only its own entry.
+func (r *Repository) Catalog(ctx context.Context) (Catalog, error) {
+	runs := map[string]*Run{}
+	if err := r.walk(ctx, catalogFolder, func(name string, _ int64) {
+		if run, folder, file := splitPath(name); task.IsRunName(run) { // anything else belongs to someone else
+			if runs[run] == nil {
+				runs[run] = &Run{Name: run, Copies: map[string]*Copy{}}
+			}
+			runs[run].add(folder, strings.Clone(file))
+		}
+	}); err != nil {
+		return nil, err
+	}
+	var catalog Catalog
+	group, ctx := newGroup(ctx)
+	for _, name := range slices.Sorted(maps.Keys(runs)) {
+		catalog = append(catalog, runs[name])
+		group.Go(func() error { return r.describe(ctx, runs[name]) })
+	}
+	return catalog, group.Wait()
+}
+
+func (run *Run) add(folder, file string) {
+	if folder == "" {
+		run.files = append(run.files, file)
+		return
+	}
+	c := cmp.Or(run.Copies[folder], &Copy{run: run.Name, folder: folder})
+	if run.Copies[folder] = c; file == recordFile {
+		c.Committed = true
+	} else if i, found := slices.BinarySearch(c.notes, file); !found {
+		c.notes = slices.Insert(c.notes, i, file)
+	}
+}
+
+func (r *Repository) describe(ctx context.Context, run *Run) error {
+	err := r.load(ctx, path.Join(catalogFolder, run.Name, manifestFile), &run.Manifest)
+	if run.Ended = err == nil; failure.Reason(err) == task.Corrupt {
+		err = IgnoreDamage(r.load(ctx, path.Join(catalogFolder, run.Name, startedFile), &run.Manifest))
+	}
+	for folder, c := range run.Copies {
+		if err != nil || !c.Committed {
+			continue
+		}
+		if c.Summary = run.Items[folder]; c.Summary == nil {
+			err = IgnoreDamage(r.load(ctx, c.file(recordFile), &c.Summary))
+		}
+	}
+	return err
+}
+
+// IgnoreDamage returns nil for the error of a file that is missing or damaged, and that the caller can do without.
+func IgnoreDamage(err error) error {
+	if failure.Reason(err) == task.Corrupt {
+		slog.Warn("Skipping a file", "error", err)
+		return nil
+	}
+	return err
+}
+
+// Record returns the record of an item's copy in item.Run, or task.RunNotFound.
+func (r *Repository) Record(ctx context.Context, item task.Item) (record Item, err error) {
+	err = r.load(ctx, path.Join(catalogFolder, item.Run, Summary{Item: item}.Folder(), recordFile), &record)
+	if errors.Is(err, errMissing) {
+		err = failure.New(task.RunNotFound, "run %s has no copy of it", item.Run)
+	}
+	return record, err
+}
+
+// Find returns the run with the name, or nil.
+func (catalog Catalog) Find(name string) *Run {
+	i, found := slices.BinarySearchFunc(catalog, name, func(run *Run, name string) int {
+		return strings.Compare(run.Name, name)
+	})
+	if !found {
+		return nil
+	}
+	return catalog[i]
+}
+
+// Copy returns the run's copy of an item, or nil.
+func (run *Run) Copy(folder string) *Copy {
+	if c := run.Copies[folder]; c != nil && c.Summary != nil {
+		return c
+	}
+	return nil
+}
+
+// Latest returns the newest copy of each item, ordered by folder.
+func (catalog Catalog) Latest() []*Copy {
+	latest := map[string]*Copy{}
+	for _, run := range catalog {
+		for folder := range run.Copies {
+			if c := run.Copy(folder); c != nil {
+				latest[folder] = c
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(latest), func(a, b *Copy) int { return strings.Compare(a.folder, b.folder) })
+}
+
+// Omits reports whether the run shows that an item no longer existed, or was not selected.
+func (run *Run) Omits(folder string) bool {
+	return run.Ended && run.Items[folder] == nil && !slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
+		failed := Summary{Item: missing}.Folder()
+		isBelow, _ := path.Match(failed, folder) // task.Any is a pattern
+		return failed == folder || isBelow
+	})
+}
+
+// History returns the state of an item in each run that knows it.
+func (catalog Catalog) History(folder string) (history []retention.Copy) {
+	for _, run := range catalog {
+		state := retention.Copy{Run: run.Name, Started: run.Started, Writer: run.Writer}
+		if c := run.Copy(folder); c != nil {
+			state.Verified, state.Partial, state.Weight = c.IsVerified(), c.Lacks > 0, c.Weight
+			history = append(history, state)
+		} else if run.Omits(folder) {
+			state.Verified, state.Absent = true, true
+			history = append(history, state)
+		}
+	}
+	return history
+}
+
+// A Note is the extension of a numbered file that adds to an entry.
+type Note string
+
+// The notes, and their contents.
+const (
+	// Stored lists objects that the backup has written, for the next attempt if this one ends without a record.
+	Stored Note = ".stored"
+	// Checked has the key up to which an unfinished verification has found all objects intact.
+	Checked Note = ".checked"
+	// Verified has a Rotation.
+	Verified Note = ".verified"
+	// Damaged has the sorted keys that the next run must copy again. None stands for the whole item.
+	Damaged Note = ".damaged"
+)
+
+// Notes returns the names of the entry's notes of some kinds, oldest first.
+func (c *Copy) Notes(kinds ...Note) []string {
+	return slices.DeleteFunc(slices.Clone(c.notes), func(name string) bool {
+		return !slices.Contains(kinds, Note(path.Ext(name)))
+	})
+}
+
+// IsVerified reports whether the copy has passed its latest verification.
+func (c *Copy) IsVerified() bool { return c.verdict() == Verified }
+
+// IsDamaged reports whether the copy has failed its latest verification.
+func (c *Copy) IsDamaged() bool { return c.verdict() == Damaged }
+
+func (c *Copy) verdict() Note { return Note(path.Ext(last(c.Notes(Verified, Damaged)))) }
+
+func last(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return names[len(names)-1]
+}
+
+// AddNote adds a note to an entry.
+func (r *Repository) AddNote(ctx context.Context, c *Copy, kind Note, content any) error {
+	number, _, _ := strings.Cut(last(c.notes), ".")
+	previous, _ := strconv.Atoi(number) // or zero
+	c.notes = append(c.notes, fmt.Sprintf("%08d%s", previous+1, kind))
+	return r.publish(ctx, c.file(last(c.notes)), content)
+}
+
+// ReadNote reads the last of the named notes. If there is none or it is damaged, it leaves content unchanged, whose
+// zero value must be the safe assumption.
+func (r *Repository) ReadNote(ctx context.Context, c *Copy, content any, names ...string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return IgnoreDamage(r.load(ctx, c.file(last(names)), content))
+}

@@ -1,0 +1,36 @@
+package repository
+
+import (
+	"hash/crc32"
+	"slices"
+	"time"
+)
+
+// A Rotation divides the files of an item into shares by their names, and has the time in Unix microseconds at which
+// each share was last read back.
+type Rotation struct {
+	Shares [100]int64 `json:"shares"`
+	// Oldest is a time since which every file of the copy has been read.
+	Oldest time.Time `json:"oldest"`
+
+	now int64
+}
+
+// Advance makes the shares due that have waited longest, and any that was never read.
+func (r *Rotation) Advance(percent int, now time.Time) {
+	r.Oldest, r.now = now, now.UnixMicro()
+	for i := range r.Shares {
+		if oldest := slices.Min(r.Shares[:]); i < percent || oldest == 0 {
+			r.Shares[slices.Index(r.Shares[:], oldest)] = r.now
+		}
+	}
+}
+
+// Skips reports whether an inherited file need not be read this time.
+func (r *Rotation) Skips(name string) bool {
+	read := r.Shares[crc32.ChecksumIEEE([]byte(name))%uint32(len(r.Shares))]
+	if read < r.Oldest.UnixMicro() {
+		r.Oldest = time.UnixMicro(read)
+	}
+	return read < r.now
+}

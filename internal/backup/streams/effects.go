@@ -1,0 +1,331 @@
+package streams
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nats-io/jsm.go/backup"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+const (
+	ttlHeader = "Nats-TTL"
+	// sourceHeader is "ORIGIN SEQUENCE FILTER TRANSFORM SUBJECT IDENTITY". A stream continues each source after the last
+	// such message. If the origin has another identity, as a restored one has, it starts again instead.
+	sourceHeader = "Nats-Stream-Source"
+)
+
+// editHeader replaces the value of a header, if the message has it.
+func editHeader(m *backup.Message, name string, edit func(value string) string) error {
+	if m.HdrSize == 0 {
+		return nil
+	}
+	header, start := make([]byte, m.HdrSize), []byte("\r\n"+name+":")
+	_, err := io.ReadFull(m.Body, header)
+	if before, rest, found := bytes.Cut(header, start); found {
+		value, after, _ := bytes.Cut(rest, []byte("\r\n"))
+		header = fmt.Appendf(nil, "%s%s %s\r\n%s", before, start, edit(string(bytes.TrimSpace(value))), after)
+	}
+	m.HdrSize, m.Body = int64(len(header)), io.MultiReader(bytes.NewReader(header), m.Body)
+	return err
+}
+
+// relink makes a source continue in a restored origin. The two copies are from different moments, so the origin can
+// lack messages that this stream has, and will use their sequences again.
+func (r *Restore) relink(value string) string {
+	fields := strings.Split(value, " ")
+	if last, isRestored := r.origins[fields[0]]; isRestored && len(fields) > 1 {
+		sequence, _ := strconv.ParseUint(fields[1], 10, 64) // the server wrote it
+		fields[1] = strconv.FormatUint(min(sequence, last), 10)
+		return strings.Join(fields[:min(len(fields), 5)], " ")
+	}
+	return value
+}
+
+// A survey counts the messages of a copy, or of the stream that was restored from it.
+type survey struct {
+	// last is the copy's last sequence.
+	last   uint64
+	maxAge time.Duration
+	now    time.Time
+
+	alive, expired, largest int64
+	// repeated counts the later messages that a source had already delivered.
+	repeated int64
+	// positions has the last sequence that the copy has from each origin, by filter and transform.
+	positions map[string]map[string]uint64
+}
+
+func (r *Restore) newSurvey(config object) *survey {
+	return &survey{
+		last: r.Item.LastSequence, maxAge: time.Duration(config.number("max_age")), now: time.Now(),
+		positions: map[string]map[string]uint64{},
+	}
+}
+
+func (s *survey) read(from io.Reader) error {
+	return walk(from, func(entry backup.Item) error {
+		m, is := entry.(*backup.Message)
+		if !is {
+			return nil
+		}
+		s.largest = max(s.largest, m.HdrSize+m.PayloadSize)
+		var ttl, source string
+		err := cmp.Or(editHeader(m, ttlHeader, func(value string) string { ttl = value; return value }),
+			editHeader(m, sourceHeader, func(value string) string { source = value; return value }))
+		switch s.follow(m.Seq, strings.Split(source, " ")); {
+		case m.Seq > s.last:
+		case s.isExpired(s.now.Sub(time.Unix(0, m.Ts)), ttl):
+			s.expired++
+		default:
+			s.alive++
+		}
+		return err
+	})
+}
+
+func (s *survey) isExpired(age time.Duration, ttl string) bool {
+	own, err := time.ParseDuration(ttl)
+	if err != nil {
+		own, _ = time.ParseDuration(ttl + "s") // or none
+	}
+	exceeds := func(limit time.Duration) bool { return limit > 0 && age >= limit }
+	return !strings.EqualFold(ttl, "never") && slices.ContainsFunc([]time.Duration{own, s.maxAge}, exceeds)
+}
+
+func (s *survey) follow(own uint64, source []string) {
+	if len(source) < 4 {
+		return
+	}
+	origin, filter := source[0], source[2]+" "+source[3]
+	sequence, _ := strconv.ParseUint(source[1], 10, 64) // the server wrote it
+	if s.positions[origin] == nil {
+		s.positions[origin] = map[string]uint64{}
+	}
+	if own <= s.last {
+		s.positions[origin][filter] = sequence
+	} else if sequence <= s.positions[origin][filter] {
+		s.repeated++
+	}
+}
+
+// examine surveys the archive. It also finds a refusal that the server would report only after the target is gone.
+func (r *Restore) examine(a *archive) (*survey, error) {
+	s := r.newSurvey(a.Config)
+	if a.legacy { // only its state is readable
+		if s.isExpired(time.Since(a.State.FirstTime), "") {
+			s.expired = min(r.Item.Entries, 1)
+		}
+		return s, nil
+	}
+	err := s.read(a.open())
+	if limit := r.Client.conn.MaxPayload(); err == nil && s.largest > limit {
+		err = failure.New(task.SourceFailed, "a message has %d bytes. Raise max_payload, which is %d", s.largest, limit)
+	}
+	if r.isRenamed() {
+		s.expired = 0
+	}
+	return s, err
+}
+
+func (r *Restore) effect(effect task.Effect, stream, format string, args ...any) task.Item {
+	item := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: stream}.Failed(format, args...)
+	item.Effect = effect
+	return item
+}
+
+func (r *Restore) expiry(s *survey) task.Item {
+	return r.effect(task.Expiry, r.Target.As, "at least %d of the copy's %d messages expire on arrival. A restore under "+
+		"another name keeps them", s.expired, r.Item.Entries)
+}
+
+// linksOf returns the mirror or the sources in a configuration.
+func linksOf(config object) (links []object) {
+	sources, _ := config["sources"].([]any)
+	for _, link := range append([]any{config["mirror"]}, sources...) {
+		if link, is := link.(map[string]any); is {
+			links = append(links, link)
+		}
+	}
+	return links
+}
+
+// peer returns the restore of a link's origin, or nil.
+func (r *Restore) peer(link object) *Restore {
+	if link["external"] != nil {
+		return nil
+	}
+	return r.Peers[link.text("name")]
+}
+
+func (r *Restore) restoresOriginsOf(config object) bool {
+	links := linksOf(config)
+	return len(links) > 0 && !slices.ContainsFunc(links, func(link object) bool { return r.peer(link) == nil })
+}
+
+// Origins returns the restores that must end before this one begins.
+func (r *Restore) Origins() (origins []*Restore) {
+	for _, link := range linksOf(r.archived.Config) {
+		if origin := r.peer(link); origin != nil && !r.isRenamed() {
+			origins = append(origins, origin)
+		}
+	}
+	return origins
+}
+
+// predict returns the effects on this stream. It downloads the archive only if there can be any.
+func (r *Restore) predict(ctx context.Context) (effects []task.Item, _ error) {
+	config, found := r.archived.Config, r.newSurvey(r.archived.Config)
+	if r.origins = map[string]uint64{}; r.isRenamed() {
+		return nil, nil
+	}
+	mayExpire := config["allow_msg_ttl"] == true || found.isExpired(time.Since(r.archived.State.FirstTime), "")
+	if mayExpire || config["sources"] != nil {
+		a, err := r.open(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer a.close()
+		if found, err = r.examine(a); err != nil {
+			return nil, err
+		}
+	}
+	if found.expired > 0 {
+		effects = append(effects, r.expiry(found))
+	}
+	for _, link := range linksOf(config) {
+		if why, err := r.checkLink(ctx, link, found); err != nil {
+			return nil, err
+		} else if why != "" && !isUnused(&r.archived) {
+			effects = append(effects, r.effect(task.Replication, r.Target.As,
+				"it can repeat or skip messages of %s, because %s", link.text("name"), why))
+		}
+	}
+	return effects, nil
+}
+
+// checkLink returns why the stream may not continue where its copy ends, or "". It adds to r.origins.
+func (r *Restore) checkLink(ctx context.Context, link object, found *survey) (string, error) {
+	name, config := link.text("name"), r.archived.Config
+	if link["external"] != nil {
+		return "that is in another account or domain, which the restore cannot check", nil
+	}
+	if origin := r.peer(link); origin != nil {
+		if r.origins[name] = origin.Item.LastSequence; config["mirror"] != nil && r.Item.LastSequence > r.origins[name] {
+			return "the mirror's copy is ahead of the origin's", nil
+		}
+	} else if why, err := r.checkLiveOrigin(ctx, name); why != "" || err != nil {
+		return why, err
+	}
+	mayHaveForgotten := drains(config) || found.positions[name] == nil
+	if config["sources"] != nil && mayHaveForgotten && uint64(found.alive) < r.Item.LastSequence {
+		return "the copy may no longer have the last message that it took from there", nil
+	}
+	return "", nil
+}
+
+func (r *Restore) checkLiveOrigin(ctx context.Context, name string) (string, error) {
+	live, err := r.Client.describe(ctx, name)
+	if err != nil || live == nil || !live.Created.After(r.Item.Finished) {
+		return "", err
+	}
+	if live.Config.child("metadata")[restoredKey] != nil {
+		r.origins[name] = live.State.LastSeq
+	}
+	return "that was created or restored after this copy was taken. Restore both together", nil
+}
+
+// Followers returns the effects of all of the account's restores on the streams that are not restored.
+func (r *Restore) Followers(ctx context.Context) (effects []task.Item, _ error) {
+	err := eachSorted(ctx, func(offset int) (names []string, _ int, _ error) {
+		var page struct {
+			Streams []description `json:"streams"`
+			Missing []string      `json:"missing"`
+			Total   int           `json:"total"`
+		}
+		err := r.Client.call(ctx, "STREAM.LIST", object{"offset": offset}, &page)
+		for _, name := range page.Missing {
+			effects = append(effects, r.effect(task.Replication, name, "it is offline, and may follow a restored stream"))
+		}
+		for _, live := range page.Streams {
+			names, effects = append(names, live.Config.text("name")), append(effects, r.checkFollower(&live)...)
+		}
+		return append(names, page.Missing...), page.Total, err
+	}, func(string) error { return nil })
+	return slices.DeleteFunc(effects, func(effect task.Item) bool { return r.Peers[effect.Name] != nil }), err
+}
+
+func (r *Restore) checkFollower(live *description) (effects []task.Item) {
+	for _, link := range linksOf(live.Config) {
+		origin, name := r.peer(link), live.Config.text("name")
+		switch {
+		case origin == nil || isUnused(live):
+		case live.Config["mirror"] == nil:
+			effects = append(effects, r.effect(task.Replication, name,
+				"it can take the messages of %s a second time. Restore both together", origin.Target.As))
+		case live.State.LastSeq > origin.Item.LastSequence || live.Created.After(origin.Item.Finished):
+			effects = append(effects, r.effect(task.Replication, name,
+				"it mirrors %s, and can skip or contradict its messages. Restore both together", origin.Target.As))
+		}
+	}
+	return effects
+}
+
+// ReadBack counts the messages of the copy that the target has, once it has connected to its restored origins. It
+// returns task.Differs for any other difference.
+func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
+	current, unconnected, err := r.awaitOrigins(ctx)
+	if err != nil || current == nil {
+		return 0, err
+	}
+	// The server removes expired messages only after a while.
+	found, state := r.newSurvey(current.Config), current.State
+	isStill := state.LastSeq == found.last && !found.isExpired(time.Since(state.FirstTime), "")
+	if isStill || !r.Client.readsArchives() {
+		found.alive = max(int64(state.Msgs)-max(int64(state.LastSeq-found.last), 0), 0)
+	} else {
+		err = failure.Retry(ctx, func() error {
+			found = r.newSurvey(current.Config)
+			_, err := r.Client.receive(ctx, r.Target.As, found.read)
+			return failure.Wrap(task.SourceFailed, err)
+		})
+	}
+	if found.repeated > 0 {
+		err = failure.New(task.Differs, "its sources have started again, and repeat at least %d sequences", found.repeated)
+	} else if unconnected != "" {
+		err = failure.New(task.Differs, "it has not connected to %s", unconnected)
+	}
+	return found.alive, err
+}
+
+// awaitOrigins describes the target once its origins have been connected for a second, or after 30 seconds.
+func (r *Restore) awaitOrigins(ctx context.Context) (current *description, unconnected string, err error) {
+	for poll, connected := 0, 0; poll < 120 && connected < 4; poll++ {
+		if current, err = r.Client.describe(ctx, r.Target.As); err != nil || current == nil {
+			return nil, "", err
+		}
+		if len(linksOf(current.Config)) == 0 {
+			break
+		}
+		unconnected, connected = "", connected+1
+		for _, link := range slices.Concat(current.Sources, []object{current.Mirror}) {
+			if r.peer(link) != nil && link.number("active") < 0 {
+				unconnected, connected = link.text("name"), 0
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+	return current, unconnected, nil
+}
