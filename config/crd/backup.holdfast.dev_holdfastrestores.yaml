@@ -35,7 +35,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          HoldfastRestore restores streams and buckets from one run. It overwrites nothing until you acknowledge the conflicts
+          HoldfastRestore restores streams and buckets from backups. It overwrites nothing until you acknowledge the conflicts
           that it reports.
         properties:
           apiVersion:
@@ -58,6 +58,19 @@ spec:
           spec:
             description: spec is the desired state. Immutable.
             properties:
+              asOf:
+                description: asOf reads a versioned S3 bucket as it was at this time,
+                  before files were deleted or overwritten.
+                format: date-time
+                type: string
+              copies:
+                description: |-
+                  copies decides about a stream or bucket that has vanished, or has less than half the entries of an earlier copy.
+                  Newest accepts that, and BeforeLoss restores the last copy from before. By default, the restore fails and names them.
+                enum:
+                - Newest
+                - BeforeLoss
+                type: string
               destination:
                 description: destination is where the backups are stored, for a cluster
                   that does not have the schedule.
@@ -127,6 +140,11 @@ spec:
                         minLength: 1
                         pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
                         type: string
+                      objectLock:
+                        description: |-
+                          objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+                          files that it inherits, and pruning leaves locked files alone.
+                        type: boolean
                       region:
                         description: region is the region that requests are signed
                           for. Defaults to us-east-1. Garage's own default is garage.
@@ -514,9 +532,8 @@ spec:
                 pattern: ^[a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*$
                 type: string
               run:
-                description: |-
-                  run names the run. Defaults to the newest verified run, unless that has less than half the messages and objects
-                  of an earlier one, or several schedule objects have verified runs and it is not from the one in scheduleName.
+                description: run names the run to restore, verified or not. Defaults
+                  to the newest verified copy of each stream and bucket.
                 maxLength: 64
                 minLength: 1
                 pattern: ^[0-9A-Za-z][-0-9A-Za-z]*$
@@ -536,6 +553,8 @@ spec:
               rule: has(self.scheduleName) != has(self.destination)
             - message: path and destination must be set together
               rule: has(self.path) == has(self.destination)
+            - message: run and copies exclude each other
+              rule: '!has(self.run) || !has(self.copies)'
           status:
             default:
               observedGeneration: 0
@@ -604,7 +623,7 @@ spec:
                 x-kubernetes-list-type: map
               conflicts:
                 description: conflicts lists the streams and buckets on the servers
-                  whose data the restore would overwrite.
+                  whose data the restore would overwrite, and its other effects.
                 items:
                   description: Item is one stream or bucket.
                   properties:
@@ -613,8 +632,22 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
                     entries:
                       description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
                       format: int64
                       minimum: 0
                       type: integer
@@ -625,9 +658,26 @@ spec:
                       - Stream
                       - Bucket
                       type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
                     name:
                       description: name is its name.
                       maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
                       minLength: 1
                       type: string
                     source:
@@ -730,8 +780,22 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
                     entries:
                       description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
                       format: int64
                       minimum: 0
                       type: integer
@@ -742,9 +806,26 @@ spec:
                       - Stream
                       - Bucket
                       type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
                     name:
                       description: name is its name.
                       maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
                       minLength: 1
                       type: string
                     source:
@@ -784,7 +865,85 @@ spec:
                     maxLength: 36
                     minLength: 1
                     type: string
+                  waitingSince:
+                    description: waitingSince is when a source of this Job was first
+                      unavailable.
+                    format: date-time
+                    type: string
                 type: object
+              missing:
+                description: |-
+                  missing lists up to 256 streams and buckets that have failed, entirely or in part. The name * stands for all of a
+                  source.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: observedGeneration is the generation that the status
                   describes.
@@ -799,8 +958,9 @@ spec:
                 minLength: 1
                 type: string
               phase:
-                description: phase is the current step. A backup is Completed only
-                  if it was verified.
+                description: |-
+                  phase is the current step. The operation is Completed only if every stream and bucket was read back and matched, and
+                  Partial if some data was backed up or restored.
                 enum:
                 - Pending
                 - Inspecting
@@ -809,6 +969,7 @@ spec:
                 - Pruning
                 - Blocked
                 - Completed
+                - Partial
                 - Failed
                 type: string
               progress:
@@ -831,7 +992,8 @@ spec:
                     type: integer
                 type: object
               run:
-                description: run is the name of the run at the destination.
+                description: 'run is the name of the run at the destination. A restore
+                  can also take copies from earlier runs: see items.'
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -839,7 +1001,7 @@ spec:
                 description: runs lists the newest 128 runs at the destination, oldest
                   first.
                 items:
-                  description: Run is one complete backup at the destination.
+                  description: Run is one backup at the destination.
                   properties:
                     bytes:
                       description: bytes is the size of their messages and objects.
@@ -861,6 +1023,10 @@ spec:
                       maxLength: 64
                       minLength: 1
                       type: string
+                    partial:
+                      description: partial reports whether any copy is incomplete,
+                        unverified, missing or pruned.
+                      type: boolean
                     scheduleUID:
                       description: |-
                         scheduleUID is the UID of the schedule that wrote the run. A recreated schedule or a copy of one has another UID,
@@ -873,8 +1039,8 @@ spec:
                       format: date-time
                       type: string
                     verified:
-                      description: verified reports whether the run was read back
-                        and matched.
+                      description: verified reports whether the run has a copy that
+                        was read back and matched.
                       type: boolean
                   required:
                   - name

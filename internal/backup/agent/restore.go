@@ -131,6 +131,11 @@ func (a *agent) apply(ctx context.Context, steps []*step) error {
 			return a.askAgain(ctx, steps, wave[i].err)
 		}
 	}
+	for _, effect := range a.Accepted {
+		if effect.Effect == task.Replication { // it can show only after any read-back
+			a.fail(effect, failure.New(task.Differs, "as accepted, it can repeat or skip messages"))
+		}
+	}
 	return a.each(ctx, namesOf(steps), func(i int) error { return a.readBack(ctx, steps[i]) })
 }
 

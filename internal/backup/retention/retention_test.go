@@ -1,7 +1,6 @@
 package retention
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,25 +16,26 @@ const day = 24 * time.Hour
 
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// daily returns one run per word, named a, b, c and so on. The last started now. A word has the sizes of the items,
-// separated by commas, with "-" for an absent one. The suffix "?" marks an unverified run, "!" a pinned one, and "*"
-// one of another writer, which differs for each number of asterisks.
-func daily(words string) (runs []Run) {
+// daily returns one copy per word, in the runs a, b, c and so on. The last started now. A word is a weight, or "-" for
+// an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, and
+// "*" one of another writer, which differs for each number of asterisks.
+func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
-		run := Run{
-			Name: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day),
-			Verified: !strings.Contains(word, "?"), Pinned: strings.Contains(word, "!"), Entries: map[string]int64{},
-		}
-		run.Writer = strings.Repeat("*", strings.Count(word, "*"))
-		for item, size := range strings.Split(strings.TrimRight(word, "?!*"), ",") {
-			if entries, err := strconv.ParseInt(size, 10, 64); err == nil {
-				run.Entries[fmt.Sprint(item)] = entries
-			}
-		}
-		runs = append(runs, run)
+		has := func(mark string) bool { return strings.Contains(word, mark) }
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*"), 10, 64)
+		copies = append(copies, Copy{
+			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
+			Verified: !has("?"), Pinned: has("!"), Partial: has("~"), Released: has("^"), Absent: has("-"),
+			Writer: strings.Repeat("*", strings.Count(word, "*")),
+		})
 	}
-	return runs
+	return copies
+}
+
+func expire(copies []Copy, policy task.Retention, now time.Time) []string {
+	expired, _ := Expired(copies, policy, now)
+	return expired
 }
 
 func TestExpired(t *testing.T) {
@@ -74,9 +74,16 @@ func TestExpired(t *testing.T) {
 		"emptied":                             {"5 5 5 0 0 0", last(2), "ad"},
 		"emptied, by age":                     {"5 5 0 0 0", task.Retention{KeepFor: day}, "ac"},
 		"emptied of one entry":                {"1 0 0", last(1), "b"},
-		"vanished":                            {"5 5 - - -", last(1), "acd"},
-		"one of two items emptied":            {"5,9 5,9 0,9 0,9", last(1), "ac"},
-		"items emptied at different times":    {"5,9 0,9 0,0 0,0", last(1), "c"},
+		"vanished":                            {"5 5 - - -", last(1), "a"},
+		"vanished while empty":                {"0 0 -", last(1), "ab"},
+		"vanished unverified":                 {"5? -", last(1), ""},
+		"released":                            {"5^ 5 - -", last(2), "a"},
+		"a release overrides no rule":         {"5^! 5^* 5^", last(1), ""},
+		"the last complete copy":              {"5 5 5? 5~ 5~", last(1), "acd"},
+		"complete again":                      {"5 5~ 5", last(1), "ab"},
+		"never complete":                      {"5~ 5~", last(1), "a"},
+		"only the last is partial":            {"5 5~", last(1), ""},
+		"unverified around a loss":            {"900? 0 0?", last(1), ""},
 		"written to after a loss":             {"900 900 900 0 3 7", last(2), "ad"},
 		"lost since the previous run":         {"900 900 900 5", last(2), "a"},
 		"shrunk by exactly the factor":        {"100 10 10", last(1), "ab"},
@@ -95,7 +102,7 @@ func TestExpired(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runs := daily(c.runs)
 			for range 2 { // in either order
-				if diff := cmp.Diff(c.expired, strings.Join(Expired(runs, c.policy, now), "")); diff != "" {
+				if diff := cmp.Diff(c.expired, strings.Join(expire(runs, c.policy, now), "")); diff != "" {
 					t.Errorf("expired runs (-want +got):\n%s", diff)
 				}
 				slices.Reverse(runs)
@@ -106,19 +113,19 @@ func TestExpired(t *testing.T) {
 
 // Each prune sees only what the previous one left.
 func TestGoodRunsOutlastAnyNumberOfPrunes(t *testing.T) {
-	var kept []Run
+	var kept []Copy
 	for _, run := range daily("900 900 900 0 0 1 2 3 0 0 0 4 5 6") {
 		kept = append(kept, run)
-		expired := Expired(kept, task.Retention{KeepLast: 2}, run.Started)
-		kept = slices.DeleteFunc(kept, func(run Run) bool { return slices.Contains(expired, run.Name) })
+		expired := expire(kept, task.Retention{KeepLast: 2}, run.Started)
+		kept = slices.DeleteFunc(kept, func(run Copy) bool { return slices.Contains(expired, run.Run) })
 	}
-	if kept[0].Entries["0"] != 900 || len(kept) > 4 {
+	if kept[0].Weight != 900 || len(kept) > 4 {
 		t.Errorf("kept %v, want a run from before the loss, and at most four", kept)
 	}
 }
 
 func TestRunsOfAnotherWriterNeverExpireByThemselves(t *testing.T) {
-	if expired := Expired(daily("5* 5* 5"), task.Retention{KeepLast: 1}, now.Add(3650*day)); len(expired) > 0 {
+	if expired := expire(daily("5* 5* 5"), task.Retention{KeepLast: 1}, now.Add(3650*day)); len(expired) > 0 {
 		t.Errorf("expired %v", expired)
 	}
 }
@@ -126,7 +133,51 @@ func TestRunsOfAnotherWriterNeverExpireByThemselves(t *testing.T) {
 func TestCountAloneIgnoresAge(t *testing.T) {
 	runs := daily("5 5")
 	runs[0].Started = now
-	if expired := Expired(runs, task.Retention{KeepLast: 1}, now); !slices.Equal(expired, []string{"a"}) {
+	if expired := expire(runs, task.Retention{KeepLast: 1}, now); !slices.Equal(expired, []string{"a"}) {
 		t.Errorf("expired %v, want a", expired)
+	}
+}
+
+func TestOnlyExpiredCopiesAreHeld(t *testing.T) {
+	_, held := Expired(daily("900 900! 5 5~ 5~"), task.Retention{KeepLast: 2}, now)
+	if diff := cmp.Diff(map[string]string{"a": BeforeLoss, "c": LastComplete}, held); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestChoose(t *testing.T) {
+	const gone, shrunk, foreign = "no longer has it", "less than half", "another schedule object"
+	for _, c := range []struct {
+		copies     string
+		choice     task.Choice
+		run, doubt string
+		vanished   bool
+	}{
+		{copies: ""},
+		{copies: "5?"},
+		{copies: "5? -"},
+		{copies: "900? 100 50 5?", run: "c"},
+		{copies: "5 - 5", run: "c"},
+		{copies: "101 50", run: "b", doubt: shrunk},
+		{copies: "101 50", choice: task.Newest, run: "b"},
+		{copies: "100 50 49 3", choice: task.BeforeLoss, run: "b"},
+		{copies: "5 5", choice: task.BeforeLoss, run: "b"},
+		{copies: "5 5 -", run: "b", doubt: gone, vanished: true},
+		{copies: "5 0 -", run: "b", doubt: shrunk},
+		{copies: "5 -", choice: task.BeforeLoss, run: "a"},
+		{copies: "5 -", choice: task.Newest, vanished: true},
+		{copies: "5 5*", run: "b", doubt: foreign},
+		{copies: "5* 5** 5*", run: "c", doubt: foreign},
+		{copies: "5* 5** 0", choice: task.BeforeLoss, run: "b", doubt: foreign},
+		{copies: "5* 1**", choice: task.BeforeLoss, run: "a"},
+		{copies: "5* 5", run: "b"},
+		{copies: "5* 5*", run: "b"},
+		{copies: "5? 5*", run: "b"},
+		{copies: "0 5*", run: "b"},
+	} {
+		run, doubt, vanished := Choose(daily(c.copies), c.choice, "")
+		if run != c.run || vanished != c.vanished || !strings.Contains(doubt, c.doubt) || (doubt == "") != (c.doubt == "") {
+			t.Errorf("%+v: got %q, %q, %t", c, run, doubt, vanished)
+		}
 	}
 }

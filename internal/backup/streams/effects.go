@@ -318,7 +318,7 @@ func (r *Restore) awaitOrigins(ctx context.Context) (current *description, uncon
 		}
 		unconnected, connected = "", connected+1
 		for _, link := range slices.Concat(current.Sources, []object{current.Mirror}) {
-			if r.peer(link) != nil && link.number("active") < 0 {
+			if isExpected := r.peer(link) != nil || link["error"] == nil; isExpected && link.number("active") < 0 {
 				unconnected, connected = link.text("name"), 0
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -140,4 +141,32 @@ func benchmarkBucket(b *testing.B, objects, size, rounds int) {
 	})), "unchanged-downloads")
 	peakMiB(b, s.task(task.Verify, 2))
 	b.ReportMetric(peakMiB(b, s.keepLast(1)), "prune-MiB")
+}
+
+// BenchmarkBackupInterrupted stops the backup of 400 objects of 100 kB three times.
+func BenchmarkBackupInterrupted(b *testing.B) {
+	b.ReportMetric(interruptThrice(b, 400, 100_000, syscall.SIGTERM), "upload/data")
+	b.ReportMetric(interruptThrice(b, 400, 100_000, syscall.SIGKILL), "killed-upload/data")
+}
+
+// BenchmarkBackupChange changes 1% of 400 objects of 100 kB before each backup of one rotation. It counts the traffic
+// of the source and the destination.
+func BenchmarkBackupChange(b *testing.B) {
+	const objects, size, percent = 400, 100_000, 5
+	g := startGarage(b)
+	source := g.bucket("source")
+	seed(g, source, objects, size)
+	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
+	s.backUpAndVerify(b, 1)
+	var ratios []float64
+	for i := range 100 / percent {
+		seed(g, source, objects/100, size)
+		up, down := g.traffic("", func(*http.Request) {}, func() {
+			succeed(b, s.task(task.Backup, 2+i))
+			succeed(b, s.sample(2+i, percent))
+		})
+		ratios = append(ratios, float64(up+down)/(objects*size))
+	}
+	b.ReportMetric(benchutil.Median(ratios), "moved/data")
+	b.ReportMetric(slices.Max(ratios), "worst-moved/data")
 }

@@ -100,24 +100,6 @@ func TestBackupDownloadsOnlyWhatChanged(t *testing.T) {
 	fail(t, s.task(task.Inspect, 1), task.RunNotFound, runName(1))
 }
 
-func TestVerificationReadsTheStatedSample(t *testing.T) {
-	t.Parallel()
-	g := startGarage(t)
-	source := g.bucket("source")
-	for i := range 25 {
-		source.put(fmt.Sprint(i), "content")
-	}
-	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
-	succeed(t, s.task(task.Backup, 1))
-	for percent, want := range map[int]int{1: 1, 50: 13, 100: 25} {
-		verify := s.task(task.Verify, 1)
-		verify.SamplePercent = percent
-		objects := "/backups/shop/nightly/runs/" + runName(1) + "/buckets/main/source/objects/"
-		read := g.count(http.MethodGet, objects, func() { succeed(t, verify) })
-		equal(t, fmt.Sprint("objects read at ", percent), read, want)
-	}
-}
-
 func TestBucketRestoreResumesAndOverwritesOnlyWithAcknowledgement(t *testing.T) {
 	t.Parallel()
 	g := startGarage(t)

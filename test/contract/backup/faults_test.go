@@ -4,6 +4,7 @@ package backup
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -32,6 +33,9 @@ func truncate(data []byte) []byte { return data[:len(data)*2/3] }
 // pathOf returns the path of a file of a run in a directory.
 func pathOf(s schedule, run int, file string) string {
 	name := "runs/" + runName(run) + "/" + file
+	if base := filepath.Base(file); base == "copy.json" || base == "manifest.json" {
+		name = "catalog/" + runName(run) + "/" + file
+	}
 	if s.Password != "" {
 		name = must(crypt.NewCipher(configmap.Simple{
 			"password": obscure.MustObscure(s.Password), "filename_encryption": "standard", "filename_encoding": "base32",
@@ -62,22 +66,23 @@ func TestDamageToAnyFileFailsVerification(t *testing.T) {
 		source.put("key", "the first content")
 		s.backUpAndVerify(t, 1)
 		source.put("key", "the second content")
+		must(account.Publish(t.Context(), "orders.new", nil))
 		s.backUpAndVerify(t, 2)
 		for _, file := range []string{
-			"manifest.json", "streams/app/ORDERS/backup.json", "streams/app/ORDERS/stream.arc.s2",
+			"streams/app/ORDERS/copy.json", "streams/app/ORDERS/backup.json", "streams/app/ORDERS/stream.arc.s2",
 			"buckets/main/source/index.jsonl.gz", "buckets/main/source/files.txt", "buckets/main/source/objects/key",
 		} {
 			for _, change := range []func([]byte) []byte{flip, truncate, nil} {
-				if change == nil && file == "manifest.json" {
-					continue // then the run does not exist
-				}
 				repair := damage(t, s, 2, file, change)
-				fail(t, s.task(task.Verify, 2), task.Corrupt, file)
-				equal(t, "the newest verified run", succeed(t, s.task(task.Inspect, 0)).Run, runName(1))
+				fail(t, s.task(task.Verify, 2), task.Corrupt, filepath.Base(file))
+				want := map[byte][]string{'s': {"ORDERS@1", "source@2"}, 'b': {"ORDERS@2", "source@1"}}[file[0]]
+				equal(t, "the newest verified copies", copies(succeed(t, s.task(task.Inspect, 0)).Items), want)
 				repair()
 			}
+			succeed(t, s.task(task.Verify, 2))
 		}
-		succeed(t, s.task(task.Verify, 1))
+		damage(t, s, 1, "manifest.json", flip)
+		equal(t, "copies without the manifest", len(succeed(t, s.task(task.Verify, 1)).Items), 2)
 	}
 }
 
@@ -129,7 +134,9 @@ func TestFailingDestinationHarmsNoEarlierRun(t *testing.T) {
 	id := g.admin(http.MethodGet, "GetBucketInfo?globalAlias=backups", "")["id"]
 	g.admin(http.MethodPost, fmt.Sprint("UpdateBucket?id=", id), `{"quotas":{"maxSize":100000,"maxObjects":null}}`)
 	fail(t, s.task(task.Backup, 2), task.DestinationFailed, "quota")
-	equal(t, "files after the bucket was full", backups.contents(), files)
+	after := backups.contents()
+	maps.DeleteFunc(after, func(key string, _ object) bool { return filepath.Base(filepath.Dir(key)) == runName(2) })
+	equal(t, "files after the bucket was full", after, files)
 
 	full := pathOf(volume, 2, "buckets/main/source/objects/new")
 	check(os.MkdirAll(filepath.Dir(full), 0o700))
@@ -152,7 +159,7 @@ func TestKilledBackupNeverLooksComplete(t *testing.T) {
 	s := schedule{Destination: backups.asDestination(""), garage: source.asSource()}
 	s.backUpAndVerify(t, 1)
 	source.put("new", "content")
-	// The writes are the start marker, the object, the index, the file list and the manifest.
+	// The writes are the start marker, the object, the index, the file list and the record.
 	for write := range int64(5) {
 		run := 2 + int(write)
 		cmd, started := command(t, s.task(task.Backup, run)), make(chan struct{})
@@ -169,10 +176,10 @@ func TestKilledBackupNeverLooksComplete(t *testing.T) {
 			equal(t, "exit", fmt.Sprint(cmd.Wait()), "signal: killed")
 		})
 		equal(t, "runs", s.runs(t), []string{runName(1)})
-		fail(t, s.task(task.Verify, run), task.RunNotFound, runName(run))
+		equal(t, "verified copies", attempt(t, s.task(task.Verify, run)).Items, nil)
 	}
 	s.backUpAndVerify(t, 7)
-	succeed(t, s.task(task.Prune, 0))
+	succeed(t, s.pruneAfter(7, 2))
 	for _, key := range backups.keys() {
 		if !strings.Contains(key, runName(1)) && !strings.Contains(key, runName(7)) {
 			t.Errorf("the prune left %s", key)
@@ -194,8 +201,10 @@ func threeRuns(t *testing.T, g *garage) (s schedule, source, backups *bucket) {
 	return s, source, backups
 }
 
-func (s schedule) keepLast(count int) task.Task {
-	prune := s.task(task.Prune, 0)
+func (s schedule) keepLast(count int) task.Task { return s.pruneAfter(0, count) }
+
+func (s schedule) pruneAfter(run, count int) task.Task {
+	prune := s.task(task.Prune, run)
 	prune.Retention.KeepLast = count
 	return prune
 }
@@ -212,7 +221,7 @@ func TestPruneSurvivesACrashAtEachWrite(t *testing.T) {
 	succeed(t, s.keepLast(1))
 	want := backups.keys()
 	writes := len(files) - len(want)
-	equal(t, "files that a prune removes", writes, 10)
+	equal(t, "files that a prune removes", writes, 14)
 	for allowed := range int64(writes) {
 		for key, content := range files {
 			if !slices.Contains(want, key) {
@@ -266,17 +275,37 @@ func TestPruneDuringOtherOperations(t *testing.T) {
 	equal(t, "runs pruned during a restore of the first", pruned.Removed, []string{runName(2)})
 	equal(t, "restored content", target.contents()["replaced"].Content, "1")
 
-	g.at(http.MethodPut, "manifest.json", prune, func() { s.backUpAndVerify(t, 4) })
+	g.at(http.MethodPut, "copy.json", prune, func() { s.backUpAndVerify(t, 4) })
 	equal(t, "runs pruned during a backup", pruned.Removed, []string{runName(1)})
 
-	// Another cluster completes a run and prunes the objects that this backup has inherited.
-	g.at(http.MethodPut, "manifest.json", func() {
+	// Another cluster completes a run and prunes the copy from which this backup has inherited.
+	g.at(http.MethodPut, "copy.json", func() {
 		source.put("replaced", "again")
 		attempt(t, s.task(task.Backup, 5))
 		attempt(t, s.task(task.Verify, 5))
 		prune()
-	}, func() { fail(t, s.task(task.Backup, 6), task.DestinationFailed, "were pruned") })
-	equal(t, "runs", s.runs(t), []string{runName(5)})
+	}, func() { s.backUpAndVerify(t, 6) })
+	equal(t, "runs", s.runs(t), []string{runName(5), runName(6)})
+
+	// A restore pins and reads a record just before the prune removes it.
+	restore, late := s.restoreBucket(5, target), make(chan task.Result, 1)
+	restore.Garage[0].Buckets[0].Overwrite = true
+	reading, resume := make(chan struct{}), make(chan struct{})
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if r.Method == http.MethodDelete && strings.HasSuffix(r.URL.Path, "copy.json") {
+			go func() { late <- attempt(t, restore) }()
+			<-reading
+		} else if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/objects/replaced") {
+			close(reading)
+			<-resume
+		}
+		forward()
+	}, prune)
+	equal(t, "pruned runs", pruned.Removed, []string{runName(5)})
+	prune()
+	close(resume)
+	equal(t, "the failure of the restore", (<-late).Failure, nil)
+	equal(t, "restored content", target.contents()["replaced"].Content, "again")
 }
 
 func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
@@ -286,7 +315,7 @@ func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
 	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
 	s.backUpAndVerify(t, 1)
 	s.backUpAndVerify(t, 2)
-	for _, file := range []string{"manifest.json", "buckets/main/source/index.jsonl.gz"} {
+	for _, file := range []string{"buckets/main/source/copy.json", "buckets/main/source/index.jsonl.gz"} {
 		repair := damage(t, s, 2, file, flip)
 		fail(t, s.keepLast(1), task.Corrupt, "discard it by deleting")
 		repair()
@@ -295,7 +324,7 @@ func TestPruneKeepsAllDataWhileARunIsUnreadable(t *testing.T) {
 
 	source.put("key", "other")
 	s.backUpAndVerify(t, 3)
-	damage(t, s, 2, "manifest.json", nil)
+	damage(t, s, 2, "buckets/main/source/copy.json", nil)
 	succeed(t, s.keepLast(1))
 	equal(t, "folders", len(must(os.ReadDir(filepath.Join(s.Directory, s.Path, "runs")))), 1)
 }
@@ -330,7 +359,7 @@ func TestPruneDoesNotTakeAnUnreadableFolderForAnEmptyOne(t *testing.T) {
 	s.backUpAndVerify(t, 3)
 	succeed(t, s.keepLast(2))
 
-	folder, aside := pathOf(s, 2, ""), filepath.Join(s.Directory, "aside")
+	folder, aside := filepath.Dir(pathOf(s, 2, "manifest.json")), filepath.Join(s.Directory, "aside")
 	check(os.Rename(folder, aside))
 	check(os.Symlink(folder, folder)) // unlike a file mode, this stops root too
 	result := attempt(t, s.keepLast(2))
@@ -345,10 +374,11 @@ func TestPruneLeavesWhatIsNoRun(t *testing.T) {
 	s := schedule{Destination: directory(t, "")}
 	s.backUpAndVerify(t, 1)
 	runs := filepath.Join(s.Directory, s.Path, "runs")
-	check(os.Mkdir(filepath.Join(runs, "1"), 0o700))
-	check(os.WriteFile(filepath.Join(runs, "1", "notes"), nil, 0o600))
+	notes := filepath.Join(runs, "1/streams/a/b/notes")
+	check(os.MkdirAll(filepath.Dir(notes), 0o700))
+	check(os.WriteFile(notes, nil, 0o600))
 	succeed(t, s.keepLast(1))
-	equal(t, "folders", len(must(os.ReadDir(runs))), 2)
+	must(os.Stat(notes))
 }
 
 func TestOneRunRepairsAllDamage(t *testing.T) {
@@ -360,15 +390,17 @@ func TestOneRunRepairsAllDamage(t *testing.T) {
 	}
 	downloads := func(t *testing.T, s schedule) int {
 		t.Helper()
-		return g.count(http.MethodGet, "/source/", func() { succeed(t, s.task(task.Backup, 2)) })
+		return g.count(http.MethodGet, "/source/", func() { succeed(t, s.task(task.Backup, 3)) })
 	}
 	t.Run("beyond the sample", func(t *testing.T) {
 		s := schedule{Destination: directory(t, ""), garage: source.asSource()}
-		succeed(t, s.task(task.Backup, 1))
-		check(os.RemoveAll(pathOf(s, 1, "buckets/main/source/objects")))
-		verify := s.task(task.Verify, 1)
-		verify.SamplePercent = 1
-		fail(t, verify, task.Corrupt, "missing")
+		s.backUpAndVerify(t, 1)
+		succeed(t, s.task(task.Backup, 2))
+		for i := range 12 {
+			damage(t, s, 1, fmt.Sprint("buckets/main/source/objects/lost-", i), flip)
+		}
+		damage(t, s, 1, "buckets/main/source/objects/lost-0", nil)
+		fail(t, s.sample(2, 0), task.Corrupt, "missing")
 		equal(t, "downloads", downloads(t, s), 12)
 	})
 	t.Run("unreadable objects", func(t *testing.T) {

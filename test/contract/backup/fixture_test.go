@@ -146,7 +146,7 @@ func (s schedule) backUpAndVerify(tb testing.TB, run int) task.Result {
 	return succeed(tb, s.task(task.Verify, run))
 }
 
-// runs returns the names of the complete runs, with "?" after those that are not verified.
+// runs returns the names of the runs, with "?" after those that are not verified.
 func (s schedule) runs(tb testing.TB) (names []string) {
 	tb.Helper()
 	for _, run := range succeed(tb, s.task(task.Inspect, 0)).Runs {
@@ -190,7 +190,12 @@ func startGarage(tb testing.TB) *garage {
 
 func startGarageWith(tb testing.TB, settings map[string]any) *garage {
 	tb.Helper()
-	g := &garage{Server: realgarage.StartSingle(tb, must(realgarage.ShortDelay()), settings)}
+	return behindProxy(tb, realgarage.StartSingle(tb, must(realgarage.ShortDelay()), settings))
+}
+
+func behindProxy(tb testing.TB, server *realgarage.Server) *garage {
+	tb.Helper()
+	g := &garage{Server: server}
 	reverse := &httputil.ReverseProxy{ErrorLog: log.New(io.Discard, "", 0), Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(must(url.Parse(g.S3)))
 		r.Out.Host = r.In.Host // it is signed
@@ -244,9 +249,12 @@ type bucket struct {
 }
 
 func (g *garage) bucket(name string) *bucket {
-	b := must(realgarage.NewBucket(context.Background(), g.Server, name))
+	return g.open(must(realgarage.NewBucket(context.Background(), g.Server, name)))
+}
+
+func (g *garage) open(b realgarage.Bucket) *bucket {
 	return &bucket{
-		name: name,
+		name: b.Name,
 		S3:   task.S3{Endpoint: g.proxy, Region: realgarage.Region, AccessKeyID: b.AccessKey, SecretAccessKey: b.SecretKey},
 		client: s3.New(s3.Options{
 			BaseEndpoint: &g.S3, Region: realgarage.Region, UsePathStyle: true,
@@ -311,6 +319,7 @@ func abridge(data []byte) string {
 type account struct {
 	task.Connection
 	jetstream.JetStream
+	servers []*realnats.Server
 }
 
 // startNATS starts a server or a cluster, and returns three accounts. The program defaults to the newest server.
@@ -334,13 +343,14 @@ func startNATS(tb testing.TB, program string, size int) (accounts []*account) {
 	for _, name := range realnats.Accounts {
 		var conn *nats.Conn
 		eventually(func() (err error) {
-			conn, err = nats.Connect(servers[0].Client, nats.UserInfo(name, name))
+			conn, err = nats.Connect(servers[0].Client, nats.UserInfo(name, name), nats.ReconnectWait(100*time.Millisecond))
 			return err
 		}).Should(gomega.Succeed())
 		tb.Cleanup(conn.Close)
 		accounts = append(accounts, &account{
 			task.Connection{Servers: []string{servers[0].Client}, Username: name, Password: name},
 			must(jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute), jetstream.WithPublishAsyncMaxPending(1<<16))),
+			servers,
 		})
 	}
 	return accounts

@@ -74,10 +74,15 @@ func TestStockToolsRestore(t *testing.T) {
 	for i, password := range []string{"", "secret"} {
 		name := cmp.Or(password, "plain")
 		source, backups, target := g.bucket("source-"+name), g.bucket("backups-"+name), g.bucket("target-"+name)
+		if password != "" {
+			backups = startSeaweedFS(t).lockedBucket("backups")
+		}
 		s := schedule{Destination: backups.asDestination(password), garage: source.asSource()}
 		for _, key := range []string{"changed", "deleted", "#kept", " a folder/é [1]* ", "two//slashes"} {
 			source.put(key, "one")
 		}
+		s.nats = accounts[0].asSource() // the next run inherits ORDERS
+		s.nats[0].Select.Include = []string{"ORDERS"}
 		s.backUpAndVerify(t, 1)
 		source.put("changed", "two")
 		source.remove("deleted")
@@ -96,7 +101,7 @@ func TestStockToolsRestore(t *testing.T) {
 		})
 		out := shell(t, script, append(env, "STREAM=app/ORDERS")...)
 		expectOrders(t, accounts[0], accounts[1+i])
-		for _, want := range []string{runName(2) + "/verified.json", runName(3) + "/manifest.json", `"two//slashes"`} {
+		for _, want := range []string{runName(2) + "/streams/app/ORDERS/00000001.verified", runName(3), `"two//slashes"`} {
 			if !strings.Contains(out, want) {
 				t.Errorf("the output lacks %s:\n%s", want, out)
 			}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -343,7 +342,7 @@ func TestDeletingEveryKeyOrObjectKeepsTheRunFromBefore(t *testing.T) {
 	check(files.Delete(ctx, "file"))
 	s.backUpAndVerify(t, 3)
 	s.backUpAndVerify(t, 4)
-	equal(t, "pruned runs", succeed(t, s.keepLast(1)).Removed, []string{runName(3)})
+	equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"KV_config@1", "OBJ_files@2"})
 }
 
 // A member of a cluster gives this answer for a stream that it has not loaded yet.
@@ -484,11 +483,7 @@ func TestCopiesOfAScheduleKeepEachOthersRuns(t *testing.T) {
 		succeed(t, backup)
 		succeed(t, s.task(task.Verify, i+1))
 	}
-	running := pathOf(s, 0, "started")
-	check(os.MkdirAll(filepath.Dir(running), 0o700))
-	check(os.WriteFile(running, []byte("original\n"), 0o600))
 	prune := s.keepLast(1)
 	prune.Retention.Writer = "copy"
 	equal(t, "pruned runs", succeed(t, prune).Removed, []string{runName(2)})
-	must(os.Stat(running))
 }

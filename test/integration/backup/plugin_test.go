@@ -10,13 +10,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -120,5 +124,62 @@ func TestPlugin(t *testing.T) {
 	expect("plan -f "+file, cli.ExitLoss, first, last)
 	f.patch(f.home, schedule, "nightly", `{"metadata": {%s}}`, annotations)
 	// The restore that was not confirmed still pins its run.
-	expect("backup nightly -o yaml", 0, "Runs removed: 2. Runs kept: 2.", "name: "+last)
+	expect("backup nightly -o yaml", 0, "Runs pruned: 2. Runs kept: 2.", "name: "+last)
+}
+
+func TestBadDay(t *testing.T) {
+	tier.FullOnly(t)
+	f, ctx := start(t), t.Context()
+	destination, expect := f.destination(f.home), f.plugin()
+	f.create(f.home, "NatsStream", "events", "connectionRef: {name: app}, subjects: [events]")
+	f.await(f.home, "NatsStream", "events", "True")
+	js := f.jetStream()
+	value(js.CreateStream(ctx, jetstream.StreamConfig{Name: "PAY"}))(f)
+	value(js.Publish(ctx, "PAY", []byte("paid")))(f)
+	f.create(f.home, schedule, "nightly", destination+", retention: {keepLast: 1}, sources: {nats: [%s]}",
+		"{connectionRef: {name: app}}, {connectionRef: {name: retired}}")
+
+	t.Log("A missing source delays the others for a minute.")
+	f.create(f.home, backup, "partial", "scheduleName: nightly")
+	f.Eventually(func() common.Waits { return f.backup(f.home, "partial").Waits }).
+		Should(gomega.ConsistOf(gomega.HaveField("Gate", "RemainingSources")))
+	f.clock.skew.Add(int64(time.Minute))
+	f.await(f.home, backup, "partial", v1alpha1.ReasonSourceFailed)
+	done := f.backup(f.home, "partial")
+	f.Expect(done.Phase).To(gomega.Equal(v1alpha1.PhasePartial))
+	f.Expect(done.Missing).To(gomega.ConsistOf(gomega.HaveField("Source", "retired")))
+	f.Eventually(f.schedule).Should(gomega.HaveField("Copies", gomega.HaveLen(3)))
+	f.Expect(f.schedule().Waits).To(gomega.ContainElement(gomega.HaveField("Gate", "LastBackupFailed")))
+	f.Expect(f.schedule().LastVerified).To(gomega.BeZero())
+	expect("backups", 0, "partly", "Stream retired/* never")
+	f.Must(js.DeleteStream(ctx, "PAY"))
+	expect("restore nightly", cli.ExitNo, "The result is partial", "app/PAY 1 of 1", "Missing Stream retired/*")
+
+	t.Log("A restore asks about a stream that has vanished, and about one that follows it.")
+	f.Must(js.DeleteStream(ctx, "PAY"))
+	f.patch(f.home, schedule, "nightly", `{"spec":{"sources":{"nats":[{"connectionRef":{"name":"app"}}]}}}`)
+	f.await(f.home, schedule, "nightly", "True")
+	expect("backup nightly", 0, "Done")
+	f.Eventually(f.schedule).Should(gomega.HaveField("Held", gomega.HaveLen(1)))
+	f.Expect(f.gauge("holdfast_backup_item_last_verified_timestamp_seconds")).
+		To(gomega.BeEquivalentTo(f.schedule().Copies[0].StartedAt.Unix()))
+	expect("restore nightly", cli.ExitNo, "RunAmbiguous", "Stream app/PAY: run")
+	expect("restore nightly --copies BeforeLoss", 0, "from earlier runs", "app/PAY 1 of 1")
+	all := value(js.CreateStream(ctx, jetstream.StreamConfig{Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "PAY"}}}))(f)
+	f.Eventually(func() uint64 { return value(all.Info(ctx))(f).State.Msgs }).Should(gomega.BeEquivalentTo(1))
+	const again = "restore nightly --stream app/PAY --overwrite app/PAY"
+	expect(again, cli.ExitNo, "a second time", "--accept for each of: app/ALL")
+	expect(again+" --accept app/ALL", cli.ExitNo, "Differs", "app/PAY 1 of 1")
+
+	t.Log("Only the prune gets its credentials and the release.")
+	token := f.schedule().Held[0].ReleaseToken
+	expect("backups", 0, "BeforeLoss "+token, v1alpha1.AnnotationRelease+"="+token)
+	f.patch(f.home, schedule, "nightly", `{"metadata":{"annotations":{%q:%q}},`+
+		`"spec":{"retention":{"credentialsSecretName":"pruner"}}}`, v1alpha1.AnnotationRelease, token)
+	expect("backup nightly", 0, "Warning Secret pruner does not exist")
+	f.CreateSecret("pruner", map[string]string{"access-key-id": "pruner", "secret-access-key": "secret"})
+	work := f.heldTask(task.Prune, func() { f.create(f.home, backup, "last", "scheduleName: nightly") })
+	f.Expect(work.Destination.S3.AccessKeyID).To(gomega.Equal("pruner"))
+	f.Expect(work.Retention.Released).To(gomega.Equal(token))
+	f.Expect(f.backup(f.home, "last").Failure).To(gomega.BeZero())
 }

@@ -140,6 +140,88 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              copies:
+                description: copies has the last verified copy of up to 1,024 streams
+                  and buckets, oldest first. One without a run has none.
+                items:
+                  description: VerifiedCopy is the last verified copy of a stream
+                    or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    checkedAt:
+                      description: checkedAt is a time since which all of its files
+                        have been read back.
+                      format: date-time
+                      type: string
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    startedAt:
+                      description: startedAt is when its run began.
+                      format: date-time
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
               credentials:
                 description: credentials lists the credentials that the current Job
                   has, and those that are not yet revoked.
@@ -265,6 +347,11 @@ spec:
                         minLength: 1
                         pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
                         type: string
+                      objectLock:
+                        description: |-
+                          objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+                          files that it inherits, and pruning leaves locked files alone.
+                        type: boolean
                       region:
                         description: region is the region that requests are signed
                           for. Defaults to us-east-1. Garage's own default is garage.
@@ -305,18 +392,33 @@ spec:
                 description: finishedAt is when it completed or failed.
                 format: date-time
                 type: string
-              items:
-                description: items lists up to 256 of them.
+              held:
+                description: held lists up to 256 copies that are kept although spec.retention
+                  has expired them.
                 items:
-                  description: Item is one stream or bucket.
+                  description: HeldCopy is an expired copy that is kept.
                   properties:
                     bytes:
                       description: bytes is their size.
                       format: int64
                       minimum: 0
                       type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
                     entries:
                       description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
                       format: int64
                       minimum: 0
                       type: integer
@@ -327,9 +429,113 @@ spec:
                       - Stream
                       - Bucket
                       type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
                     name:
                       description: name is its name.
                       maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: |-
+                        reason is BeforeLoss if the item has since vanished or was emptied, LastComplete if all later copies lack
+                        something, and Locked while Object Lock retains the copy.
+                      enum:
+                      - BeforeLoss
+                      - LastComplete
+                      - Locked
+                      type: string
+                    releaseToken:
+                      description: releaseToken gives up the copy if it is in the
+                        schedule's annotation backup.holdfast.dev/release.
+                      maxLength: 32
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - reason
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              items:
+                description: items lists up to 256 of them.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
                       minLength: 1
                       type: string
                     source:
@@ -369,7 +575,85 @@ spec:
                     maxLength: 36
                     minLength: 1
                     type: string
+                  waitingSince:
+                    description: waitingSince is when a source of this Job was first
+                      unavailable.
+                    format: date-time
+                    type: string
                 type: object
+              missing:
+                description: |-
+                  missing lists up to 256 streams and buckets that have failed, entirely or in part. The name * stands for all of a
+                  source.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: observedGeneration is the generation that the status
                   describes.
@@ -383,8 +667,9 @@ spec:
                 minLength: 1
                 type: string
               phase:
-                description: phase is the current step. A backup is Completed only
-                  if it was verified.
+                description: |-
+                  phase is the current step. The operation is Completed only if every stream and bucket was read back and matched, and
+                  Partial if some data was backed up or restored.
                 enum:
                 - Pending
                 - Inspecting
@@ -393,6 +678,7 @@ spec:
                 - Pruning
                 - Blocked
                 - Completed
+                - Partial
                 - Failed
                 type: string
               progress:
@@ -415,7 +701,8 @@ spec:
                     type: integer
                 type: object
               run:
-                description: run is the name of the run at the destination.
+                description: 'run is the name of the run at the destination. A restore
+                  can also take copies from earlier runs: see items.'
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -423,7 +710,7 @@ spec:
                 description: runs lists the newest 128 runs at the destination, oldest
                   first.
                 items:
-                  description: Run is one complete backup at the destination.
+                  description: Run is one backup at the destination.
                   properties:
                     bytes:
                       description: bytes is the size of their messages and objects.
@@ -445,6 +732,10 @@ spec:
                       maxLength: 64
                       minLength: 1
                       type: string
+                    partial:
+                      description: partial reports whether any copy is incomplete,
+                        unverified, missing or pruned.
+                      type: boolean
                     scheduleUID:
                       description: |-
                         scheduleUID is the UID of the schedule that wrote the run. A recreated schedule or a copy of one has another UID,
@@ -457,8 +748,8 @@ spec:
                       format: date-time
                       type: string
                     verified:
-                      description: verified reports whether the run was read back
-                        and matched.
+                      description: verified reports whether the run has a copy that
+                        was read back and matched.
                       type: boolean
                   required:
                   - name

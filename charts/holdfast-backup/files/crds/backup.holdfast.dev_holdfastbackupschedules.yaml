@@ -129,6 +129,11 @@ spec:
                         minLength: 1
                         pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
                         type: string
+                      objectLock:
+                        description: |-
+                          objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+                          files that it inherits, and pruning leaves locked files alone.
+                        type: boolean
                       region:
                         description: region is the region that requests are signed
                           for. Defaults to us-east-1. Garage's own default is garage.
@@ -315,17 +320,26 @@ spec:
                     type: integer
                 type: object
               retention:
-                description: retention limits the runs at the destination. By default,
-                  all are kept.
+                description: retention limits the copies at the destination. By default,
+                  nothing is pruned.
                 properties:
+                  credentialsSecretName:
+                    description: |-
+                      credentialsSecretName names a Secret with other S3 credentials for pruning, so that those of the destination need no
+                      permission to delete.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
                   keepDays:
-                    description: keepDays keeps every run for this many days.
+                    description: keepDays keeps every copy for this many days.
                     format: int32
                     maximum: 36500
                     minimum: 1
                     type: integer
                   keepLast:
-                    description: keepLast is the number of verified runs to keep.
+                    description: keepLast is the number of verified copies to keep
+                      of each stream and bucket.
                     format: int32
                     maximum: 10000
                     minimum: 1
@@ -581,8 +595,9 @@ spec:
                 description: verification configures how each backup is read back.
                 properties:
                   samplePercent:
-                    description: samplePercent is the share of each bucket's objects
-                      that is read back and compared by hash. Defaults to 100.
+                    description: |-
+                      samplePercent is the share of the unchanged objects and streams that is read back too. The share rotates, so the
+                      default of 5 reads everything within 20 backups.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -661,13 +676,184 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              copies:
+                description: copies has the last verified copy of up to 1,024 streams
+                  and buckets, oldest first. One without a run has none.
+                items:
+                  description: VerifiedCopy is the last verified copy of a stream
+                    or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    checkedAt:
+                      description: checkedAt is a time since which all of its files
+                        have been read back.
+                      format: date-time
+                      type: string
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    startedAt:
+                      description: startedAt is when its run began.
+                      format: date-time
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
+              held:
+                description: held lists up to 256 copies that are kept although spec.retention
+                  has expired them.
+                items:
+                  description: HeldCopy is an expired copy that is kept.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream or Bucket. Key-value buckets and
+                        object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: |-
+                        reason is BeforeLoss if the item has since vanished or was emptied, LastComplete if all later copies lack
+                        something, and Locked while Object Lock retains the copy.
+                      enum:
+                      - BeforeLoss
+                      - LastComplete
+                      - Locked
+                      type: string
+                    releaseToken:
+                      description: releaseToken gives up the copy if it is in the
+                        schedule's annotation backup.holdfast.dev/release.
+                      maxLength: 32
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - reason
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
               lastScheduleTime:
                 description: lastScheduleTime is when the latest scheduled run was
                   due.
                 format: date-time
                 type: string
               lastVerified:
-                description: lastVerified is the newest verified run.
+                description: lastVerified is the newest run that was complete and
+                  verified.
                 properties:
                   bytes:
                     description: bytes is the size of their messages and objects.
@@ -689,6 +875,10 @@ spec:
                     maxLength: 64
                     minLength: 1
                     type: string
+                  partial:
+                    description: partial reports whether any copy is incomplete, unverified,
+                      missing or pruned.
+                    type: boolean
                   scheduleUID:
                     description: |-
                       scheduleUID is the UID of the schedule that wrote the run. A recreated schedule or a copy of one has another UID,
@@ -701,8 +891,8 @@ spec:
                     format: date-time
                     type: string
                   verified:
-                    description: verified reports whether the run was read back and
-                      matched.
+                    description: verified reports whether the run has a copy that
+                      was read back and matched.
                     type: boolean
                 required:
                 - name
@@ -727,7 +917,7 @@ spec:
                 description: runs lists the newest 128 runs that the latest backup
                   found at the destination, oldest first.
                 items:
-                  description: Run is one complete backup at the destination.
+                  description: Run is one backup at the destination.
                   properties:
                     bytes:
                       description: bytes is the size of their messages and objects.
@@ -749,6 +939,10 @@ spec:
                       maxLength: 64
                       minLength: 1
                       type: string
+                    partial:
+                      description: partial reports whether any copy is incomplete,
+                        unverified, missing or pruned.
+                      type: boolean
                     scheduleUID:
                       description: |-
                         scheduleUID is the UID of the schedule that wrote the run. A recreated schedule or a copy of one has another UID,
@@ -761,8 +955,8 @@ spec:
                       format: date-time
                       type: string
                     verified:
-                      description: verified reports whether the run was read back
-                        and matched.
+                      description: verified reports whether the run has a copy that
+                        was read back and matched.
                       type: boolean
                   required:
                   - name

@@ -1,0 +1,164 @@
+//go:build integration
+
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func effects(result task.Result) (all []string) {
+	for _, conflict := range result.Conflicts {
+		all = append(all, conflict.Name+" "+cmp.Or(string(conflict.Effect), "Overwrite"))
+	}
+	return all
+}
+
+func (a *account) await(t *testing.T, stream string, messages int) {
+	t.Helper()
+	gomega.NewWithT(t).Eventually(func() uint64 { return a.info(stream).State.Msgs }, time.Minute, 20*time.Millisecond).
+		Should(gomega.BeEquivalentTo(messages), stream)
+}
+
+func TestRestoreReportsWhatExpires(t *testing.T) {
+	tier.FullOnly(t) // it waits for the expiry
+	t.Parallel()
+	const lifetime = 15 * time.Second
+	a, ctx := startNATS(t, "", 1)[0], t.Context()
+	a.fill(jetstream.StreamConfig{Name: "AGED", MaxAge: lifetime}, 100)
+	a.fill(jetstream.StreamConfig{Name: "TTL", AllowMsgTTL: true}, 1)
+	must(a.Publish(ctx, "TTL", nil, jetstream.WithMsgTTL(lifetime)))
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.backUpAndVerify(t, 1)
+	a.await(t, "AGED", 0)
+	a.await(t, "TTL", 1)
+	check(a.DeleteStream(ctx, "TTL"))
+	a.add("AGED", 10)
+
+	restore := s.restoreStreams(1, a, "AGED", "TTL")
+	restore.NATS[0].Streams[0].Overwrite = true
+	blocked := fail(t, restore, task.WouldOverwrite, "AGED")
+	equal(t, "effects", effects(blocked), []string{"AGED Expiry", "TTL Expiry"})
+	equal(t, "the untouched target", a.info("AGED").State.LastSeq, 110)
+	restore.Accepted = blocked.Conflicts
+	done := fail(t, restore, task.Differs, "has 0 of the copy's 100")
+	equal(t, "found", []int64{*done.Items[0].Found, *done.Items[1].Found}, []int64{0, 1})
+
+	succeed(t, s.restoreStreams(1, a, "AGED>OLD", "TTL>KEPT"))
+	equal(t, "messages of the copies", len(a.messages("OLD"))+len(a.messages("KEPT")), 102)
+}
+
+func TestRestoredSourcesContinue(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range tier.Scale([]int{1}, []int{1, 3}) {
+		accounts := startNATS(t, "", replicas)
+		a, b := accounts[0], accounts[1]
+		all := jetstream.StreamConfig{Name: "ALL", Replicas: replicas, Sources: []*jetstream.StreamSource{{Name: "ORDERS"}}}
+		for account, messages := range map[*account]int{a: 100, b: 0} { // b has what its resources would create
+			account.fill(jetstream.StreamConfig{Name: "ORDERS", Replicas: replicas}, messages)
+			account.fill(all, 0)
+		}
+		s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+		succeed(t, s.task(task.Backup, 1))
+		a.add("ORDERS", 5)
+		a.await(t, "ALL", 105)
+		succeed(t, s.task(task.Backup, 2))
+
+		alone := fail(t, s.restoreStreams(1, a, "ORDERS"), task.WouldOverwrite, "ALL")
+		equal(t, "effects", effects(alone), []string{"ALL Replication", "ORDERS Overwrite"})
+
+		// As on a busy stream, the copy of ALL is ahead of that of its origin.
+		restore := s.restoreStreams(2, b, "ALL", "ORDERS")
+		restore.NATS[0].Streams[1].Run = runName(1)
+		succeed(t, restore)
+		must(b.Publish(t.Context(), "ORDERS", []byte("next")))
+		b.await(t, "ALL", 106)
+		equal(t, "the next message", string(must(must(b.Stream(t.Context(), "ALL")).GetMsg(t.Context(), 106)).Data), "next")
+	}
+}
+
+func TestSourceThatStartsAgainIsNoSuccess(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	a, b := accounts[0], accounts[1]
+	a.fill(jetstream.StreamConfig{Name: "ORDERS"}, 3)
+	a.fill(jetstream.StreamConfig{Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "ORDERS"}}}, 0)
+	a.await(t, "ALL", 3)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	b.fill(jetstream.StreamConfig{Name: "ORDERS"}, 3)
+	restore := s.restoreStreams(1, b, "ALL")
+	restore.Accepted = fail(t, restore, task.WouldOverwrite, "ALL").Conflicts
+	fail(t, restore, task.Differs, "repeat at least 3")
+}
+
+func TestRestoreReadsABucketBack(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("kept", "content")
+	source.put("dropped", "content")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if r.Method != http.MethodPut || r.URL.Path != "/target/dropped" { // which gets the status 200
+			forward()
+		}
+	}, func() { fail(t, s.restoreBucket(1, target), task.Differs, "has 1 of the copy's 2") })
+}
+
+// The Job is killed before and after each request that changes a stream. Its successor must finish the restore.
+func TestStreamRestoreSurvivesACrashAtEachWrite(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	a.fill(jetstream.StreamConfig{Name: "ORDERS"}, 5)
+	a.fill(jetstream.StreamConfig{Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "ORDERS"}}}, 0)
+	a.await(t, "ALL", 5)
+	s, want := schedule{Destination: directory(t, ""), nats: a.asSource()}, a.messages("ORDERS")
+	succeed(t, s.task(task.Backup, 1))
+	for crash := range 12 { // each stream is deleted, restored and updated
+		a.add("ORDERS", 1)
+		a.await(t, "ALL", 6)
+		restore := s.restoreStreams(1, a, "ALL", "ORDERS")
+		account := &restore.NATS[0]
+		account.Streams[0].Overwrite, account.Streams[1].Overwrite, account.Connection.JetStreamDomain = true, true, "relay"
+		cmd, started, writes := command(t, restore), make(chan struct{}), 0
+		relay := must(a.Conn().Subscribe("$JS.relay.API.>", func(m *nats.Msg) {
+			if <-started; slices.Contains([]string{"DELETE", "RESTORE", "UPDATE"}, strings.Split(m.Subject, ".")[4]) {
+				writes++
+			}
+			subject := strings.Replace(m.Subject, ".relay", "", 1)
+			if writes <= crash/2 {
+				check(a.Conn().PublishRequest(subject, m.Reply, m.Data))
+				return
+			}
+			if crash%2 == 1 {
+				must(a.Conn().Request(subject, m.Data, time.Minute))
+			}
+			check(cmd.Process.Kill())
+		}))
+		check(errors.Join(a.Conn().Flush(), cmd.Start()))
+		close(started)
+		equal(t, "exit", fmt.Sprint(cmd.Wait()), "signal: killed")
+		check(relay.Unsubscribe())
+		account.Connection.JetStreamDomain, restore.Resume = "", true
+		succeed(t, restore)
+		equal(t, fmt.Sprint("ORDERS after crash ", crash), a.messages("ORDERS"), want)
+		equal(t, fmt.Sprint("ALL after crash ", crash), len(a.messages("ALL")), 5)
+	}
+}

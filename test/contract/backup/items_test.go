@@ -1,0 +1,299 @@
+//go:build integration
+
+package backup
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/retention"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// copies returns NAME@RUN for each item.
+func copies(items []task.Item) (names []string) {
+	for _, item := range items {
+		run := strings.TrimSuffix(strings.TrimPrefix(item.Run, "21000101T"), "Z-test")
+		names = append(names, item.Name+"@"+strings.TrimLeft(run, "0"))
+	}
+	return names
+}
+
+func (s schedule) sample(run, percent int) task.Task {
+	verify := s.task(task.Verify, run)
+	verify.SamplePercent = percent
+	return verify
+}
+
+// fill creates a stream, and publishes to its name.
+func (a *account) fill(config jetstream.StreamConfig, messages int) jetstream.Stream {
+	stream := must(realnats.CreateStream(context.Background(), a, config))
+	a.add(config.Name, messages)
+	return stream
+}
+
+func (a *account) add(subject string, messages int) {
+	a.publish(messages, func(int) (string, []byte) { return subject, random(20) })
+}
+
+func TestUnreadableObjectAffectsOnlyItself(t *testing.T) {
+	t.Parallel()
+	g, accounts := startGarage(t), startNATS(t, "", 1)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("plain", "content")
+	fillOrders(accounts[0], 1)
+	s := schedule{Destination: directory(t, ""), garage: source.asSource(), nats: accounts[0].asSource()}
+	s.backUpAndVerify(t, 1)
+	source.putWith(s3.PutObjectInput{
+		Key: new("private"), Body: strings.NewReader("1"), SSECustomerAlgorithm: new("AES256"),
+		SSECustomerKey: new(strings.Repeat("A", 43) + "="), SSECustomerKeyMD5: new("cLyPS3KoaSFGi/joRB3OUQ=="),
+	})
+	source.put("recent", "content")
+	for run := 2; run <= 3; run++ {
+		equal(t, "missing", len(fail(t, s.task(task.Backup, run), task.SourceFailed, `["private"]`).Missing), 1)
+		equal(t, "verified copies", len(succeed(t, s.task(task.Verify, run)).Items), 2)
+	}
+	// The bucket now fails altogether, which is no sign that it was deleted.
+	s.garage[0].S3.SecretAccessKey = "wrong"
+	fail(t, s.task(task.Backup, 4), task.SourceFailed, "403")
+	succeed(t, s.task(task.Verify, 4))
+	pruned := succeed(t, s.keepLast(1))
+	equal(t, "last verified", copies(pruned.Items), []string{"ORDERS@4", "source@3"})
+	equal(t, "held", append(copies(pruned.Held), pruned.Held[0].Problem), []string{"source@1", retention.LastComplete})
+
+	succeed(t, s.restoreStreams(4, accounts[1], "ORDERS"))
+	expectOrders(t, accounts[0], accounts[1])
+	fail(t, s.restoreBucket(3, target), task.Differs, `["private"]`)
+	equal(t, "objects", target.keys(), []string{"plain", "recent"})
+	equal(t, "what the last run lacks", copies(succeed(t, s.task(task.Inspect, 4)).Missing), []string{"source@"})
+}
+
+func TestOnlyTheLostItemIsHeld(t *testing.T) {
+	t.Parallel()
+	a, ctx := startNATS(t, "", 1)[0], t.Context()
+	a.fill(jetstream.StreamConfig{Name: "BIG"}, 10)
+	a.fill(jetstream.StreamConfig{Name: "JOB"}, 1)
+	queue := a.fill(jetstream.StreamConfig{Name: "QUEUE", Retention: jetstream.WorkQueuePolicy}, 1)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.backUpAndVerify(t, 1)
+	check(a.DeleteStream(ctx, "JOB"))
+	check(must(must(queue.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "worker"})).Next()).DoubleAck(ctx))
+	a.add("BIG", 1)
+	s.backUpAndVerify(t, 2)
+	prune := s.keepLast(1)
+	held := succeed(t, prune).Held
+	equal(t, "held", copies(held), []string{"JOB@1"})
+	equal(t, "streams in the first run", len(must(os.ReadDir(pathOf(s, 1, "streams/app")))), 1)
+
+	inspect := s.task(task.Inspect, 0)
+	equal(t, "doubt", succeed(t, inspect).Items[1].Problem, "run "+runName(2)+" no longer has it")
+	inspect.Choice = task.BeforeLoss
+	equal(t, "choice", copies(succeed(t, inspect).Items), []string{"BIG@2", "JOB@1", "QUEUE@2"})
+	succeed(t, s.restoreStreams(1, a, "JOB"))
+
+	prune.Retention.Released = prune.Retention.ReleaseToken(held[0])
+	equal(t, "held after the release", succeed(t, prune).Held, nil)
+	equal(t, "runs", s.runs(t), []string{runName(2)})
+
+	// A source that is unavailable has lost nothing.
+	backup := s.task(task.Backup, 3)
+	backup.NATS, backup.Unavailable = nil, []task.Item{{Kind: task.Stream, Source: "app", Name: task.Any}}
+	fail(t, backup, task.SourceFailed, "app/*")
+	equal(t, "last verified", copies(succeed(t, prune).Items), []string{"BIG@2", "QUEUE@2"})
+}
+
+// traffic returns the bytes uploaded to and downloaded from a bucket. observe sees each request that has succeeded.
+func (g *garage) traffic(bucket string, observe func(*http.Request), action func()) (up, down int64) {
+	var mutex sync.Mutex
+	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+		if forward(); strings.HasPrefix(r.URL.Path, "/"+bucket) {
+			mutex.Lock()
+			defer mutex.Unlock()
+			length, _ := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64)
+			up, down = up+r.ContentLength, down+length
+			observe(r)
+		}
+	}, action)
+	mutex.Lock()
+	defer mutex.Unlock()
+	return up, down
+}
+
+// interrupt signals a Job after a number of requests for objects at the destination, and returns the bytes uploaded.
+func (g *garage) interrupt(tb testing.TB, t task.Task, after int, signal syscall.Signal) int64 {
+	tb.Helper()
+	cmd, started := command(tb, t), make(chan struct{})
+	up, _ := g.traffic(t.Destination.Bucket, func(r *http.Request) {
+		if <-started; strings.Contains(r.URL.Path, "/objects/") {
+			if after--; after == 0 {
+				check(cmd.Process.Signal(signal))
+			}
+		}
+	}, func() {
+		check(cmd.Start())
+		close(started)
+		equal(tb, "interrupted", cmd.Wait() != nil, true)
+	})
+	return up
+}
+
+// interruptThrice returns the upload of four attempts, relative to the bucket's data.
+func interruptThrice(tb testing.TB, objects, size int, signal syscall.Signal) float64 {
+	tb.Helper()
+	g := startGarage(tb)
+	source, target := g.bucket("source"), g.bucket("target")
+	seed(g, source, objects, size)
+	s, total := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}, int64(0)
+	for run := 1; run <= 3; run++ {
+		total += g.interrupt(tb, s.task(task.Backup, run), objects/4, signal)
+		equal(tb, "never verified", copies(succeed(tb, s.pruneAfter(run, 1)).Missing), []string{"source@"})
+	}
+	up, _ := g.traffic("backups", func(*http.Request) {}, func() { s.backUpAndVerify(tb, 4) })
+	succeed(tb, s.pruneAfter(4, 1))
+	succeed(tb, s.restoreBucket(4, target))
+	equal(tb, "objects", target.contents(), source.contents())
+	return float64(total+up) / float64(objects*size)
+}
+
+func TestInterruptedBackupContinues(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	if ratio := interruptThrice(t, 400, 20_000, syscall.SIGTERM); ratio > 1.2 {
+		t.Errorf("uploaded %.2f times the data", ratio)
+	}
+}
+
+func TestInterruptedVerificationContinues(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	seed(g, source, 1200, 10)
+	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	g.interrupt(t, s.sample(1, 0), 1050, syscall.SIGKILL)
+	succeed(t, s.task(task.Backup, 2))
+	first := "/backups/shop/nightly/runs/" + runName(1)
+	equal(t, "objects read", g.count(http.MethodGet, first, func() { succeed(t, s.sample(2, 0)) }), 1200-1024)
+}
+
+func TestTrafficFollowsTheChange(t *testing.T) {
+	t.Parallel()
+	g, a := startGarage(t), startNATS(t, "", 1)[0]
+	source := g.bucket("source")
+	seed(g, source, 12, 10)
+	fillOrders(a, 1)
+	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource(), nats: a.asSource()}
+	transfers := func(run, percent int) (files []string) {
+		g.traffic("backups", func(r *http.Request) {
+			if strings.Contains(r.URL.Path, "/objects/") || strings.HasSuffix(r.URL.Path, ".s2") {
+				files = append(files, r.Method+" "+filepath.Base(r.URL.Path))
+			}
+		}, func() {
+			succeed(t, s.task(task.Backup, run))
+			succeed(t, s.sample(run, percent))
+		})
+		return slices.Sorted(slices.Values(files))
+	}
+	first := transfers(1, 0)
+	equal(t, "transfers of the first run", len(first), 2*13)
+	began := time.Now()
+	half := transfers(2, 50)
+	equal(t, "the oldest check is the first", succeed(t, s.keepLast(1)).Items[1].Checked.Before(began), true)
+	equal(t, "transfers of one rotation", slices.Sorted(slices.Values(append(half, transfers(3, 50)...))), first[:13])
+	equal(t, "the oldest check is the first", succeed(t, s.keepLast(1)).Items[1].Checked.Before(began), false)
+
+	// An acknowledgement changes a stream too. What an unverified run has written is still new for the next.
+	source.put("new", "content")
+	check(must(must(a.Consumer(t.Context(), "ORDERS", "billing")).Next()).DoubleAck(t.Context()))
+	succeed(t, s.task(task.Backup, 4))
+	equal(t, "transfers after a change", transfers(5, 0), []string{"GET new", "GET stream.arc.s2"})
+}
+
+func TestDamagedArchiveIsNeitherInheritedNorChosen(t *testing.T) {
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	fillOrders(a, 1)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.backUpAndVerify(t, 1)
+	damage(t, s, 1, "streams/app/ORDERS/stream.arc.s2", truncate)
+	succeed(t, s.task(task.Backup, 2))
+	fail(t, s.sample(2, 0), task.Corrupt, "truncated")
+	equal(t, "runs", s.runs(t), []string{runName(1) + "?", runName(2) + "?"})
+	s.backUpAndVerify(t, 3)
+}
+
+func TestCopyOfADamagedLeaderIsNotVerified(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a, g := startNATS(t, "", 3)[0], gomega.NewWithT(t)
+	a.fill(jetstream.StreamConfig{Name: "BIG", Replicas: 3}, 0)
+	a.publish(1500, func(int) (string, []byte) { return "BIG", random(20_000) })
+	s, run := schedule{Destination: directory(t, ""), nats: a.asSource()}, 1
+	s.backUpAndVerify(t, run)
+	name := a.info("BIG").Cluster.Leader
+	leader := a.servers[slices.IndexFunc(a.servers, func(server *realnats.Server) bool { return server.Name == name })]
+	block := must(filepath.Glob(filepath.Dir(leader.Log()) + "/jetstream/jetstream/*/streams/BIG/msgs/2.blk"))[0]
+	check(os.WriteFile(block, flip(must(os.ReadFile(block))), 0o600))
+	g.Eventually(func() int64 { // once the block has left the server's cache
+		run++
+		return attempt(t, s.task(task.Backup, run)).Items[0].Entries
+	}, 2*time.Minute, 15*time.Second).Should(gomega.BeNumerically("<", 1500))
+	expectUnverified := func() {
+		fail(t, s.task(task.Verify, run), task.SourceFailed, "other replicas may have")
+		equal(t, "last verified", copies(succeed(t, s.keepLast(1)).Items), []string{"BIG@1"})
+		run++
+	}
+	expectUnverified()
+	moveLeader := func(isDamaged bool) {
+		g.Eventually(func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			stream, err := a.Stream(ctx, "BIG")
+			if err != nil || stream.CachedInfo().Cluster.Leader == "" {
+				return false
+			}
+			isRight := (stream.CachedInfo().Cluster.Leader == name) == isDamaged
+			if !isRight {
+				request := map[bool]string{true: `{"placement":{"preferred":"` + name + `"}}`}[isDamaged]
+				_, _ = a.Conn().RequestWithContext(ctx, "$JS.API.STREAM.LEADER.STEPDOWN.BIG", []byte(request))
+			}
+			return isRight
+		}, 2*time.Minute, time.Second).Should(gomega.BeTrue())
+	}
+	check(errors.Join(leader.Stop(), leader.Start()))
+	moveLeader(true)
+	fail(t, s.task(task.Backup, run), task.SourceFailed, "has lost")
+	expectUnverified()
+	moveLeader(false)
+	equal(t, "messages from another leader", s.backUpAndVerify(t, run).Items[0].Entries, 1500)
+}
+
+func TestMessagesRemovedDuringABackupAreNoDamage(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	stream := a.fill(jetstream.StreamConfig{Name: "BIG"}, 0)
+	a.publish(300, func(int) (string, []byte) { return "BIG", random(100_000) })
+	s := schedule{Destination: directory(t, ""), nats: a.pausing(t, false, 256<<10, func() {
+		check(errors.Join(stream.DeleteMsg(t.Context(), 299), stream.Purge(t.Context(), jetstream.WithPurgeSequence(280))))
+		a.add("BIG", 5)
+	}).asSource()}
+	equal(t, "messages were skipped", s.backUpAndVerify(t, 1).Items[0].Entries < 299, true)
+}

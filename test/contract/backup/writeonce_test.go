@@ -1,0 +1,148 @@
+//go:build integration
+
+package backup
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/process"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func TestWriteOnceDestination(t *testing.T) {
+	t.Parallel()
+	g, accounts := startGarage(t), startNATS(t, "", 1)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("empty", "")
+	source.put("large", string(random(tier.Scale(1000, 9<<20)))) // the latter is uploaded in parts
+	fillOrders(accounts[0], 1)
+	s := schedule{g.bucket("backups").asDestination(""), accounts[0].asSource(), source.asSource()}
+	var written sync.Map
+	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+		isRefused := r.Method == http.MethodDelete
+		if r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/backups/") {
+			_, exists := written.LoadOrStore(r.URL.String(), true)
+			isRefused = exists || r.Header.Get("Content-MD5") == ""
+		}
+		if isRefused {
+			w.WriteHeader(http.StatusForbidden)
+		} else {
+			forward()
+		}
+	}, func() {
+		s.backUpAndVerify(t, 1)
+		s.backUpAndVerify(t, 2)
+		succeed(t, s.task(task.Verify, 2))
+		equal(t, "runs", len(succeed(t, s.task(task.Prune, 2)).Runs), 2)
+		succeed(t, s.restoreBucket(2, target))
+		succeed(t, s.restoreStreams(2, accounts[1], "ORDERS"))
+	})
+	equal(t, "objects", target.contents(), source.contents())
+	expectOrders(t, accounts[0], accounts[1])
+}
+
+// startSeaweedFS starts an S3 server that has versioning and Object Lock.
+func startSeaweedFS(t *testing.T) *garage {
+	t.Helper()
+	program, dir, port := os.Getenv("HOLDFAST_SEAWEEDFS"), t.TempDir(), ports.Reserve(t, 8)
+	if program == "" {
+		t.Fatal("HOLDFAST_SEAWEEDFS is not set")
+	}
+	check(os.WriteFile(dir+"/s3.json", []byte(`{"identities": [{"name": "test", "actions": ["Admin"],
+		"credentials": [{"accessKey": "test", "secretKey": "secret"}]}]}`), 0o600))
+	line := []string{
+		program, "-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-s3", "-s3.config=" + dir + "/s3.json",
+		"-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=100", "-master.telemetry=false",
+		"-master.peers=none",
+	}
+	for i, part := range []string{"s3", "master", "volume", "filer"} {
+		line = append(line, fmt.Sprintf("-%s.port=%d", part, port[i]), fmt.Sprintf("-%s.port.grpc=%d", part, port[4+i]))
+	}
+	var server process.Process
+	check(server.Start("weed", dir+"/log", line...))
+	t.Cleanup(func() { check(server.Kill()) })
+	g := behindProxy(t, &realgarage.Server{S3: fmt.Sprint("http://127.0.0.1:", port[0])})
+	gomega.NewWithT(t).Eventually(func() error {
+		_, err := g.open(realgarage.Bucket{AccessKey: "test", SecretKey: "secret"}).client.ListBuckets(t.Context(), nil)
+		return err
+	}, 2*time.Minute, 200*time.Millisecond).Should(gomega.Succeed())
+	return g
+}
+
+func (g *garage) lockedBucket(name string) *bucket {
+	b := g.open(realgarage.Bucket{Name: name, AccessKey: "test", SecretKey: "secret"})
+	must(b.client.CreateBucket(context.Background(), &s3.CreateBucketInput{
+		Bucket: &name, ObjectLockEnabledForBucket: new(true),
+	}))
+	return b
+}
+
+func (b *bucket) lockFor(days int32) {
+	must(b.client.PutObjectLockConfiguration(context.Background(), &s3.PutObjectLockConfigurationInput{
+		Bucket: &b.name, ObjectLockConfiguration: &types.ObjectLockConfiguration{
+			ObjectLockEnabled: types.ObjectLockEnabledEnabled,
+			Rule:              &types.ObjectLockRule{DefaultRetention: &types.DefaultRetention{Mode: "COMPLIANCE", Days: &days}},
+		},
+	}))
+}
+
+func TestObjectLock(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g, weed, accounts := startGarage(t), startSeaweedFS(t), startNATS(t, "", 1)
+	source, target, backups := g.bucket("source"), g.bucket("target"), weed.lockedBucket("backups")
+	fillOrders(accounts[0], 1)
+	source.put("a b/é+", "content")
+	source.put("large", string(random(9<<20)))
+	s := schedule{backups.asDestination(""), accounts[0].asSource(), source.asSource()}
+	s.backUpAndVerify(t, 1)
+	s.ObjectLock = true
+	fail(t, s.task(task.Backup, 2), task.DestinationFailed, "no default retention")
+	backups.lockFor(1)
+	s.backUpAndVerify(t, 3)
+	backups.lockFor(4)
+	s.backUpAndVerify(t, 4)
+	first := s.Path + "/runs/" + runName(1)
+	equal(t, "extensions", weed.count(http.MethodPut, "/backups/"+first, func() { s.backUpAndVerify(t, 5) }), 0)
+
+	pruned := succeed(t, s.pruneAfter(5, 1))
+	equal(t, "pruned runs", pruned.Removed, []string{runName(1)})
+	equal(t, "locked", copies(pruned.Held), []string{"source@3", "source@4", "ORDERS@3", "ORDERS@4"})
+	inherited := slices.DeleteFunc(backups.keys(), func(key string) bool { return !strings.HasPrefix(key, first) })
+	equal(t, "inherited files", len(inherited), 4)
+	for _, key := range inherited {
+		lock := must(backups.client.GetObjectRetention(t.Context(), &s3.GetObjectRetentionInput{Bucket: &s.Bucket, Key: &key}))
+		equal(t, key+" is locked as long as the run", time.Until(*lock.Retention.RetainUntilDate) > 4*24*time.Hour, true)
+	}
+
+	// Stolen credentials can hide every file behind a newer version.
+	before := time.Now().Add(time.Second)
+	<-time.After(2 * time.Second) // versions have their times in seconds
+	for i, key := range backups.keys() {
+		if backups.put(key, "ransom"); i%2 == 0 {
+			backups.remove(key)
+		}
+	}
+	equal(t, "runs after the attack", s.runs(t), nil)
+	s.AsOf = before
+	equal(t, "copies before it", copies(succeed(t, s.task(task.Inspect, 0)).Items), []string{"ORDERS@5", "source@5"})
+	succeed(t, s.restoreBucket(5, target))
+	succeed(t, s.restoreStreams(5, accounts[1], "ORDERS"))
+	equal(t, "objects", target.contents(), source.contents())
+	expectOrders(t, accounts[0], accounts[1])
+}
