@@ -353,6 +353,9 @@ func (a *app) acknowledge(
 		backups.PrintUncounted(a.printer, conflicts)
 	}
 	backups.PrintProblems(a.printer, "Effect", effects)
+	if restore.Status.Job.Interruptions > 0 {
+		a.printer.Field(view.Yellow, "Warning", "The restore has begun. Cancelling it leaves other targets as they are now.")
+	}
 	if others := backups.Unaccepted(conflicts, overwrite); len(others) > 0 {
 		flags = append(flags, "--overwrite for each of: "+msgfmt.Names(others))
 	}

@@ -68,8 +68,7 @@ func (a *agent) commit(
 	name.Run = a.Run
 	blank := repository.Item{Summary: repository.Summary{Item: name}}
 	item, err := write(ctx, draft, blank)
-	if failure.Reason(err) == task.DestinationFailed && failure.IsPermanent(err) {
-		// The destination may be full, and would then have no room for the other items or for the next run.
+	if failure.IsFull(err) { // the other items and the next run need room
 		slog.Info("Discarding the unfinished copy", "item", name, "error", draft.Discard(ctx, blank))
 	}
 	if err != nil || item == nil {

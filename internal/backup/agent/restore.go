@@ -3,7 +3,6 @@ package agent
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 
@@ -41,9 +40,6 @@ func (a *agent) restore(ctx context.Context) error {
 	}
 	for _, account := range a.NATS {
 		client, err := streams.Dial(ctx, account.Connection)
-		if err != nil {
-			return fmt.Errorf("connecting to the target of %s: %w", account.Source, err)
-		}
 		defer client.Close()
 		peers := map[string]*streams.Restore{}
 		for _, target := range account.Streams {
@@ -51,6 +47,7 @@ func (a *agent) restore(ctx context.Context) error {
 				Client: client, Repository: a.repo, Target: target, ID: a.RestoreID, Accepts: a.accepts, Peers: peers,
 			}
 			add(peers[target.As], &peers[target.As].Item, task.Stream, account.Source, target)
+			steps[len(steps)-1].err = err
 		}
 	}
 	for _, cluster := range a.Garage {
@@ -80,8 +77,11 @@ func (a *agent) accepts(conflict task.Item) bool {
 	return conflict.Effect != "" && lists(a.Accepted, conflict)
 }
 
+// lists no longer finds an expiry once less than half of the messages that it left would remain.
 func lists(conflicts []task.Item, conflict task.Item) bool {
-	return slices.ContainsFunc(conflicts, func(c task.Item) bool { return c.Covers(conflict) && c.Effect == conflict.Effect })
+	return slices.ContainsFunc(conflicts, func(c task.Item) bool {
+		return c.Covers(conflict) && c.Effect == conflict.Effect && 2*conflict.Entries >= c.Entries
+	})
 }
 
 // unpin leaves the pin in place for the next attempt, if the restore was interrupted or awaits an acknowledgement.
@@ -150,6 +150,7 @@ func failedOrigin(s *step, failed []*step) *step {
 
 // askAgain reports a conflict that has arisen since the check, such as a client's write.
 func (a *agent) askAgain(ctx context.Context, steps []*step, cause error) error {
+	a.result.Begun = true
 	for _, s := range steps {
 		if bucket, is := s.restorer.(*buckets.Restore); is {
 			bucket.Resume = true
@@ -217,15 +218,15 @@ func (a *agent) checkConflicts(ctx context.Context, steps []*step) error {
 		}
 		return err
 	})
-	isListed := map[*streams.Client]bool{}
+	listed := map[*streams.Client]error{}
 	for _, s := range steps {
-		if stream, is := s.restorer.(*streams.Restore); is && s.err == nil && !isListed[stream.Client] {
-			isListed[stream.Client] = true
-			effects, err := stream.Followers(ctx)
-			if err != nil {
-				return fmt.Errorf("listing the streams in the target of %s: %w", s.name.Source, err)
+		if stream, is := s.restorer.(*streams.Restore); is && s.err == nil {
+			if _, isListed := listed[stream.Client]; !isListed {
+				effects, err := stream.Followers(ctx)
+				a.addConflicts(effects...)
+				listed[stream.Client] = err
 			}
-			a.addConflicts(effects...)
+			s.err = listed[stream.Client]
 		}
 	}
 	_, cyclic := waves(steps)

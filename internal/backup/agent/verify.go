@@ -36,19 +36,27 @@ func (a *agent) verify(ctx context.Context) error {
 			a.fail(item.Item, failure.New(task.Corrupt, "its copy.json is missing"))
 		}
 	}
-	copies := repository.Catalog{run}.Latest()
+	return v.checkAll(ctx, catalog, run)
+}
+
+func (v verifier) checkAll(ctx context.Context, catalog repository.Catalog, run *repository.Run) error {
+	// An interrupted attempt can have the newest copy of an item that has failed in this one.
+	copies := slices.DeleteFunc(catalog[:len(v.earlier)+1].Latest(), func(c *repository.Copy) bool {
+		isSettled := c.IsVerified() || c.IsDamaged() || catalog.Find(c.Run).Writer != run.Writer || run.Omits(c.Folder())
+		return c.Run != run.Name && isSettled
+	})
 	// Small copies come first, in case the Job runs out of time.
 	slices.SortStableFunc(copies, func(a, b *repository.Copy) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	var items []task.Item
 	for _, c := range copies {
 		items = append(items, c.Item)
 	}
-	return a.each(ctx, items, func(i int) (err error) {
-		if !a.Resume || !copies[i].IsVerified() {
+	return v.each(ctx, items, func(i int) (err error) {
+		if !v.Resume || !copies[i].IsVerified() {
 			err = v.check(ctx, copies[i])
 		}
 		if err == nil {
-			a.succeed(items[i])
+			v.succeed(items[i])
 		}
 		return err
 	})
@@ -61,10 +69,14 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 		return err
 	}
 	item, err := v.repo.Record(ctx, c.Item)
-	if err == nil && item.Kind == task.Stream {
-		err = v.checkStream(ctx, item, rotation)
-	} else if err == nil {
+	switch {
+	case err != nil:
+	case item.Kind == task.Bucket:
 		err = v.checkBucket(ctx, c, item, rotation)
+	case item.LostBy != "" && item.Lacks > 0:
+		return failure.New(task.SourceFailed, "%s", item.Problem)
+	default:
+		err = v.checkStream(ctx, item, rotation)
 	}
 	// An archive that the destination does not deliver must not be inherited either.
 	isUnusable := failure.Reason(err) == task.Corrupt || c.Kind == task.Stream
@@ -73,7 +85,7 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 		return ctx.Err()
 	case err == nil:
 		return v.repo.AddNote(ctx, c, repository.Verified, rotation)
-	case isUnusable && item.LostBy == "" && !c.IsDamaged():
+	case isUnusable && !c.IsDamaged():
 		return errors.Join(err, v.repo.AddNote(ctx, c, repository.Damaged, nil))
 	}
 	return err
@@ -102,9 +114,6 @@ func (v verifier) rotation(ctx context.Context, c *repository.Copy) (*repository
 }
 
 func (v verifier) checkStream(ctx context.Context, item repository.Item, rotation *repository.Rotation) error {
-	if item.LostBy != "" {
-		return failure.New(task.SourceFailed, "%s", item.Problem)
-	}
 	isIntact := !item.Unchecked
 	for name, digest := range item.Files {
 		isIntact = isIntact && v.exists(item.Path(item.StoredIn, name), digest.Size)

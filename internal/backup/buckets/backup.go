@@ -104,20 +104,21 @@ func (b *backup) note(ctx context.Context) (err error) {
 // scan compares the bucket with what is stored, and starts the transfers.
 func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- pending) error {
 	base, unfinished := b.draft.Earlier(b.item)
-	cursors := []*cursor{newCursor(b.inheritable(ctx, base))}
+	var cursors []*cursor
 	for _, attempt := range unfinished {
 		cursors = append(cursors, newCursor(b.storedBy(ctx, attempt)))
 	}
+	cursors = append(cursors, newCursor(b.inheritable(ctx, base)))
 	for _, c := range cursors {
 		defer c.stop()
 	}
 	for listed, listErr := range b.client.list(ctx, b.item.Name) {
-		earlier, err := findUnchanged(cursors, listed)
+		earlier, err := findStored(cursors, listed)
 		if err := cmp.Or(listErr, err); err != nil {
 			return err
 		}
 		next, isBelowFile := make(pending, 1), b.isBelowFile(listed.Key)
-		if earlier != nil && !b.draft.MustExtend(earlier.Upkeep) {
+		if isUnchanged(earlier, listed) && !b.draft.MustExtend(earlier.Upkeep) {
 			next <- *earlier
 		} else if err := b.slots.start(ctx, group, listed.Key, func() error {
 			defer close(next)
@@ -134,15 +135,17 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 	return nil
 }
 
-// findUnchanged compares the time too, because a change of metadata alone keeps the ETag.
-func findUnchanged(cursors []*cursor, listed repository.Object) (*repository.Object, error) {
+// isUnchanged includes the time, because a change of metadata alone keeps the ETag.
+func isUnchanged(earlier *repository.Object, listed repository.Object) bool {
+	return earlier != nil && earlier.Size == listed.Size && earlier.ETag == listed.ETag &&
+		earlier.Modified.Equal(listed.Modified)
+}
+
+// findStored returns the newest stored version of an object, or nil.
+func findStored(cursors []*cursor, listed repository.Object) (*repository.Object, error) {
 	for _, c := range cursors {
-		earlier, found, err := c.find(listed.Key)
-		if err != nil {
-			return nil, err
-		}
-		if found && earlier.Size == listed.Size && earlier.ETag == listed.ETag && earlier.Modified.Equal(listed.Modified) {
-			return &earlier, nil
+		if earlier, found, err := c.find(listed.Key); found || err != nil {
+			return &earlier, err
 		}
 	}
 	return nil, nil
@@ -204,13 +207,20 @@ func (b *backup) storedBy(ctx context.Context, attempt *repository.Copy) iter.Se
 	}
 }
 
-// store extends the lock of the earlier file, or copies the object. It skips one that a working source cannot deliver.
+// store extends the lock of the earlier file, or copies the object. If a working source cannot deliver it, the copy
+// keeps the last version that could be read.
 func (b *backup) store(
 	ctx context.Context, listed repository.Object, earlier *repository.Object, isBelowFile bool, result pending,
 ) error {
-	if earlier != nil {
-		if exists, err := b.draft.Extend(ctx, &earlier.Upkeep, b.item.ObjectPath(*earlier)); exists || err != nil {
+	inherit := func() (bool, error) {
+		exists, err := b.draft.Extend(ctx, &earlier.Upkeep, b.item.ObjectPath(*earlier))
+		if exists {
 			result <- *earlier
+		}
+		return exists, err
+	}
+	if isUnchanged(earlier, listed) {
+		if exists, err := inherit(); exists || err != nil {
 			return err
 		}
 	}
@@ -230,8 +240,11 @@ func (b *backup) store(
 		return err
 	}
 	slog.Error("Skipping an object", "item", b.item, "key", listed.Key, "error", err)
-	b.unreadable.record(listed.Key, err)
-	return nil
+	if b.unreadable.record(listed.Key, err); earlier == nil {
+		return nil
+	}
+	_, err = inherit()
+	return err
 }
 
 // isBelowFile reports whether a key needs a folder where an earlier key is a file, as "a/b" does after "a". It must be

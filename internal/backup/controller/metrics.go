@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,7 +28,8 @@ func newGauges(registry prometheus.Registerer) gauges {
 		overdue: gauge("holdfast_backup_overdue_timestamp_seconds",
 			"When the second run after the last verified backup is due."),
 		item: gauge("holdfast_backup_item_last_verified_timestamp_seconds",
-			"When the last verified copy of a stream or bucket began, or 0 if it has none.", "item_kind", "source", "item"),
+			"When the last verified copy of a stream or bucket began, or 0 if it has none.",
+			"item_kind", "source", "item", "partial"),
 	}
 }
 
@@ -36,7 +38,8 @@ func (g gauges) record(name client.ObjectKey, status *v1alpha1.HoldfastBackupSch
 	g.item.DeletePartialMatch(prometheus.Labels{"namespace": name.Namespace, "name": name.Name})
 	for _, c := range status.Copies {
 		started := ptr.Deref(c.StartedAt, metav1.Unix(0, 0))
-		g.item.WithLabelValues(name.Namespace, name.Name, c.Kind, c.Source, c.Name).Set(float64(started.Unix()))
+		g.item.WithLabelValues(name.Namespace, name.Name, c.Kind, c.Source, c.Name, strconv.FormatBool(c.Lacks > 0)).
+			Set(float64(started.Unix()))
 	}
 	if last := status.LastVerified; last.StartedAt != nil {
 		g.verified.WithLabelValues(name.Namespace, name.Name).Set(float64(last.StartedAt.Unix()))

@@ -179,6 +179,9 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	}
 	if result.Failure != nil && result.Failure.Reason == task.WouldOverwrite {
 		r.Status.Job.Interruptions = before.Interruptions // the next Job still resumes
+		if result.Begun {
+			r.Status.Job.Interruptions = max(before.Interruptions, 1)
+		}
 		r.block(result.Conflicts)
 		return nil
 	}
@@ -219,8 +222,10 @@ func (r *restore) awaitConsent() error {
 	var names, causes []string
 	overwrite := r.consent()
 	for _, item := range r.object.Status.Conflicts {
-		if item.Effect != "" {
+		if item.Problem != "" {
 			causes = append(causes, "Stream "+item.Name+": "+item.Problem)
+		}
+		if item.Effect != "" {
 			continue
 		}
 		names = append(names, strings.ToLower(item.Kind)+" "+item.Name)
@@ -250,7 +255,9 @@ func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) 
 	var overwritten []task.Item
 	isAcknowledged := r.consent().Given()
 	for _, c := range r.object.Status.Conflicts {
-		item := task.Item{Kind: task.Kind(c.Kind), Source: c.Source, Name: c.Name, Effect: task.Effect(c.Effect)}
+		item := task.Item{
+			Kind: task.Kind(c.Kind), Source: c.Source, Name: c.Name, Effect: task.Effect(c.Effect), Entries: c.Entries,
+		}
 		if isAcknowledged && c.Effect == "" {
 			overwritten = append(overwritten, item)
 		} else if isAcknowledged {

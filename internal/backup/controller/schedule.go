@@ -62,7 +62,7 @@ func (s *scheduler) sync(ctx context.Context) error {
 	next, invalid := parseSchedule(spec, s.Clock.Now())
 	var overdue time.Time
 	if next != nil && !spec.Suspend && s.object.DeletionTimestamp == nil {
-		overdue = next(next(s.coveredSince()))
+		overdue = next(next(cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time))
 		err = s.trigger(ctx, next, backups)
 	}
 	if overdue.After(s.Clock.Now()) {
@@ -82,16 +82,6 @@ func (s *scheduler) sync(ctx context.Context) error {
 		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonScheduled, "Backups run on schedule.")
 	}
 	return nil
-}
-
-// coveredSince returns a time since which every stream and bucket has a verified copy, in one run or in several.
-func (s *scheduler) coveredSince() time.Time {
-	status := s.object.Status
-	since := cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp)
-	if len(status.Copies) > 0 && since.Before(status.Copies[0].StartedAt) {
-		return status.Copies[0].StartedAt.Time
-	}
-	return since.Time
 }
 
 // parseSchedule returns the function that gives the first run after a time, or nil if the spec has no schedule.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
-	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 	"syscall"
 	"time"
 
@@ -52,7 +53,7 @@ func Status(err error) int {
 func Retry(ctx context.Context, attempt func() error) error {
 	err := attempt()
 	for _, delay := range []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second, 15 * time.Second} {
-		if err == nil || ctx.Err() != nil || IsPermanent(err) {
+		if err == nil || ctx.Err() != nil || isPermanent(err) {
 			break
 		}
 		slog.Warn("Retrying", "error", err, "delay", delay)
@@ -65,8 +66,15 @@ func Retry(ctx context.Context, attempt func() error) error {
 	return err
 }
 
-// IsPermanent reports whether another attempt would fail too.
-func IsPermanent(err error) bool {
+// IsFull reports whether a destination has no room. S3 has no code for a quota, so each service uses its own.
+func IsFull(err error) bool {
+	var refusal interface{ ErrorMessage() string }
+	isOverQuota := errors.As(err, &refusal) && strings.Contains(strings.ToLower(fmt.Sprint(refusal)), "quota")
+	return isOverQuota || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		Status(err) == http.StatusInsufficientStorage
+}
+
+func isPermanent(err error) bool {
 	switch Reason(err) {
 	case task.Corrupt, task.RunNotFound, task.WouldOverwrite:
 		return true

@@ -33,6 +33,8 @@ type Summary struct {
 	task.Item
 	// Weight is retention.Copy.Weight.
 	Weight int64 `json:"weight,omitempty"`
+	// HasGap is true while a stream lacks messages that a server has lost, also once that no longer fails its backup.
+	HasGap bool `json:"hasGap,omitempty"`
 	// StoredIn is the run that has a stream's files.
 	StoredIn string `json:"storedIn,omitempty"`
 }
@@ -48,7 +50,7 @@ type Item struct {
 	Upkeep
 	Fingerprint  string `json:"fingerprint,omitempty"`
 	LastSequence uint64 `json:"lastSequence,omitempty"`
-	// Lost has some sequences that the leader LostBy has lost, and that other replicas may have.
+	// Lost has some sequences that a server has lost. LostBy is its name if other replicas may have them.
 	Lost   []uint64 `json:"lost,omitempty"`
 	LostBy string   `json:"lostBy,omitempty"`
 }
@@ -247,7 +249,8 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 	for _, run := range catalog {
 		state := retention.Copy{Run: run.Name, Started: run.Started, Writer: run.Writer}
 		if c := run.Copy(folder); c != nil {
-			state.Verified, state.Partial, state.Weight = c.IsVerified(), c.Lacks > 0, c.Weight
+			state.Verified, state.Damaged = c.IsVerified(), c.IsDamaged()
+			state.Partial, state.Weight = c.Lacks > 0 || c.HasGap, c.Weight
 			history = append(history, state)
 		} else if run.Omits(folder) {
 			state.Verified, state.Absent = true, true

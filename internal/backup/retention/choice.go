@@ -1,8 +1,8 @@
 package retention
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -17,34 +17,51 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	if isDeleted := vanished && choice == task.Newest; isDeleted || len(verified) == 0 {
 		return "", "", isDeleted
 	}
-	if choice == task.Newest {
-		return verified[0].Run, "", false
+	chosen := verified[0]
+	earlier, why := beforeLoss(verified, vanished)
+	switch choice {
+	case task.Newest:
+		return chosen.Run, "", false
+	case task.BeforeLoss:
+		return verified[earlier].Run, checkWriter(verified[earlier:], own), false
 	}
-	run, doubt = compare(verified, choice, own)
-	if vanished && doubt == "" && choice == "" {
-		return run, "run " + copies[0].Run + " no longer has it", true
+	doubts := []string{why, checkWriter(verified, own)}
+	if copies[0].Damaged { // the two can share the damaged file
+		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is damaged, but may have more")
 	}
-	return run, doubt, false
+	doubt = strings.Join(slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" }), ", and ")
+	if vanished && doubt == "" {
+		return chosen.Run, "run " + copies[0].Run + " no longer has it", true
+	}
+	return chosen.Run, doubt, false
 }
 
-// compare looks for signs that the newest verified copy is not the one that the user wants.
-func compare(verified []Copy, choice task.Choice, own string) (run, doubt string) {
-	// After a loss, the schedule may have backed up the emptied servers before the user restores.
-	chosen := verified[0]
-	if i := slices.IndexFunc(verified, func(c Copy) bool { return c.Weight > 2*chosen.Weight }); i != -1 {
-		if choice != task.BeforeLoss {
-			return chosen.Run, "its newest copy has less than half the entries of that in " + verified[i].Run
-		}
-		// Clients go on writing after a loss, so a copy that is merely larger can be from after it too.
-		peak := slices.MaxFunc(verified, func(a, b Copy) int { return cmp.Compare(a.Weight, b.Weight) }).Weight
-		verified = verified[slices.IndexFunc(verified, func(c Copy) bool { return 2*c.Weight >= peak }):]
-		chosen = verified[0]
+// beforeLoss returns the index of the last copy from before the latest loss, and the sign of that loss. The schedule may
+// have backed up the emptied servers before the user restores.
+func beforeLoss(verified []Copy, vanished bool) (int, string) {
+	newest, factor := verified[0], int64(2)
+	if vanished { // that is the loss, unless it was emptied first
+		factor = collapse
 	}
-	// The copy of a schedule in a rehearsal cluster writes new runs with old data.
-	other := slices.IndexFunc(verified, func(c Copy) bool { return c.Writer != chosen.Writer && c.Weight > 0 })
-	if other != -1 && chosen.Writer != own {
-		return chosen.Run, "its copy is from another schedule object than " + verified[other].Run +
-			", and may be a rehearsal's with old data"
+	if i := slices.IndexFunc(verified, func(c Copy) bool { return c.Weight > factor*newest.Weight }); i != -1 {
+		return i, "its newest copy has less than half the entries of that in " + verified[i].Run
 	}
-	return chosen.Run, ""
+	i := slices.IndexFunc(verified, func(c Copy) bool { return !c.Partial })
+	if i <= 0 {
+		return 0, ""
+	}
+	why := "its last complete copy is in " + verified[i].Run
+	if verified[i].Weight <= newest.Weight { // going back would lose more than it gains
+		return 0, why
+	}
+	return i, why
+}
+
+// checkWriter doubts the first copy if a schedule in a rehearsal cluster may have written it.
+func checkWriter(verified []Copy, own string) string {
+	other := slices.IndexFunc(verified, func(c Copy) bool { return c.Writer != verified[0].Writer && c.Weight > 0 })
+	if other == -1 || verified[0].Writer == own {
+		return ""
+	}
+	return "its copy is from another schedule object than " + verified[other].Run + ", such as a rehearsal's with old data"
 }

@@ -21,8 +21,8 @@ type Copy struct {
 	// Absent means that the run has shown that the item no longer exists or is not selected. That counts as a verified
 	// copy without data. A run in which the item failed shows nothing, and has no Copy.
 	Absent bool
-	// Partial means that the copy lacks entries that could not be read.
-	Partial bool
+	// Partial means that the copy lacks entries that could not be read, and Damaged that it has failed verification.
+	Partial, Damaged bool
 	// Pinned is true while a restore reads the copy. Released is true if the user has given up its hold.
 	Pinned, Released bool
 	// Weight falls when the item loses data. It is usually the number of entries.
@@ -72,6 +72,9 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 		group := slices.DeleteFunc(slices.Clone(covered), func(c Copy) bool {
 			return c.Writer != writer && c.Writer != policy.Writer
 		})
+		if i := slices.IndexFunc(group, func(c Copy) bool { return !c.Absent }); i != -1 { // it came back after these
+			group = append(group[:i], slices.DeleteFunc(group[i:], func(c Copy) bool { return c.Absent })...)
+		}
 		keep(kept, group, policy, now)
 		hold(reasons, group, max(policy.KeepLast, 1))
 	}
@@ -103,9 +106,11 @@ func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now t
 // hold includes unverified copies from before a loss: verification may have failed only as long as the data was there.
 func hold(reasons map[string]string, newestFirst []Copy, count int) {
 	verified := onlyVerified(newestFirst)
-	if i := slices.IndexFunc(verified, func(c Copy) bool { return !c.Partial }); i != -1 {
-		reasons[verified[i].Run] = LastComplete
+	complete := slices.DeleteFunc(slices.Clone(verified), func(c Copy) bool { return c.Partial })
+	if len(complete) > 0 {
+		reasons[complete[0].Run] = LastComplete
 	}
+	holdBeforeCollapse(reasons, complete, count)
 	holdBeforeCollapse(reasons, verified, count)
 	if newest := slices.IndexFunc(newestFirst, func(c Copy) bool { return c.Verified }); newest != -1 {
 		holdBeforeCollapse(reasons, newestFirst[newest:], count)

@@ -17,17 +17,17 @@ const day = 24 * time.Hour
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // daily returns one copy per word, in the runs a, b, c and so on. The last started now. A word is a weight, or "-" for
-// an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, and
-// "*" one of another writer, which differs for each number of asterisks.
+// an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, "x"
+// a damaged one, and "*" one of another writer, which differs for each number of asterisks.
 func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
-		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*"), 10, 64)
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*x"), 10, 64)
 		copies = append(copies, Copy{
 			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
 			Verified: !has("?"), Pinned: has("!"), Partial: has("~"), Released: has("^"), Absent: has("-"),
-			Writer: strings.Repeat("*", strings.Count(word, "*")),
+			Damaged: has("x"), Writer: strings.Repeat("*", strings.Count(word, "*")),
 		})
 	}
 	return copies
@@ -81,6 +81,10 @@ func TestExpired(t *testing.T) {
 		"a release overrides no rule":         {"5^! 5^* 5^", last(1), ""},
 		"the last complete copy":              {"5 5 5? 5~ 5~", last(1), "acd"},
 		"complete again":                      {"5 5~ 5", last(1), "ab"},
+		"damaged, then deleted":               {"15 12~ 12~ - -", last(2), ""},
+		"damaged, then recreated":             {"15 12~ 12~ 0 0", last(2), ""},
+		"absent for a while":                  {"9 9 9 - - 5", last(3), "a"},
+		"absent, and back unverified":         {"0 - 0?", last(1), ""},
 		"never complete":                      {"5~ 5~", last(1), "a"},
 		"only the last is partial":            {"5 5~", last(1), ""},
 		"unverified around a loss":            {"900? 0 0?", last(1), ""},
@@ -160,7 +164,15 @@ func TestChoose(t *testing.T) {
 		{copies: "5 - 5", run: "c"},
 		{copies: "101 50", run: "b", doubt: shrunk},
 		{copies: "101 50", choice: task.Newest, run: "b"},
-		{copies: "100 50 49 3", choice: task.BeforeLoss, run: "b"},
+		{copies: "1000 400 400 0", choice: task.BeforeLoss, run: "c"},
+		{copies: "1000 400 400 -", choice: task.BeforeLoss, run: "c"},
+		{copies: "1000 0 3 7", choice: task.BeforeLoss, run: "a"},
+		{copies: "15 12~", run: "b", doubt: "last complete copy is in a"},
+		{copies: "15 12~", choice: task.BeforeLoss, run: "a"},
+		{copies: "15 15~", choice: task.BeforeLoss, run: "b"},
+		{copies: "15~ 12~", run: "b"},
+		{copies: "5 9?x", run: "a", doubt: "in b is damaged"},
+		{copies: "5 1*", run: "b", doubt: foreign},
 		{copies: "5 5", choice: task.BeforeLoss, run: "b"},
 		{copies: "5 5 -", run: "b", doubt: gone, vanished: true},
 		{copies: "5 0 -", run: "b", doubt: shrunk},

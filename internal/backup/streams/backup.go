@@ -120,31 +120,40 @@ func (c *Client) checkLoss(
 	if err := c.call(ctx, "STREAM.INFO."+item.Name, request, &after); err != nil {
 		return err
 	}
-	leader := after.Cluster.text("leader")
-	if leader != before.Cluster.text("leader") {
+	if after.Cluster.text("leader") != before.Cluster.text("leader") {
 		return failure.New(task.SourceFailed, "the stream's leader changed during the snapshot")
 	}
-	var reported []uint64
+	a.recordLoss(&after, item, base)
+	return nil
+}
+
+func (a *archive) recordLoss(after *description, item *repository.Item, base repository.Item) {
+	var lost []uint64
 	if after.State.Lost != nil {
-		reported = after.State.Lost.Msgs
+		lost = stillMissing(after.State.Lost.Msgs, after.State)
 	}
-	lost := stillMissing(reported, after.State)
-	if len(lost) == 0 && base.LostBy == leader { // a restart makes the server forget the loss
-		lost = stillMissing(base.Lost, after.State)
+	// A restart makes the server forget a loss, so each copy passes it on.
+	leader, known := after.Cluster.text("leader"), stillMissing(base.Lost, after.State)
+	item.Lost, item.LostBy, item.HasGap = base.Lost, base.LostBy, len(known) > 0
+	switch base.LostBy {
+	case "":
+		item.Lost = known
+	case leader:
+		item.Lost, lost = known, slices.Compact(slices.Sorted(slices.Values(append(lost, known...))))
 	}
 	// The server may also go on counting a message that it cannot read.
 	if item.Lacks = int64(len(lost)); !a.legacy {
 		item.Lacks = max(item.Lacks, int64(after.State.Msgs)-int64(after.State.LastSeq-a.end)-int64(a.messages))
 	}
 	if item.Lacks == 0 {
-		return nil
+		return
 	}
-	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk", item.Lacks)
+	item.Lost, item.LostBy = lost[max(len(lost)-100, 0):], ""
+	remedy := "Restore it, or restart that server to accept the loss"
 	if after.Config.number("num_replicas") > 1 {
-		item.Lost, item.LostBy = lost[max(len(lost)-100, 0):], leader
-		item.Problem += ", which other replicas may have. Move the leader away from " + leader + ", and replace that replica"
+		item.LostBy, remedy = leader, "Move the leader away from "+leader+", because other replicas may have them"
 	}
-	return nil
+	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
 }
 
 // stillMissing returns the lost sequences that the server has neither received again nor left behind.

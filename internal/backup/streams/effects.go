@@ -82,11 +82,9 @@ func (s *survey) read(from io.Reader) error {
 		var ttl, source string
 		err := cmp.Or(editHeader(m, ttlHeader, func(value string) string { ttl = value; return value }),
 			editHeader(m, sourceHeader, func(value string) string { source = value; return value }))
-		switch s.follow(m.Seq, strings.Split(source, " ")); {
-		case m.Seq > s.last:
-		case s.isExpired(s.now.Sub(time.Unix(0, m.Ts)), ttl):
+		if m.Seq <= s.last && s.isExpired(s.now.Sub(time.Unix(0, m.Ts)), ttl) {
 			s.expired++
-		default:
+		} else if s.follow(m.Seq, strings.Split(source, " ")); m.Seq <= s.last {
 			s.alive++
 		}
 		return err
@@ -122,7 +120,9 @@ func (s *survey) follow(own uint64, source []string) {
 func (r *Restore) examine(a *archive) (*survey, error) {
 	s := r.newSurvey(a.Config)
 	if a.legacy { // only its state is readable
-		if s.isExpired(time.Since(a.State.FirstTime), "") {
+		if s.isExpired(time.Since(a.State.LastTime), "") {
+			s.expired = r.Item.Entries
+		} else if s.isExpired(time.Since(a.State.FirstTime), "") {
 			s.expired = min(r.Item.Entries, 1)
 		}
 		return s, nil
@@ -144,8 +144,10 @@ func (r *Restore) effect(effect task.Effect, stream, format string, args ...any)
 }
 
 func (r *Restore) expiry(s *survey) task.Item {
-	return r.effect(task.Expiry, r.Target.As, "at least %d of the copy's %d messages expire on arrival. A restore under "+
+	item := r.effect(task.Expiry, r.Target.As, "at least %d of the copy's %d messages expire on arrival. A restore under "+
 		"another name keeps them", s.expired, r.Item.Entries)
+	item.Entries = r.Item.Entries - s.expired
+	return item
 }
 
 // linksOf returns the mirror or the sources in a configuration.
@@ -244,7 +246,7 @@ func (r *Restore) checkLiveOrigin(ctx context.Context, name string) (string, err
 	return "that was created or restored after this copy was taken. Restore both together", nil
 }
 
-// Followers returns the effects of all of the account's restores on the streams that are not restored.
+// Followers returns the effects of all of the account's restores on the streams that now follow their targets.
 func (r *Restore) Followers(ctx context.Context) (effects []task.Item, _ error) {
 	err := eachSorted(ctx, func(offset int) (names []string, _ int, _ error) {
 		var page struct {
@@ -254,21 +256,27 @@ func (r *Restore) Followers(ctx context.Context) (effects []task.Item, _ error) 
 		}
 		err := r.Client.call(ctx, "STREAM.LIST", object{"offset": offset}, &page)
 		for _, name := range page.Missing {
-			effects = append(effects, r.effect(task.Replication, name, "it is offline, and may follow a restored stream"))
+			if r.Peers[name] == nil {
+				effects = append(effects, r.effect(task.Replication, name, "it is offline, and may follow a restored stream"))
+			}
 		}
 		for _, live := range page.Streams {
 			names, effects = append(names, live.Config.text("name")), append(effects, r.checkFollower(&live)...)
 		}
 		return append(names, page.Missing...), page.Total, err
 	}, func(string) error { return nil })
-	return slices.DeleteFunc(effects, func(effect task.Item) bool { return r.Peers[effect.Name] != nil }), err
+	return effects, err
 }
 
 func (r *Restore) checkFollower(live *description) (effects []task.Item) {
 	for _, link := range linksOf(live.Config) {
 		origin, name := r.peer(link), live.Config.text("name")
 		switch {
-		case origin == nil || isUnused(live):
+		case origin == nil || r.hasMark(live, restoredKey):
+		case r.Peers[name] != nil && drains(origin.archived.Config):
+			effects = append(effects, r.effect(task.Replication, name,
+				"it can consume restored messages of %s before it is replaced. Delete it first", origin.Target.As))
+		case r.Peers[name] != nil || isUnused(live):
 		case live.Config["mirror"] == nil:
 			effects = append(effects, r.effect(task.Replication, name,
 				"it can take the messages of %s a second time. Restore both together", origin.Target.As))

@@ -73,6 +73,9 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	}
 	conflicts, err := r.predict(ctx)
 	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
+	if r.Item.Lacks > 0 {
+		target = target.Failed("its copy lacks at least %d messages, which the stream may still have", r.Item.Lacks)
+	}
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
 	if current != nil {
 		isUnloaded, r.wasUnused = false, r.wasUnused || isUnused(current)

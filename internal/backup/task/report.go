@@ -42,6 +42,8 @@ type Result struct {
 	// Conflicts lists the targets of a Restore that have data, by their names on the server, with their current size. It
 	// also lists the streams on which the restore would have an Effect.
 	Conflicts []Item `json:"conflicts,omitempty"`
+	// Begun is true if they arose only after the Restore had begun to write.
+	Begun bool `json:"begun,omitempty"`
 }
 
 // maxListed bounds each list of a Result. An element of three bytes would otherwise occupy a hundred in the controller.

@@ -151,7 +151,9 @@ func TestObjectWrittenDuringARestoreIsKept(t *testing.T) {
 	s := schedule{Destination: g.bucket("backups").asDestination(""), garage: source.asSource()}
 	succeed(t, s.task(task.Backup, 1))
 	g.at(http.MethodGet, "/objects/key", func() { target.put("key", "new") }, func() {
-		equal(t, "conflicts", len(fail(t, s.restoreBucket(1, target), task.WouldOverwrite, "target").Conflicts), 1)
+		result := fail(t, s.restoreBucket(1, target), task.WouldOverwrite, "target")
+		equal(t, "conflicts", len(result.Conflicts), 1)
+		equal(t, "the next Job resumes", result.Begun, true)
 	})
 	equal(t, "content", string(target.get("key")), "new")
 }

@@ -53,6 +53,9 @@ func TestRestoreReportsWhatExpires(t *testing.T) {
 	blocked := fail(t, restore, task.WouldOverwrite, "AGED")
 	equal(t, "effects", effects(blocked), []string{"AGED Expiry", "TTL Expiry"})
 	equal(t, "the untouched target", a.info("AGED").State.LastSeq, 110)
+	restore.Accepted = slices.Clone(blocked.Conflicts)
+	restore.Accepted[0].Entries = 99 // as if it had been acknowledged when only one had expired
+	equal(t, "effects", effects(fail(t, restore, task.WouldOverwrite, "AGED")), []string{"AGED Expiry"})
 	restore.Accepted = blocked.Conflicts
 	done := fail(t, restore, task.Differs, "has 0 of the copy's 100")
 	equal(t, "found", []int64{*done.Items[0].Found, *done.Items[1].Found}, []int64{0, 1})
@@ -161,4 +164,18 @@ func TestStreamRestoreSurvivesACrashAtEachWrite(t *testing.T) {
 		equal(t, fmt.Sprint("ORDERS after crash ", crash), a.messages("ORDERS"), want)
 		equal(t, fmt.Sprint("ALL after crash ", crash), len(a.messages("ALL")), 5)
 	}
+}
+
+func TestExistingFollowerOfAWorkQueueIsAConflict(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	a.fill(jetstream.StreamConfig{Name: "QUEUE", Retention: jetstream.WorkQueuePolicy}, 0)
+	a.fill(jetstream.StreamConfig{Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "QUEUE"}}}, 0)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	restore := s.restoreStreams(1, a, "ALL", "QUEUE")
+	equal(t, "effects", effects(fail(t, restore, task.WouldOverwrite, "ALL")), []string{"ALL Replication"})
+	check(a.DeleteStream(t.Context(), "ALL"))
+	succeed(t, restore)
 }

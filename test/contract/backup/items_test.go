@@ -57,6 +57,7 @@ func TestUnreadableObjectAffectsOnlyItself(t *testing.T) {
 	g, accounts := startGarage(t), startNATS(t, "", 1)
 	source, target := g.bucket("source"), g.bucket("target")
 	source.put("plain", "content")
+	source.put("private", "readable")
 	fillOrders(accounts[0], 1)
 	s := schedule{Destination: directory(t, ""), garage: source.asSource(), nats: accounts[0].asSource()}
 	s.backUpAndVerify(t, 1)
@@ -80,7 +81,8 @@ func TestUnreadableObjectAffectsOnlyItself(t *testing.T) {
 	succeed(t, s.restoreStreams(4, accounts[1], "ORDERS"))
 	expectOrders(t, accounts[0], accounts[1])
 	fail(t, s.restoreBucket(3, target), task.Differs, `["private"]`)
-	equal(t, "objects", target.keys(), []string{"plain", "recent"})
+	equal(t, "objects", target.keys(), []string{"plain", "private", "recent"})
+	equal(t, "the last readable version", string(target.get("private")), "readable")
 	equal(t, "what the last run lacks", copies(succeed(t, s.task(task.Inspect, 4)).Missing), []string{"source@"})
 }
 
@@ -245,16 +247,11 @@ func TestCopyOfADamagedLeaderIsNotVerified(t *testing.T) {
 	a, g := startNATS(t, "", 3)[0], gomega.NewWithT(t)
 	a.fill(jetstream.StreamConfig{Name: "BIG", Replicas: 3}, 0)
 	a.publish(1500, func(int) (string, []byte) { return "BIG", random(20_000) })
-	s, run := schedule{Destination: directory(t, ""), nats: a.asSource()}, 1
-	s.backUpAndVerify(t, run)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.backUpAndVerify(t, 1)
 	name := a.info("BIG").Cluster.Leader
 	leader := a.servers[slices.IndexFunc(a.servers, func(server *realnats.Server) bool { return server.Name == name })]
-	block := must(filepath.Glob(filepath.Dir(leader.Log()) + "/jetstream/jetstream/*/streams/BIG/msgs/2.blk"))[0]
-	check(os.WriteFile(block, flip(must(os.ReadFile(block))), 0o600))
-	g.Eventually(func() int64 { // once the block has left the server's cache
-		run++
-		return attempt(t, s.task(task.Backup, run)).Items[0].Entries
-	}, 2*time.Minute, 15*time.Second).Should(gomega.BeNumerically("<", 1500))
+	run := s.damageBlock(t, leader)
 	expectUnverified := func() {
 		fail(t, s.task(task.Verify, run), task.SourceFailed, "other replicas may have")
 		equal(t, "last verified", copies(succeed(t, s.keepLast(1)).Items), []string{"BIG@1"})
@@ -283,6 +280,8 @@ func TestCopyOfADamagedLeaderIsNotVerified(t *testing.T) {
 	expectUnverified()
 	moveLeader(false)
 	equal(t, "messages from another leader", s.backUpAndVerify(t, run).Items[0].Entries, 1500)
+	moveLeader(true)
+	fail(t, s.task(task.Backup, run+1), task.SourceFailed, "has lost")
 }
 
 func TestMessagesRemovedDuringABackupAreNoDamage(t *testing.T) {
@@ -296,4 +295,58 @@ func TestMessagesRemovedDuringABackupAreNoDamage(t *testing.T) {
 		a.add("BIG", 5)
 	}).asSource()}
 	equal(t, "messages were skipped", s.backUpAndVerify(t, 1).Items[0].Entries < 299, true)
+}
+
+// damageBlock changes one bit of the stream BIG, and returns the first run that lacks messages.
+func (s schedule) damageBlock(t *testing.T, leader *realnats.Server) int {
+	t.Helper()
+	g, run := gomega.NewWithT(t), 1
+	block := must(filepath.Glob(filepath.Dir(leader.Log()) + "/jetstream/jetstream/*/streams/BIG/msgs/2.blk"))[0]
+	check(os.WriteFile(block, flip(must(os.ReadFile(block))), 0o600))
+	g.Eventually(func() int64 { // once the block has left the server's cache
+		run++
+		return attempt(t, s.task(task.Backup, run)).Items[0].Entries
+	}, 2*time.Minute, 15*time.Second).Should(gomega.BeNumerically("<", 1500))
+	return run
+}
+
+func TestRestartDoesNotReleaseTheLastCompleteCopy(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	a.fill(jetstream.StreamConfig{Name: "BIG"}, 0)
+	a.publish(1500, func(int) (string, []byte) { return "BIG", random(20_000) })
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.backUpAndVerify(t, 1)
+	run := s.damageBlock(t, a.servers[0])
+	check(errors.Join(a.servers[0].Stop(), a.servers[0].Start()))
+	s.backUpAndVerify(t, run+1)
+	equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"BIG@1"})
+}
+
+func TestFailedAttemptIsNotWasted(t *testing.T) {
+	t.Parallel()
+	g, a := startGarage(t), startNATS(t, "", 1)[0]
+	source := g.bucket("source")
+	seed(g, source, 12, 10)
+	fillOrders(a, 1)
+	s := schedule{g.bucket("backups").asDestination(""), a.asSource(), source.asSource()}
+	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+		if strings.HasSuffix(r.URL.Path, "files.txt") {
+			w.WriteHeader(http.StatusBadRequest)
+		} else {
+			forward()
+		}
+	}, func() { fail(t, s.task(task.Backup, 1), task.DestinationFailed, "400") })
+	succeed(t, s.pruneAfter(1, 1))
+	s.nats[0].Connection.Seed = []byte("invalid")
+	equal(t, "downloads", g.count(http.MethodGet, "/source/", func() {
+		fail(t, s.task(task.Backup, 2), task.SourceFailed, "app/*")
+	}), 0)
+	equal(t, "verified", copies(succeed(t, s.sample(2, 0)).Items), []string{"ORDERS@1", "source@2"})
+
+	// Nor does one unavailable target stop a restore.
+	restore := s.restoreBucket(2, g.bucket("target"))
+	restore.NATS = s.restoreStreams(1, &account{Connection: s.nats[0].Connection}, "ORDERS").NATS
+	equal(t, "restored", copies(fail(t, restore, task.SourceFailed, "ORDERS").Items), []string{"source@2"})
 }
