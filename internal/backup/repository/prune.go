@@ -192,7 +192,7 @@ func (catalog Catalog) canContinue(c *Copy) bool {
 	})
 }
 
-// collect removes the data of the stored runs that no entry needs. It keeps all files of an item whose needs are unknown.
+// collect removes the stored data that no entry needs. It keeps all files of an item whose needs are unknown.
 func (p pruner) collect(ctx context.Context, before Catalog, stored []string) error {
 	catalog, catalogErr := p.Catalog(ctx)
 	pinned, err := p.pinned(ctx, p.now)

@@ -36,8 +36,8 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	return chosen.Run, doubt, false
 }
 
-// beforeLoss returns the index of the last copy from before the latest loss, and the sign of that loss. The schedule may
-// have backed up the emptied servers before the user restores.
+// beforeLoss returns the index of the last copy from before the latest loss, and the sign of that loss. The schedule
+// may have backed up the emptied servers before the user restores.
 func beforeLoss(verified []Copy, vanished bool) (int, string) {
 	newest, factor := verified[0], int64(2)
 	if vanished { // that is the loss, unless it was emptied first

@@ -50,6 +50,10 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 			return &item, err
 		}
 	}
+	return &item, a.store(ctx, draft, &item)
+}
+
+func (a *archive) store(ctx context.Context, draft *repository.Draft, item *repository.Item) error {
 	item.StoredIn, item.Files, item.Upkeep = draft.Run, map[string]repository.Digest{}, draft.Fresh()
 	meta, err := json.MarshalIndent(a.description, "", "  ")
 	if err == nil {
@@ -58,7 +62,7 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	if item.Files[a.fileName()] = a.stored; err == nil && a.file != nil {
 		item.Files[a.fileName()], err = draft.PutFile(ctx, item.Path(draft.Run, a.fileName()), a.file)
 	}
-	return &item, err
+	return err
 }
 
 func (a *archive) summarize(item *repository.Item) {

@@ -123,7 +123,10 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 		s.OldestCopy = status.Copies[0]
 	}
 	if len(status.Held) > 0 {
-		s.Warnings = append(s.Warnings, "Expired copies are held. To list them, run: kubectl holdfast backups -n "+s.Namespace)
+		s.Warnings = append(
+			s.Warnings,
+			"Expired copies are held. To list them, run: kubectl holdfast backups -n "+s.Namespace,
+		)
 	}
 	if status.ObservedGeneration == 0 {
 		s.Warnings, s.outdated = append(s.Warnings, noBackupStatus), true

@@ -126,7 +126,9 @@ func TestObjectLock(t *testing.T) {
 	inherited := slices.DeleteFunc(backups.keys(), func(key string) bool { return !strings.HasPrefix(key, first) })
 	equal(t, "inherited files", len(inherited), 4)
 	for _, key := range inherited {
-		lock := must(backups.client.GetObjectRetention(t.Context(), &s3.GetObjectRetentionInput{Bucket: &s.Bucket, Key: &key}))
+		lock := must(
+			backups.client.GetObjectRetention(t.Context(), &s3.GetObjectRetentionInput{Bucket: &s.Bucket, Key: &key}),
+		)
 		equal(t, key+" is locked as long as the run", time.Until(*lock.Retention.RetainUntilDate) > 4*24*time.Hour, true)
 	}
 

@@ -165,7 +165,11 @@ func TestBadDay(t *testing.T) {
 		To(gomega.BeEquivalentTo(f.schedule().Copies[0].StartedAt.Unix()))
 	expect("restore nightly", cli.ExitNo, "RunAmbiguous", "Stream app/PAY: run")
 	expect("restore nightly --copies BeforeLoss", 0, "from earlier runs", "app/PAY 1 of 1")
-	all := value(js.CreateStream(ctx, jetstream.StreamConfig{Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "PAY"}}}))(f)
+	all := value(
+		js.CreateStream(ctx, jetstream.StreamConfig{Name: "ALL", Sources: []*jetstream.StreamSource{{Name: "PAY"}}}),
+	)(
+		f,
+	)
 	f.Eventually(func() uint64 { return value(all.Info(ctx))(f).State.Msgs }).Should(gomega.BeEquivalentTo(1))
 	const again = "restore nightly --stream app/PAY --overwrite app/PAY"
 	expect(again, cli.ExitNo, "a second time", "--accept for each of: app/ALL")

@@ -6,7 +6,7 @@
   labels: {severity: critical}
   annotations:
     summary: >-
-      Schedule {{ $labels.namespace }}/{{ $labels.name }} has had no verified backup for two of its intervals.
+      Schedule {{ $labels.namespace }}/{{ $labels.name }} has had no complete backup for two of its intervals.
 - alert: HoldfastBackupFailed
   expr: |
     max by (namespace, name, reason) (holdfast_backup_condition{type="LastBackupSucceeded", status="False"})
@@ -14,7 +14,7 @@
   labels: {severity: warning}
   annotations:
     summary: >-
-      The last backup of schedule {{ $labels.namespace }}/{{ $labels.name }} failed: {{ $labels.reason }}.
+      The last backup of schedule {{ $labels.namespace }}/{{ $labels.name }} failed or was partial: {{ $labels.reason }}.
 - alert: HoldfastBackupNotPruned
   expr: |
     max by (namespace, name, reason) (
