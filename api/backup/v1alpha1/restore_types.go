@@ -64,7 +64,7 @@ type HoldfastRestoreSpec struct {
 	// +kubebuilder:validation:Pattern=`^[0-9A-Za-z][-0-9A-Za-z]*$`
 	Run string `json:"run,omitempty"`
 	// copies decides about a stream or bucket that has vanished, or has less than half the entries of an earlier copy.
-	// Newest accepts that, and BeforeLoss restores the last copy from before. By default, the restore fails and names them.
+	// Newest accepts that, and BeforeLoss restores the last copy from before. By default, the restore fails.
 	// +optional
 	// +kubebuilder:validation:Enum=Newest;BeforeLoss
 	Copies string `json:"copies,omitempty"`
@@ -151,7 +151,7 @@ type Rename struct {
 // HoldfastRestoreStatus is the observed state of a restore.
 type HoldfastRestoreStatus struct {
 	OperationStatus `json:",inline"`
-	// conflicts lists the streams and buckets on the servers whose data the restore would overwrite, and its other effects.
+	// conflicts lists the streams and buckets whose data the restore would overwrite, and its other effects.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4096

@@ -153,7 +153,7 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 		return
 	}
 	item.Lost, item.LostBy = lost[max(len(lost)-100, 0):], ""
-	remedy := "Restore it, or restart that server to accept the loss"
+	remedy := "Restore an earlier copy, or this one to accept the loss"
 	if after.Config.number("num_replicas") > 1 {
 		item.LostBy, remedy = leader, "Move the leader away from "+leader+", because other replicas may have them"
 	}

@@ -297,11 +297,15 @@ func TestMessagesRemovedDuringABackupAreNoDamage(t *testing.T) {
 	equal(t, "messages were skipped", s.backUpAndVerify(t, 1).Items[0].Entries < 299, true)
 }
 
+func storeFile(server *realnats.Server, name string) string {
+	return must(filepath.Glob(filepath.Dir(server.Log()) + "/jetstream/jetstream/*/streams/BIG/msgs/" + name))[0]
+}
+
 // damageBlock changes one bit of the stream BIG, and returns the first run that lacks messages.
 func (s schedule) damageBlock(t *testing.T, leader *realnats.Server) int {
 	t.Helper()
 	g, run := gomega.NewWithT(t), 1
-	block := must(filepath.Glob(filepath.Dir(leader.Log()) + "/jetstream/jetstream/*/streams/BIG/msgs/2.blk"))[0]
+	block := storeFile(leader, "2.blk")
 	check(os.WriteFile(block, flip(must(os.ReadFile(block))), 0o600))
 	g.Eventually(func() int64 { // once the block has left the server's cache
 		run++
@@ -318,9 +322,15 @@ func TestRestartDoesNotReleaseTheLastCompleteCopy(t *testing.T) {
 	a.publish(1500, func(int) (string, []byte) { return "BIG", random(20_000) })
 	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
 	s.backUpAndVerify(t, 1)
-	run := s.damageBlock(t, a.servers[0])
-	check(errors.Join(a.servers[0].Stop(), a.servers[0].Start()))
-	s.backUpAndVerify(t, run+1)
+	server := a.servers[0]
+	run := s.damageBlock(t, server)
+	// Without its index, the server checks the block and drops the rest of it. The next restart makes it forget that.
+	check(server.Stop())
+	check(os.Remove(storeFile(server, "index.db")))
+	check(server.Start())
+	fail(t, s.task(task.Backup, run+1), task.SourceFailed, "has lost")
+	check(errors.Join(server.Stop(), server.Start()))
+	equal(t, "many messages are gone", s.backUpAndVerify(t, run+2).Items[0].Entries < 1499, true)
 	equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"BIG@1"})
 }
 
