@@ -66,7 +66,7 @@ spec:
               copies:
                 description: |-
                   copies decides about a stream or bucket that has vanished, or has less than half the entries of an earlier copy.
-                  Newest accepts that, and BeforeLoss restores the last copy from before. By default, the restore fails and names them.
+                  Newest accepts that, and BeforeLoss restores the last copy from before. By default, the restore fails.
                 enum:
                 - Newest
                 - BeforeLoss
@@ -622,8 +622,8 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               conflicts:
-                description: conflicts lists the streams and buckets on the servers
-                  whose data the restore would overwrite, and its other effects.
+                description: conflicts lists the streams and buckets whose data the
+                  restore would overwrite, and its other effects.
                 items:
                   description: Item is one stream or bucket.
                   properties:

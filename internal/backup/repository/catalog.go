@@ -33,7 +33,7 @@ type Summary struct {
 	task.Item
 	// Weight is retention.Copy.Weight.
 	Weight int64 `json:"weight,omitempty"`
-	// HasGap is true while a stream lacks messages that a server has lost, also once that no longer fails its backup.
+	// HasGap is true while a stream lacks messages that a server may have lost, even if that fails no backup.
 	HasGap bool `json:"hasGap,omitempty"`
 	// StoredIn is the run that has a stream's files.
 	StoredIn string `json:"storedIn,omitempty"`

@@ -41,11 +41,17 @@ type archive struct {
 	consumers []string
 	// end is the last sequence of the snapshot itself, without messages that were added.
 	end uint64
+	// gaps has the first sequence of each gap between messages, up to maxDetails. next follows the last message.
+	gaps []uint64
+	next uint64
 }
 
 // count counts a message. A tombstone is what remains of a deleted key or object.
 func (a *archive) count(message *backup.Message) error {
-	a.messages++
+	if a.messages > 0 && message.Seq != a.next && len(a.gaps) < maxDetails {
+		a.gaps = append(a.gaps, a.next)
+	}
+	a.messages, a.next = a.messages+1, message.Seq+1
 	isKey := strings.HasPrefix(message.Subject, "$KV.") && message.HdrSize > 0 && message.PayloadSize == 0
 	isObject := strings.HasPrefix(message.Subject, "$O.") && strings.Contains(message.Subject, ".M.")
 	if !isKey && !isObject {

@@ -138,7 +138,7 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	}
 	// A restart makes the server forget a loss, so each copy passes it on.
 	leader, known := after.Cluster.text("leader"), stillMissing(base.Lost, after.State)
-	item.Lost, item.LostBy, item.HasGap = base.Lost, base.LostBy, len(known) > 0
+	item.Lost, item.LostBy, item.HasGap = base.Lost, base.LostBy, len(known) > 0 || a.hasUnexplainedGap()
 	switch base.LostBy {
 	case "":
 		item.Lost = known
@@ -152,12 +152,25 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	if item.Lacks == 0 {
 		return
 	}
+	if len(lost) == 0 {
+		lost = slices.DeleteFunc(append(a.gaps, a.next), func(sequence uint64) bool {
+			_, isDeleted := slices.BinarySearch(after.State.Deleted, sequence)
+			return isDeleted || sequence > a.end
+		})
+	}
 	item.Lost, item.LostBy = lost[max(len(lost)-100, 0):], ""
 	remedy := "Restore an earlier copy, or this one to accept the loss"
 	if after.Config.number("num_replicas") > 1 {
 		item.LostBy, remedy = leader, "Move the leader away from "+leader+", because other replicas may have them"
 	}
 	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
+}
+
+// hasUnexplainedGap reports a gap that the configuration cannot cause. A client may have deleted those messages, but a
+// server that drops a damaged block while it starts leaves no other trace.
+func (a *archive) hasUnexplainedGap() bool {
+	removesAny := drains(a.Config) || replacesMessages(a.Config) || a.Config["allow_msg_ttl"] == true
+	return a.State.NumDeleted > 0 && !removesAny
 }
 
 // stillMissing returns the lost sequences that the server has neither received again nor left behind.

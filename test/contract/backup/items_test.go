@@ -274,7 +274,7 @@ func TestCopyOfADamagedLeaderIsNotVerified(t *testing.T) {
 			return isRight
 		}, 2*time.Minute, time.Second).Should(gomega.BeTrue())
 	}
-	check(errors.Join(leader.Stop(), leader.Start()))
+	check(errors.Join(leader.Stop(), os.Remove(storeFile(leader, "index.db")), leader.Start()))
 	moveLeader(true)
 	fail(t, s.task(task.Backup, run), task.SourceFailed, "has lost")
 	expectUnverified()
@@ -322,16 +322,17 @@ func TestRestartDoesNotReleaseTheLastCompleteCopy(t *testing.T) {
 	a.publish(1500, func(int) (string, []byte) { return "BIG", random(20_000) })
 	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
 	s.backUpAndVerify(t, 1)
-	server := a.servers[0]
+	server, unaware := a.servers[0], schedule{Destination: directory(t, ""), nats: a.asSource()}
+	unaware.backUpAndVerify(t, 1)
 	run := s.damageBlock(t, server)
-	// Without its index, the server checks the block and drops the rest of it. The next restart makes it forget that.
+	// Without its index, the server checks the block and drops the rest of it. It reports no loss then.
 	check(server.Stop())
 	check(os.Remove(storeFile(server, "index.db")))
 	check(server.Start())
-	fail(t, s.task(task.Backup, run+1), task.SourceFailed, "has lost")
-	check(errors.Join(server.Stop(), server.Start()))
-	equal(t, "many messages are gone", s.backUpAndVerify(t, run+2).Items[0].Entries < 1499, true)
-	equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"BIG@1"})
+	for _, s := range []schedule{s, unaware} {
+		equal(t, "many messages are gone", s.backUpAndVerify(t, run+1).Items[0].Entries < 1499, true)
+		equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"BIG@1"})
+	}
 }
 
 func TestFailedAttemptIsNotWasted(t *testing.T) {
