@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/streams"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // A restorer restores one stream or bucket.
@@ -139,6 +140,15 @@ func (a *agent) apply(ctx context.Context, steps []*step) error {
 	return a.each(ctx, namesOf(steps), func(i int) error { return a.readBack(ctx, steps[i]) })
 }
 
+// noteOlderCopy names the run that overwrites a target if that is not the newest one, which the consent names.
+func noteOlderCopy(conflicts []task.Item, run string, steps []*step) {
+	for i, conflict := range conflicts {
+		if conflict.Effect == "" && slices.ContainsFunc(steps, func(s *step) bool { return s.name.Run > run }) {
+			conflicts[i].Problem = msgfmt.Because("its copy is from the older run "+run, conflict.Problem)
+		}
+	}
+}
+
 func failedOrigin(s *step, failed []*step) *step {
 	for _, other := range failed {
 		if origin, is := other.restorer.(*streams.Restore); is && slices.Contains(s.origins, origin) {
@@ -210,6 +220,7 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 func (a *agent) checkConflicts(ctx context.Context, steps []*step) error {
 	a.advance(ctx, steps, func(s *step) error {
 		conflicts, err := s.Conflicts(ctx)
+		noteOlderCopy(conflicts, s.name.Run, steps)
 		if err == nil {
 			a.addConflicts(conflicts...)
 		}

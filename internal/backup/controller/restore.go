@@ -223,7 +223,7 @@ func (r *restore) awaitConsent() error {
 	overwrite := r.consent()
 	for _, item := range r.object.Status.Conflicts {
 		if item.Problem != "" {
-			causes = append(causes, "Stream "+item.Name+": "+item.Problem)
+			causes = append(causes, item.Kind+" "+item.Name+": "+item.Problem)
 		}
 		if item.Effect != "" {
 			continue

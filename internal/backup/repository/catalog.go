@@ -237,7 +237,9 @@ func (catalog Catalog) Latest() []*Copy {
 
 // Omits reports whether the run shows that an item no longer existed, or was not selected.
 func (run *Run) Omits(folder string) bool {
-	return run.Ended && run.Items[folder] == nil && !slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
+	// A run that found nothing at all may have seen an empty server.
+	isListing := run.Ended && len(run.Items) > 0
+	return isListing && run.Items[folder] == nil && !slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
 		failed := Summary{Item: missing}.Folder()
 		isBelow, _ := path.Match(failed, folder) // task.Any is a pattern
 		return failed == folder || isBelow

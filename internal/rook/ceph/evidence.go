@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -58,16 +59,16 @@ type Scrub struct {
 // drop the state "inconsistent". A known result therefore stays until the next deep scrub or repair.
 func (c Client) Scrubs(ctx context.Context, pools []Pool, known map[string]Scrub) (_ map[string]Scrub, err error) {
 	found := map[string]Scrub{}
+	maps.Copy(found, known) // a PG can be missing from one listing
 	for _, pool := range pools {
 		for _, pg := range pool.PGs {
-			scrub, isKnown := known[pg.ID]
+			scrub := known[pg.ID]
 			if pg.Is("active") && pg.DeepScrubbed > scrub.Stamp {
-				scrub, isKnown = Scrub{}, false
+				scrub = Scrub{}
+				delete(found, pg.ID)
 			}
 			if isCurrent := scrub.Located && scrub.Stamp >= pg.Scrubbed; pg.Is("inconsistent") && !isCurrent {
 				found[pg.ID], err = c.locate(ctx, pg, scrub.OSDs)
-			} else if isKnown {
-				found[pg.ID] = scrub
 			}
 			if err != nil {
 				return nil, err

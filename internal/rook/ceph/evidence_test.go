@@ -62,3 +62,8 @@ func TestScrubs(t *testing.T) {
 		gomega.NewWithT(t).Expect(c.Scrubs(t.Context(), pools, tc.known)).To(gomega.Equal(tc.want), name)
 	}
 }
+
+func TestScrubErrorsOutliveAnIncompleteListing(t *testing.T) {
+	known := map[string]Scrub{"1.0": {Stamp: "1", OSDs: []int{2}, Located: true}}
+	gomega.NewWithT(t).Expect(Client(nil).Scrubs(t.Context(), []Pool{{}}, known)).To(gomega.Equal(known))
+}

@@ -43,10 +43,17 @@ func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err er
 
 // observeReplicas reads the placement and, for a degraded replacement, queries the OSDs themselves.
 func (o *operation) observeReplicas(ctx context.Context, in *replace.Input) (err error) {
-	if in.Placement, err = o.ceph().Placement(ctx); err != nil || !in.NeedsEvidence() {
+	if in.Placement, err = o.ceph().Placement(ctx); err != nil {
 		return err
 	}
 	rule := in.Rule()
+	// Scrub errors are recorded before the consent too, because Rook may mark the OSD out meanwhile.
+	hasErrors := rule.Room.Problem() != "" && slices.ContainsFunc(rule.Judged(), func(pool ceph.Pool) bool {
+		return slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return pg.Is("inconsistent") })
+	})
+	if !in.NeedsEvidence() && !hasErrors {
+		return nil
+	}
 	in.Answered, err = o.ceph().Answering(ctx, rule.Survivors())
 	if err == nil && slices.Equal(in.Answered, rule.Survivors()) { // otherwise the query could hang, and the rule refuses
 		in.Record.Scrubs, err = o.ceph().Scrubs(ctx, rule.Judged(), in.Record.Scrubs)

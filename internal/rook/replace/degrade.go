@@ -95,7 +95,11 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 	}
 	w = w.With(in.repeatAsDead(rule))
 	if rule.NoSpare = true; !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
-		allow := in.allow("Or continue without a spare, so that one more fault loses data", rookapi.AnnotationAllowNoSpare)
+		text := "Or continue without a spare, so that one more fault loses data"
+		if len(rule.Scrubs) > 0 {
+			text += ". The old disk may also have the only good copy of the objects with scrub errors"
+		}
+		allow := in.allow(text, rookapi.AnnotationAllowNoSpare)
 		return w.With(allow.Discarding(degraded.Loss(rule.Room)...))
 	}
 	return w
@@ -201,6 +205,8 @@ func (in Input) swap() Plan {
 	switch {
 	case !in.OSD.ReadyForSwap && !in.Record.Assisted: // with the annotation, Rook would ignore a cancellation
 		plan.Action = Offer
+	case in.Match.Disk != nil && in.Match.Disk.ID == in.Record.Disk.ID && in.Record.Disk.Blank:
+		// The old disk already looked blank because of its damaged label. Nobody has wiped it.
 	case in.Match.Disk != nil:
 		in.Record.NewDisk = in.Match.Disk
 		plan = in.destroy(TestAndDestroy)

@@ -259,6 +259,15 @@ func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
 	}
 }
 
+func TestOldDiskWithAZeroedLabelIsNotItsOwnReplacement(t *testing.T) {
+	for wasBlank, want := range map[bool]Action{false: TestAndDestroy, true: None} {
+		in := stoppedWithData()
+		in.Record.Disk.ID, in.Record.Disk.Blank = "old", wasBlank
+		in.Match = disks.Match{Disk: &disks.Disk{ID: "old", Blank: true}}
+		gomega.NewWithT(t).Expect(Decide(in).Action).To(gomega.Equal(want))
+	}
+}
+
 func TestDegradedAdvice(t *testing.T) {
 	const noSpare = "replace-allow-no-spare=osd.1"
 	erasure := func(in *Input) { in.Placement.Pools[0].K = 2 }

@@ -61,7 +61,8 @@ func writeSnapshot(ctx context.Context, api API) error {
 	_, err := api.CreateMetadataSnapshot(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("the snapshot is still running after %s and continues in the background; "+
-			"check the snapshots directory on the metadata volume before requesting another, because Garage keeps only two",
+			"check metadataSnapshotsDir, by default on the data volume, before requesting another, "+
+			"because Garage keeps only two",
 			snapshotTimeout)
 	}
 	return err
