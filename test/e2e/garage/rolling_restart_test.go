@@ -24,8 +24,9 @@ func TestRollingRestartLosesNoObjects(t *testing.T) {
 		f.ApplyManifest("rolling-restart.yaml", "$IMAGE", images.QuickGarage(f.Box), "$LEVEL", level)
 		return f.Until(3*time.Minute, "ready", garageenv.Ready)
 	}
-	stopWatching := f.ExpectNeverStalled(&v1beta2.GarageClusterList{})
 	load := f.StartLoad(apply("1"))
+	// Not earlier: a new operator updates the CRD with its webhook certificate, which ends every watch.
+	stopWatching := f.ExpectNeverStalled(&v1beta2.GarageClusterList{})
 	before := f.Nodes()
 	watch := f.WatchPods(f.Namespace, client.MatchingLabels{v1beta2.LabelCluster: garageenv.Name}, v1beta2.LabelNode)
 

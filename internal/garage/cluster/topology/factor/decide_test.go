@@ -184,7 +184,9 @@ func TestGatesBlockTheStart(t *testing.T) {
 			"Pod spec": func(in *Input) { in.Nodes[0].Pod.Annotations = map[string]string{v1beta2.AnnotationPodSpecHash: "x"} },
 		},
 		"NoOtherOperation": {
-			"rollout":       all(outdated, func(in *Input) { in.Cluster.Status.Waits = common.Waits{{Operation: "RollingRestart"}} }),
+			"rollout": all(outdated, func(in *Input) {
+				in.Cluster.Status.Waits = common.Waits{{Operation: "RollingRestart"}}
+			}),
 			"drain request": annotated(v1beta2.AnnotationDrain), "cycle": annotated(v1beta2.AnnotationCycle),
 			"deleted": func(in *Input) { in.Nodes[0].GarageNode.DeletionTimestamp = &metav1.Time{} },
 			"drain":   func(in *Input) { in.Cluster.Status.StorageDrain.GarageNodeName = "a" },
