@@ -246,8 +246,9 @@ linters:
         text: \.(Spec|Status|\w+Ref|Credentials|At|ObservedGeneration) has a valid zero value|\.(Revocations|Exports) is an array
       # The same for backups, where an unset field means its zero value. A NATS source has a reference or a selector.
       - path: ^api/backup/
+      # Inventory.Copies is a status field.
         linters: [kubeapilinter]
-        text: "(optional|required)fields: .* has a valid zero value|Sources\\.NATS is an array|nophase: "
+        text: "(optional|required)fields: .* has a valid zero value|(Sources\\.NATS|Inventory\\.Copies) is an array|nophase: "
       # These fields have the shapes that they have in the Gateway API and in a Service. Empty claimNames are unset.
       - path: ^api/garage/
         linters: [kubeapilinter]

@@ -41,7 +41,7 @@ func (a *agent) restore(ctx context.Context) error {
 	}
 	for _, account := range a.NATS {
 		client, err := streams.Dial(ctx, account.Connection)
-		defer client.Close()
+		defer client.Close() //nolint:staticcheck // Dial returns a client even if it fails
 		peers := map[string]*streams.Restore{}
 		for _, target := range account.Streams {
 			peers[target.As] = &streams.Restore{

@@ -22,8 +22,8 @@ func (f *fixture) useRookMaster() {
 	f.commands = nil
 }
 
-func (f *fixture) rookAccepts(id int) {
-	f.Patch(f.deployment(id), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"},`+
+func (f *fixture) rookAccepts() {
+	f.Patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"},`+
 		`"annotations":{"osd.rook.io/replace-in-progress":"true"}}}`)
 }
 
@@ -76,7 +76,7 @@ func TestAssistsRooksOwnFlow(t *testing.T) {
 	f.expectNoChange()
 	f.Expect(f.deployment(1)).To(gomega.Equal(requested), "a write could make Rook drop the request")
 
-	f.rookAccepts(1)
+	f.rookAccepts()
 	f.untilEvent(1, "Started")
 	f.ceph.OSDs[1].In = false
 	f.untilEvent(1, "Stopping")
@@ -99,7 +99,7 @@ func TestAssistReportsNoRoomAndCleansUpAfterACancellation(t *testing.T) {
 	requested := f.deployment(1)
 	f.untilEvent(1, "NoRoom")
 	f.Expect(f.deployment(1)).To(gomega.Equal(requested))
-	f.rookAccepts(1)
+	f.rookAccepts()
 	f.expectNoChange()
 	f.Expect(f.deployment(1).Annotations[rookapi.AnnotationStatus]).To(gomega.HavePrefix("NoRoom"))
 	f.cancel(1)
@@ -169,7 +169,7 @@ func TestPreviewOnlyReads(t *testing.T) {
 	expect(1, preview.Blocked, "add --degraded")
 	f.useRookMaster()
 	expect(1, preview.Blocked, "add --degraded")
-	f.rookAccepts(1)
+	f.rookAccepts()
 	expect(1, preview.None, "already being replaced")
 }
 
@@ -183,7 +183,7 @@ func stopBesideRook(t *testing.T) *fixture {
 	requested := f.deployment(1)
 	f.untilEvent(1, "WaitingForRook")
 	f.Expect(f.deployment(1)).To(gomega.Equal(requested))
-	f.rookAccepts(1)
+	f.rookAccepts()
 	f.ceph.OSDs[1].In = false
 	f.untilEvent(1, "ReadyForSwap")
 	f.expectNoChange()
@@ -218,7 +218,7 @@ func TestHungScanAfterRookHasAcceptedStillAppliesTheRule(t *testing.T) {
 	f.useRookMaster()
 	f.request(1)
 	f.allowDegraded(1)
-	f.rookAccepts(1)
+	f.rookAccepts()
 	f.diskHangs, f.dead = true, []string{"old-uuid-2"}
 	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.HavePrefix("A degraded replacement is not safe"))
 	f.diskHangs = false
