@@ -245,8 +245,8 @@ linters:
         linters: [kubeapilinter]
         text: \.(Spec|Status|\w+Ref|Credentials|At|ObservedGeneration) has a valid zero value|\.(Revocations|Exports) is an array
       # The same for backups, where an unset field means its zero value. A NATS source has a reference or a selector.
-      - path: ^api/backup/
       # Inventory.Copies is a status field.
+      - path: ^api/backup/
         linters: [kubeapilinter]
         text: "(optional|required)fields: .* has a valid zero value|(Sources\\.NATS|Inventory\\.Copies) is an array|nophase: "
       # These fields have the shapes that they have in the Gateway API and in a Service. Empty claimNames are unset.
