@@ -20,14 +20,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1" //nolint:depguard // no built-in kind has status.waits
+	//nolint:depguard // no built-in kind has status.waits
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-type object = v1beta1.NatsConnection
+type object = natsv1beta1.NatsConnection
 
 var key = client.ObjectKey{Namespace: "ns", Name: "a"}
 
@@ -45,7 +46,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	stored := &object{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Generation: 3}}
 	scheme := runtime.NewScheme()
-	if err := v1beta1.AddToScheme(scheme); err != nil {
+	if err := natsv1beta1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	f := &fixture{
