@@ -123,10 +123,8 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 		s.OldestCopy = status.Copies[0]
 	}
 	if len(status.Held) > 0 {
-		s.Warnings = append(
-			s.Warnings,
-			"Expired copies are held. To list them, run: kubectl holdfast backups -n "+s.Namespace,
-		)
+		s.Warnings = append(s.Warnings,
+			fmt.Sprintf("Expired copies are held. To list them, run: kubectl holdfast backups -n %s", s.Namespace))
 	}
 	if status.ObservedGeneration == 0 {
 		s.Warnings, s.outdated = append(s.Warnings, noBackupStatus), true

@@ -145,7 +145,7 @@ func (o *operation) inspect(
 	}
 	hardware := replace.NewHardware(o.id, metadata, osdMap)
 	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
-	hardware.Resumed = o.isResumed()
+	hardware.Resumed = isResumed(o.deployment)
 	hardware.Inventory, err = o.scan(ctx, record, osdMap)
 	_, hung := errors.AsType[hungDiskError](err)
 	if canWait := hung && !hardware.Resumed && !record.Uninspected; canWait || errors.Is(err, errPreview) {
@@ -166,8 +166,8 @@ func (o *operation) inspect(
 }
 
 // isResumed does not rely on the in-progress annotation alone, which Rook's own flow can set before the validation.
-func (o *operation) isResumed() bool {
-	return rookapi.Describe(o.deployment).InProgress && len(rookapi.Waits(o.deployment)) > 0
+func isResumed(d *appsv1.Deployment) bool {
+	return rookapi.Describe(d).InProgress && len(rookapi.Waits(d)) > 0
 }
 
 func runsOn(d *appsv1.Deployment, node *corev1.Node) bool {

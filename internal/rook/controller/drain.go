@@ -23,7 +23,7 @@ var errStateChanged = errors.New("the Deployment or Ceph changed during the step
 func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err error) {
 	switch {
 	case in.NeedsDrain():
-		in.Drain, err = o.readDrain(ctx)
+		in.Drain, err = readDrain(ctx, o.ceph(), o.id)
 	case in.IsReplaced():
 		in.Usage, err = o.ceph().Usage(ctx, o.id)
 	}
@@ -31,7 +31,7 @@ func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err er
 	case err != nil:
 		return err
 	case in.NeedsPlacement():
-		return o.observeReplicas(ctx, in)
+		return observeReplicas(ctx, o.ceph(), in)
 	case in.ReportsRedundancy():
 		if in.Placement, err = o.ceph().Placement(ctx); err != nil { // a manager that is down must not delay the new disk
 			in.Placement = ceph.Placement{}
@@ -42,8 +42,8 @@ func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err er
 }
 
 // observeReplicas reads the placement and, for a degraded replacement, queries the OSDs themselves.
-func (o *operation) observeReplicas(ctx context.Context, in *replace.Input) (err error) {
-	if in.Placement, err = o.ceph().Placement(ctx); err != nil {
+func observeReplicas(ctx context.Context, c ceph.Client, in *replace.Input) (err error) {
+	if in.Placement, err = c.Placement(ctx); err != nil {
 		return err
 	}
 	rule := in.Rule()
@@ -54,23 +54,23 @@ func (o *operation) observeReplicas(ctx context.Context, in *replace.Input) (err
 	if !in.NeedsEvidence() && !hasErrors {
 		return nil
 	}
-	in.Answered, err = o.ceph().Answering(ctx, rule.Survivors())
+	in.Answered, err = c.Answering(ctx, rule.Survivors())
 	if err == nil && slices.Equal(in.Answered, rule.Survivors()) { // otherwise the query could hang, and the rule refuses
-		in.Record.Scrubs, err = o.ceph().Scrubs(ctx, rule.Judged(), in.Record.Scrubs)
+		in.Record.Scrubs, err = c.Scrubs(ctx, rule.Judged(), in.Record.Scrubs)
 	}
 	return err
 }
 
-func (o *operation) readDrain(ctx context.Context) (drain replace.Drain, err error) {
-	if drain.Safe, err = o.ceph().SafeToDestroy(ctx, o.id); err != nil || drain.Safe {
+func readDrain(ctx context.Context, c ceph.Client, id int) (drain replace.Drain, err error) {
+	if drain.Safe, err = c.SafeToDestroy(ctx, id); err != nil || drain.Safe {
 		return drain, err
 	}
-	usage, err := o.ceph().Usage(ctx, o.id)
+	usage, err := c.Usage(ctx, id)
 	if err != nil {
 		return drain, err
 	}
 	drain.Stored = usage.PGs
-	drain.Unclean, drain.Moving, err = o.ceph().Recovery(ctx)
+	drain.Unclean, drain.Moving, err = c.Recovery(ctx)
 	return drain, err
 }
 

@@ -142,16 +142,16 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 	in.Tainted, in.RookCaughtUp = fenceOwner(&node) == o.namespace, o.cluster.IsCaughtUp()
 	in.NodeGone = node.UID == ""
 	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
-	o.observeOthers(in)
+	o.journal.observeOthers(o.id, in)
 	if attempt := in.Record.Attempt; attempt != nil {
 		in.Job, err = o.observePrepareJob(ctx, attempt.Job)
 	}
 	return err
 }
 
-func (o *operation) observeOthers(in *replace.Input) {
-	for id, other := range o.journal.records {
-		if id == o.id {
+func (j *journal) observeOthers(osd int, in *replace.Input) {
+	for id, other := range j.records {
+		if id == osd {
 			continue
 		}
 		in.NodeBusy = in.NodeBusy || other.Node == in.Record.Node && other.Attempt != nil

@@ -35,7 +35,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	record, rejection, err := o.validate(ctx)
 	if err == nil && rejection == "" {
 		in.Record = record
-		err = o.observeReplicas(ctx, &in)
+		err = observeReplicas(ctx, o.ceph(), &in)
 	}
 	switch {
 	case err != nil:
@@ -45,7 +45,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	}
 	in.Record.Assisted, in.Record.Degraded = o.support == rookapi.Native, in.NeedsEvidence()
 	in.Hazard, in.Selector = o.cluster.hazard(in.Record), o.cluster.Selector(record.Node, record.Hostname)
-	o.observeOthers(&in)
+	o.journal.observeOthers(o.id, &in)
 	return replace.Preview(in), nil
 }
 

@@ -262,6 +262,7 @@ func TestAdviceToPullAHungDiskEndsWithTheRule(t *testing.T) {
 func TestOldDiskWithAZeroedLabelIsNotItsOwnReplacement(t *testing.T) {
 	for wasBlank, want := range map[bool]Action{false: TestAndDestroy, true: None} {
 		in := stoppedWithData()
+		in.OSD.ReadyForSwap = true
 		in.Record.Disk.ID, in.Record.Disk.Blank = "old", wasBlank
 		in.Match = disks.Match{Disk: &disks.Disk{ID: "old", Blank: true}}
 		gomega.NewWithT(t).Expect(Decide(in).Action).To(gomega.Equal(want))
