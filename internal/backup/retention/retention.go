@@ -51,7 +51,7 @@ func onlyVerified(copies []Copy) []Copy {
 	return slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return !c.Verified })
 }
 
-// Expired returns the runs whose copies are to be removed, oldest first, and the reason for each that is held instead.
+// Expired returns the runs whose copies can be pruned, oldest first, and the reason for each expired copy that stays.
 // Besides what the policy keeps, these always remain:
 //
 //   - the newest verified copy, and every copy after it

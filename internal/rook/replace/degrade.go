@@ -206,7 +206,7 @@ func (in Input) swap() Plan {
 	case !in.OSD.ReadyForSwap && !in.Record.Assisted: // with the annotation, Rook would ignore a cancellation
 		plan.Action = Offer
 	case in.Match.Disk != nil && in.Match.Disk.ID == in.Record.Disk.ID && in.Record.Disk.Blank:
-		// The old disk already looked blank because of its damaged label. Nobody has wiped it.
+		// The old disk already looked blank because of its damaged label. The user has not wiped it.
 	case in.Match.Disk != nil:
 		in.Record.NewDisk = in.Match.Disk
 		plan = in.destroy(TestAndDestroy)

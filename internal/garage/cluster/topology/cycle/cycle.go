@@ -35,7 +35,7 @@ const Operation = "Replacement"
 var (
 	// gateSupported waits for the user to withdraw a cycle that is not possible for this node.
 	gateSupported = wait.Gate{Name: "CycleSupported", Reason: v1beta1.ReasonCycleBlocked}
-	// gateSource waits for the node that is to be replaced to be ready, and neither suspended nor leaving.
+	// gateSource waits until the node that a cycle replaces is ready, and neither suspended nor leaving.
 	gateSource = wait.Gate{Name: "CycleSourceReady", Patience: wait.Startup, Reason: v1beta1.ReasonCycleBlocked}
 	// gateTurn waits for another cycle, or the retirement of the site.
 	gateTurn = wait.Gate{Name: "CycleTurn", Patience: wait.Unlimited, Reason: v1beta1.ReasonCycleBlocked}
