@@ -39,7 +39,8 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 	target := filepath.Join(dir, filepath.Base(s.pkg)+s.arch) // s.program is not unique
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", target, "./"+s.pkg)
 	cmd.Dir = module
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false",
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off",
+		"GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=readonly -buildvcs=false",
 		"GOARCH="+cmp.Or(s.arch, runtime.GOARCH))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building %s/%s: %w\n%s", s.module, s.pkg, err, out)
