@@ -57,6 +57,8 @@ type Env struct {
 	Clock   clock.PassiveClock
 	// OwnerID is the installation in the identity of every resource.
 	OwnerID owner.ID
+	// ClusterID is the Kubernetes cluster that markers record with their holder.
+	ClusterID owner.Cluster
 	// ResyncPeriod is the longest interval between two reconciles of an object, not counting up to 10% of jitter.
 	ResyncPeriod time.Duration
 	// RetryPeriod is the interval while an object is waiting. It defaults to ResyncPeriod.

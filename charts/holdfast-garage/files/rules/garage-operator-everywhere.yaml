@@ -6,3 +6,8 @@
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get]
+# The UID of kube-system identifies this Kubernetes cluster in ownership markers.
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: [kube-system]
+  verbs: [get]
