@@ -122,6 +122,12 @@ type GarageNodeStatus struct {
 	// metadataPartition is the disk usage of the file system that stores metadata.
 	// +optional
 	MetadataPartition *Partition `json:"metadataPartition,omitempty"`
+	// replication says whether a storage node has its metadata and blocks. It is unset for an external node.
+	// +optional
+	Replication NodeReplication `json:"replication,omitzero"`
+	// scrub has the time and the findings of a storage node's last scrub. It is unset for an external node.
+	// +optional
+	Scrub NodeScrub `json:"scrub,omitzero"`
 	// managedPVCs lists the PVCs that the operator manages for this node. It excludes PVCs named by existingClaim.
 	// +optional
 	// +listType=map

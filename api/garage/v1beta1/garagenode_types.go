@@ -19,6 +19,9 @@ import (
 // +kubebuilder:printcolumn:name="Capacity",type=string,JSONPath=`.spec.capacity`
 // +kubebuilder:printcolumn:name="Connected",type=boolean,JSONPath=`.status.connected`
 // +kubebuilder:printcolumn:name="InLayout",type=boolean,JSONPath=`.status.inLayout`
+// +kubebuilder:printcolumn:name="Replication",type=string,priority=1,JSONPath=`.status.replication.state`
+// +kubebuilder:printcolumn:name="Backlog",type=integer,priority=1,JSONPath=`.status.replication.backlog`
+// +kubebuilder:printcolumn:name="Scrubbed",type=date,priority=1,JSONPath=`.status.scrub.completedAt`
 // +kubebuilder:printcolumn:name="Pool",type=string,priority=1,JSONPath=`.spec.nodeLocalPoolName`
 // +kubebuilder:printcolumn:name="Node",type=string,priority=1,JSONPath=`.spec.kubernetesNodeName`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`

@@ -40,6 +40,11 @@ type StorageDrain struct {
 	// startedAt is when the drain started.
 	// +required
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
+	// scrubAfter is the end of the latest scrub before the drain, in Unix milliseconds. If it is set, every storage node
+	// must complete a later scrub before the role is removed.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	ScrubAfter int64 `json:"scrubAfter,omitempty"`
 	// cancelled is true if the drain was cancelled and the role is being restored.
 	// +optional
 	Cancelled *bool `json:"cancelled,omitempty"`

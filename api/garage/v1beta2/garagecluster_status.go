@@ -10,9 +10,9 @@ import (
 // GarageClusterStatus is the observed state of a GarageCluster.
 // +kubebuilder:validation:MinProperties=1
 type GarageClusterStatus struct {
-	// conditions include Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady,
-	// StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance, and Stalled while the user
-	// must act.
+	// conditions include Ready, FullyReplicated, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked,
+	// StorageTopologyReady, StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance, and
+	// Stalled while the user must act.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -105,6 +105,9 @@ type GarageClusterStatus struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ReplicationFactor int32 `json:"replicationFactor,omitempty"`
+	// replication records the verification behind the FullyReplicated condition. Each GarageNode reports its backlog.
+	// +optional
+	Replication ReplicationStatus `json:"replication,omitzero"`
 	// factorMigration records the latest change of the replication factor.
 	// +optional
 	FactorMigration FactorMigration `json:"factorMigration,omitzero"`

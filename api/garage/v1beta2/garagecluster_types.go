@@ -17,6 +17,7 @@ import (
 // +kubebuilder:printcolumn:name="Ready",type=integer,JSONPath=`.status.readyReplicas`
 // +kubebuilder:printcolumn:name="Zone",type=string,JSONPath=`.spec.zone`
 // +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
+// +kubebuilder:printcolumn:name="Replicated",type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="FullyReplicated")].status`
 // +kubebuilder:printcolumn:name="Diagnosis",type=string,priority=1,JSONPath=`.status.layoutDiagnosis`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="self.spec.replication.factor == oldSelf.spec.replication.factor || !has(oldSelf.status) || has(oldSelf.status.replicationFactor) || !(has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange) || has(oldSelf.status.health) && has(oldSelf.status.health.knownNodes) && oldSelf.status.health.knownNodes > 1)",message="replication.factor can change only by a migration once the nodes have connected; wait for status.replicationFactor and set the garage.rajsingh.info/purge-cluster-layout annotation, or recreate a GarageCluster that uses connectTo"

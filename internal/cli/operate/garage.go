@@ -47,7 +47,6 @@ func drainRequest(
 	r := &Request{
 		Cluster: cluster, Title: "Drain " + node.Name, Confirmation: Yes,
 		Effect:  drainEffect(cluster.Object.(*v1beta2.GarageCluster), node),
-		Danger:  drainDanger(cluster),
 		Preview: withAnnotation(node, v1beta2.AnnotationDrain),
 		Outcome: "The data of " + node.Name + " is verified to be on the other nodes.",
 		Done: func(c *status.Cluster) (bool, error) {
@@ -90,7 +89,10 @@ func checkDrained(ctx context.Context, reader client.Reader, node *v1beta1.Garag
 
 // drainEffect explains a drain, and what then happens to the GarageNode.
 func drainEffect(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) string {
-	const duration = "A drain takes at least eleven minutes."
+	duration := "A drain takes at least eleven minutes."
+	if render.Factor(cluster) < 3 {
+		duration += " It first scrubs every node, which reads all data."
+	}
 	switch {
 	case observe.IsSurplus(cluster, node):
 		effect := "The spec no longer includes the node, so the operator deletes its GarageNode after the drain. "
@@ -104,13 +106,6 @@ func drainEffect(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) strin
 	}
 	return "The node leaves the layout, and nothing is deleted until you delete its GarageNode. " + duration +
 		" To undo it, use --cancel."
-}
-
-func drainDanger(cluster *status.Cluster) string {
-	if render.Factor(cluster.Object.(*v1beta2.GarageCluster)) > 1 {
-		return ""
-	}
-	return "With replication factor 1, run a scrub and a blockRc repair first: a drain does not verify block contents."
 }
 
 func withAnnotation(node *v1beta1.GarageNode, key string) *v1beta1.GarageNode {
@@ -149,7 +144,7 @@ func (r *Request) replaceGarageNode(node *v1beta1.GarageNode, o Options) (*Reque
 		return nil, fmt.Errorf("%w: %s is not ready; if its disks are gone for good, add --lost", ErrRefused, node.Name)
 	}
 	r.Effect = "The operator adds a node on new volumes, then drains and deletes this one. Its PVCs are retained."
-	r.Preview, r.Danger = withAnnotation(node, v1beta2.AnnotationCycle), drainDanger(r.Cluster)
+	r.Preview = withAnnotation(node, v1beta2.AnnotationCycle)
 	r.Done = func(c *status.Cluster) (bool, error) { return c.Member(node.Name) == nil && c.Idle(), nil }
 	return r.annotating(node, fields{v1beta2.AnnotationCycle: "true"}), nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -43,9 +44,14 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 		if member.Activity == "" && !member.Ready && ptr.Deref(node.Status.Joining, false) {
 			member.planned, member.Activity = true, joining
 		}
+		c.describeReplicas(&member, node.Status)
 		c.Members = append(c.Members, member)
 	}
 	c.setGarageHealth(cluster)
+	if c.Health == Healthy && len(c.Waits) == 0 { // otherwise the cause is already shown
+		c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionFullyReplicated)
+		c.warnIf(cluster.Status.Conditions, metav1.ConditionUnknown, v1beta2.ConditionFullyReplicated)
+	}
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionQuorumAtRisk,
 		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionDiskPressure, v1beta2.ConditionReplicasColocated,
 		v1beta2.ConditionGatewayTombstones)
@@ -55,6 +61,23 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionGatewayConnected,
 		v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured, v1beta2.ConditionPublicEndpointReady)
 	return nil
+}
+
+// describeReplicas adds a node's backlog and its last scrub.
+func (c *Cluster) describeReplicas(m *Member, node v1beta1.GarageNodeStatus) {
+	switch record := node.Replication; {
+	case record.BlockErrors > 0:
+		m.Backlog = fmt.Sprintf("up to %d failed blocks", record.BlockErrors)
+	case record.State == v1beta1.ReplicationCatchingUp:
+		m.Backlog = "metadata"
+	case record.Backlog > 0:
+		m.Backlog = fmt.Sprintf("up to %d blocks", record.Backlog)
+	}
+	m.Scrubbed = view.Age(ptr.Deref(node.Scrub.CompletedAt, metav1.Time{}).Time)
+	if found := ptr.Deref(node.Scrub.CorruptBlocks, 0); found > 0 {
+		c.Warnings = append(c.Warnings,
+			fmt.Sprintf("The last scrub of %s found corrupt blocks (%d). Check its disk.", m.Name, found))
+	}
 }
 
 // gatewaysAreJoining reports whether some gateways are not ready, and all of those are new.
@@ -88,10 +111,18 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	default:
 		c.Health = Degraded
 	}
+	c.summarizeGarage(cluster)
+}
+
+func (c *Cluster) summarizeGarage(cluster *v1beta2.GarageCluster) {
+	health := cluster.Status.Health
 	c.Summary = fmt.Sprintf("%d of %d partitions have quorum",
 		ptr.Deref(health.PartitionsQuorum, 0), ptr.Deref(health.Partitions, 0))
 	if !cluster.IsHandle() {
 		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
+	}
+	if meta.IsStatusConditionFalse(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated) {
+		c.Summary += "; not fully replicated"
 	}
 }
 

@@ -98,10 +98,14 @@ func (c *Cluster) print(p *view.Printer) {
 	for _, operation := range c.Operations {
 		operation.print(p)
 	}
-	rows := [][]string{{"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE"}}
+	rows := [][]string{{
+		"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE", "BACKLOG", "LAST SCRUB",
+	}}
 	for _, m := range c.Members {
 		ready := map[bool]string{true: "yes", false: "no"}[m.Ready]
-		rows = append(rows, []string{m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node})
+		rows = append(rows, []string{
+			m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node, m.Backlog, m.Scrubbed,
+		})
 	}
 	for _, problem := range mergeProblems(c.problems()) {
 		p.Field(view.Yellow, "Not ready", problem.Name+": "+problem.Message)

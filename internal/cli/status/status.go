@@ -107,6 +107,9 @@ type Member struct {
 	Capacity string `json:"capacity,omitempty"`
 	Used     string `json:"used,omitempty"`
 	Node     string `json:"node,omitempty"`
+	// Backlog is what a Garage node may lack, and Scrubbed is the age of its last scrub.
+	Backlog  string `json:"backlog,omitempty"`
+	Scrubbed string `json:"scrubbed,omitempty"`
 	// Problem explains why the member is not ready.
 	Problem string `json:"problem,omitempty"`
 

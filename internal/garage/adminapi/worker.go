@@ -87,6 +87,23 @@ func ResyncWorkers(workers []Worker) []Worker {
 	return resync
 }
 
+// ResyncQueue returns the length of the queue that the resync workers share, including the entries that are not due.
+func ResyncQueue(workers []Worker) (length uint64) {
+	for _, worker := range ResyncWorkers(workers) {
+		queued, _ := worker.QueueLength.Get()
+		length = max(length, queued)
+	}
+	return length
+}
+
+// MayHaveBlockErrors is false if the resync workers show that ListBlockErrors is not needed.
+func MayHaveBlockErrors(workers []Worker) bool {
+	return slices.ContainsFunc(ResyncWorkers(workers), func(w Worker) bool {
+		count, known := w.PersistentErrors.Get()
+		return !known || count > 0
+	})
+}
+
 // BufferedBlocks returns how many blocks the ResyncBuffer has yet to add to the resync queue.
 func BufferedBlocks(workers []Worker) uint64 {
 	buffer, _ := findResyncBuffer(workers)

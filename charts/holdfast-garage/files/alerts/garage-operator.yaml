@@ -45,6 +45,14 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a volume that is at least 90% full.
+- alert: GarageNotFullyReplicated
+  expr: |
+    max by (kind, namespace, name) (garage_operator_condition{type="FullyReplicated", status!="True"})
+  for: 6h
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} may have data that lacks a replica.
 - alert: GarageBlockResyncErrors
   expr: |
     max by (namespace, pod) (block_resync_errored_blocks{job="garage"}) > 0

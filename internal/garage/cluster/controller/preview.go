@@ -249,7 +249,9 @@ func previewDrain(
 }
 
 // cycleGates are the preconditions of a drain that adding a node does not satisfy.
-var cycleGates = []wait.Gate{drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine}
+var cycleGates = []wait.Gate{
+	drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine, drain.GateScrubEnabled,
+}
 
 // previewCycleDrain reports what would block the drain that ends a new cycle. By then the replacement has joined, and
 // cancelling needs a drain too.

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/monitoring"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
@@ -172,10 +173,11 @@ func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (rec
 type clusterMemory struct {
 	topology.Memory
 
-	uid    types.UID
-	factor factor.Memory
-	limit  timeLimit
-	pools  nodepool.Memory
+	uid      types.UID
+	factor   factor.Memory
+	limit    timeLimit
+	pools    nodepool.Memory
+	replicas replication.Memory
 	// ineffective is the last event about settings without effect.
 	ineffective string
 }

@@ -70,16 +70,24 @@ func (r *reconciliation) run(ctx context.Context) {
 	if r.out.failed() && !r.routing.synced {
 		r.keepServing(ctx)
 	}
-	r.guardEvictions(ctx)
+	r.guardReplicas(ctx)
 }
 
-// guardEvictions runs however the other steps ended, because a stale budget risks quorum or blocks kubectl drain.
-func (r *reconciliation) guardEvictions(ctx context.Context) {
+// guardReplicas tracks and restores the replicas, and applies the budgets. It runs however the other steps ended,
+// because a stale budget risks quorum or blocks kubectl drain.
+func (r *reconciliation) guardReplicas(ctx context.Context) {
 	if r.snap.Processes == nil || len(r.snap.Nodes) == 0 || ctx.Err() != nil {
 		return
 	}
 	r.out.proceed(evictions.GuardGateways(ctx, r.env, r.snap, workload.GatewayBudget(r.snap)))
-	r.out.proceed(evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), &r.memory.Restarts, &r.memory.CatchUp))
+	snap, rounds := r.snap.WithoutLost(), &r.memory.CatchUp
+	catchingUp := r.memory.replicas.Observe(ctx, r.env, snap, rounds)
+	if err := evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), catchingUp); err != nil {
+		r.out.proceed(step.Fail(r.snap.Cluster, err))
+	}
+	result, out := r.memory.replicas.Restore(ctx, r.env, snap, rounds)
+	r.out.report.Replication = &result
+	r.out.proceed(out)
 }
 
 // converge prepares the snapshot, and then changes the topology.

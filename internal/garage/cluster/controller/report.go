@@ -44,12 +44,13 @@ var (
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
 				v1beta2.ConditionStorageRecoveryReady, v1beta2.ConditionHistoryLost,
-				v1beta2.ConditionDiskPressure,
+				v1beta2.ConditionDiskPressure, v1beta2.ConditionFullyReplicated,
 				v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionPublicEndpointReady,
 				v1beta2.ConditionNodeLocalPoolsReady,
 				v1beta2.ConditionGatewayConnected, v1beta2.ConditionGatewayTombstones,
 			},
 			Warnings: []string{
+				v1beta2.ReasonBlockErrors, v1beta2.ReasonMetadataUnconfirmed,
 				v1beta2.ReasonRemotesUnreachable, v1beta2.ReasonConcurrentLayoutWriter, v1beta2.ReasonLayoutDiverged,
 				v1beta2.ReasonRetirementBlocked, v1beta2.ReasonRecordsMissing, v1beta2.ReasonRolesBelowQuorum,
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
@@ -253,6 +254,7 @@ func (r *reporter) requeueWithoutDrain() time.Duration {
 		return rolloutPlan.Wake
 	case rolloutPlan.Journal != nil:
 		return poll
+	case r.report.Replication != nil && r.report.Replication.Condition.Reason == v1beta2.ReasonRestoringReplicas:
 	case r.report.Cluster.Status.Phase == v1beta2.PhaseRunning &&
 		ptr.Equal(r.report.Cluster.Status.ReadyReplicas, r.report.Cluster.Status.Replicas):
 		return cmp.Or(r.resyncPeriod, step.WhenSettled)

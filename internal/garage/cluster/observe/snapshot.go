@@ -51,6 +51,12 @@ type Pools struct {
 // Draining returns the name of the node in the persisted drain journal, or "" if no drain is in progress.
 func (s Snapshot) Draining() string { return s.Cluster.Status.StorageDrain.GarageNodeName }
 
+// StoresData reports whether the statuses show that a storage node has a role, or a drain that is not complete.
+func (s Snapshot) StoresData(node Node) bool {
+	draining := node.Name() == s.Draining() && s.Cluster.Status.StorageDrain.CompletedAt == nil
+	return draining || ptr.Deref(node.GarageNode.Status.InLayout, false)
+}
+
 // WithoutGateways returns the snapshot with only the storage nodes.
 func (s Snapshot) WithoutGateways() Snapshot {
 	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), Node.Gateway)

@@ -87,13 +87,14 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	ready = r.withRetirement(r.withMigration(r.withRecovery(ready), next))
 	next.ReadyMembership = r.readyMembership(ready)
 	remotes, drainReady := r.fillRemotes(&next, now), r.fillRetirement(&next)
+	replicated := r.fillReplication(&next)
 	r.finish(&next, now,
 		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(), r.diskPressure(nodes),
 		}, r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
 			r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost(),
-			r.S3Exposure))
+			r.S3Exposure, replicated))
 	return next
 }
 

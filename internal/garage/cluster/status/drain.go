@@ -73,8 +73,8 @@ func (r Report) drainCaveats() string {
 	if factor >= 3 {
 		return message
 	}
-	message += fmt.Sprintf("With replication factor %d, run a scrub and a blockRc repair first: a drain does not "+
-		"verify block contents. ", factor)
+	message += fmt.Sprintf("With replication factor %d, run a blockRc repair first: a drain does not "+
+		"verify reference counts. ", factor)
 	if !ptr.Deref(r.Cluster.Spec.Storage.DataFsync, true) {
 		message += "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
 	}

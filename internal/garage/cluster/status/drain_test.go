@@ -153,7 +153,7 @@ func TestDrainConditions(t *testing.T) {
 
 func TestDrainCaveatsComeFirst(t *testing.T) {
 	const (
-		bytes = ", run a scrub and a blockRc repair first: a drain does not verify block contents. "
+		bytes = ", run a blockRc repair first: a drain does not verify reference counts. "
 		power = "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
 	)
 	journal := &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}

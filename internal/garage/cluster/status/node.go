@@ -48,6 +48,9 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 			next.NewestVersion = ran.String()
 		}
 	}
+	if r.Replication != nil {
+		next.Replication, next.Scrub = r.Replication.Nodes[node.Name()], r.Replication.Scrubs[node.Name()]
+	}
 	r.fillRemovalState(&next, node, id)
 	next.Joining = joining(node.GarageNode.Status, next)
 	ready := r.nodeReady(node, next)

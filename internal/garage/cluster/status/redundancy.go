@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -39,4 +40,19 @@ func (r Report) missingMajority() (problem string) {
 			"nodes, including gateways. Bring back or remove %s.", roles.Quorum, roles.Replicas, msgfmt.Names(down)))
 	}
 	return problem
+}
+
+// fillReplication sets status.replication and returns the FullyReplicated condition, if the cluster stores data.
+func (r Report) fillReplication(next *v1beta2.GarageClusterStatus) []metav1.Condition {
+	previous := previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)
+	switch {
+	case r.Cluster.IsEdge():
+		return nil
+	case r.Replication != nil:
+		next.Replication = r.Replication.Cluster
+		return []metav1.Condition{r.Replication.Condition}
+	case r.Complete && previous != nil:
+		return []metav1.Condition{replication.Unobserved("the reconcile stopped before it queried the nodes")}
+	}
+	return previous
 }

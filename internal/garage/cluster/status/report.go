@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
@@ -64,6 +65,8 @@ type Report struct {
 	Factor *factor.Plan
 	// Retirement is nil if the reconcile did not reach that step.
 	Retirement *retirement.Plan
+	// Replication is nil until the end of the reconcile, and if that did not query the nodes.
+	Replication *replication.Result
 	// ScaleDown is the reason why a scale-down is blocked, or "".
 	ScaleDown string
 	// Operation is the result of an operation requested by annotation. Nil keeps the previous result.

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
@@ -77,6 +78,9 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 	}
 	if r.Cycles != nil {
 		found[cycle.Operation] = r.Cycles.Waits()
+	}
+	if r.Replication != nil {
+		found[replication.Operation] = r.Replication.Waits
 	}
 	if r.Pools != nil {
 		found[membership.Operation] = r.Pools.Changes()

@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/catchup"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
@@ -25,11 +24,10 @@ import (
 
 // Memory contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
 type Memory struct {
-	Rebuild  rebuild.Progress
-	Health   health.Memory
-	CatchUp  catchup.Memory
-	Resync   resync.Memory
-	Restarts evictions.Memory
+	Rebuild rebuild.Progress
+	Health  health.Memory
+	CatchUp catchup.Memory
+	Resync  resync.Memory
 }
 
 // Inputs builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.

@@ -255,6 +255,21 @@ tests:
           - {labels: '{alertname="GarageBlockResyncErrors", pod="a"}', value: 1}
           - {labels: '{alertname="GarageS3Errors", pod="b"}', value: 1}
 
+  - name: Garage replicas
+    interval: 1m
+    input_series:
+      - series: garage_operator_condition{name="ok", type="FullyReplicated", status="True"}
+        values: 1+0x360
+      - series: garage_operator_condition{name="restarted", type="FullyReplicated", status="False"}
+        values: _x300 1+0x60
+      - series: garage_operator_condition{name="a", type="FullyReplicated", status="False"}
+        values: 1+0x360
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing", name!=""})
+        eval_time: 6h
+        exp_samples:
+          - {labels: '{alertname="GarageNotFullyReplicated", name="a"}', value: 1}
+
   - name: Backups
     interval: 1m
     input_series:

@@ -3,17 +3,15 @@
 // # Guarantees
 //
 // While a member is down, disconnected, out of disk space or catching up, the default budget refuses to evict the
-// healthy members. A member that restarts outside a rollout receives the writes that it missed (package catchup) before
-// the budget opens again. A budget with an explicit minAvailable or maxUnavailable is never restricted.
+// healthy members. A member that restarts outside a rollout receives the writes that it missed (package replication)
+// before the budget opens again. A budget with an explicit minAvailable or maxUnavailable is never restricted.
 //
 // Neither the storage nodes' nor the gateways' default budget allows an eviction that would cost buckets and keys their
 // majority while other nodes are down.
 //
 // # Crash safety
 //
-// The budget is derived from each observation, and keeps its last state while the operator is down. Restarts are
-// tracked in memory, so a new leader assumes that running members have caught up. Garage's own table sync then closes
-// the gap within ten minutes.
+// The budget is derived from each observation, and keeps its last state while the operator is down.
 package evictions
 
 import (
@@ -26,8 +24,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/catchup"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -38,53 +34,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
-// Memory tracks the restarts of one cluster's members. The zero value is ready to use.
-type Memory struct {
-	// synced maps a node ID to its last process that is not known to have missed writes.
-	synced map[adminapi.NodeID]string
-}
-
-// restarted returns the names of the members that have restarted and not caught up. caughtUp is true if a table sync
-// has completed among the current processes.
-func (m *Memory) restarted(snap observe.Snapshot, caughtUp bool) []string {
-	var names []string
-	synced := map[adminapi.NodeID]string{}
-	for _, node := range members(snap) {
-		id := observe.Recorded(node.GarageNode)
-		synced[id] = m.synced[id]
-		switch process, responds := snap.Processes.Verified(node).Get(); {
-		case !responds:
-		case caughtUp || synced[id] == "":
-			synced[id] = process.Incarnation()
-		case synced[id] != process.Incarnation():
-			names = append(names, node.Name())
-		}
-	}
-	m.synced = synced
-	return names
-}
-
-// Run applies the budget and advances the catch-up of a member that restarted outside a rollout. It modifies budget,
-// which is the one for a healthy cluster, or nil if that is disabled.
+// Run applies the budget, given the members that are catching up. It modifies budget, which is the one for a healthy
+// cluster, or nil if that is disabled.
 func Run(
-	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, memory *Memory,
-	catchUp *catchup.Memory,
-) outcome.Outcome {
-	healthy := health.Why(health.Members(snap), "") == ""
-	round := catchUp.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), healthy)
-	restarted := memory.restarted(snap, catchup.Missing(round) == "")
-	if err := applyBudget(ctx, env, snap, budget, restarted); err != nil {
-		return step.Fail(snap.Cluster, err)
-	}
-	if len(restarted) == 0 || !healthy || snap.RolloutJournal() != nil {
-		return outcome.Continue()
-	}
-	result := catchup.Run(ctx, env, snap, catchUp, restarted[0])
-	result.Incomplete = true
-	return result
-}
-
-func applyBudget(
 	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, restarted []string,
 ) error {
 	if budget == nil {
@@ -185,10 +137,7 @@ func missingForMajority(snap observe.Snapshot) []string {
 
 // members returns the nodes that store data.
 func members(snap observe.Snapshot) observe.Nodes {
-	return slices.DeleteFunc(snap.WithoutGateways().Nodes, func(node observe.Node) bool {
-		draining := node.Name() == snap.Draining() && snap.Cluster.Status.StorageDrain.CompletedAt == nil
-		return !ptr.Deref(node.GarageNode.Status.InLayout, false) && !draining
-	})
+	return slices.DeleteFunc(snap.WithoutGateways().Nodes, func(node observe.Node) bool { return !snap.StoresData(node) })
 }
 
 func classify(snap observe.Snapshot, node observe.Node, restarted []string) (disruption.State, string) {
@@ -216,5 +165,5 @@ func classify(snap observe.Snapshot, node observe.Node, restarted []string) (dis
 // IsHealthy reports whether a storage node can stand in for another one.
 func IsHealthy(snap observe.Snapshot, node observe.Node) bool {
 	state, _ := classify(snap, node, nil)
-	return state == disruption.Healthy
+	return state == disruption.Healthy && (node.External() || node.CaughtUp())
 }

@@ -81,15 +81,13 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 			s.Cluster.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MinAvailable: new(intstr.FromInt32(2))}
 		}, ""},
 	} {
-		var memory Memory
 		snap := healthyCluster()
-		memory.restarted(snap, false)
 		c.change(snap)
 		budget := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable: new(intstr.FromInt32(2)),
 			Selector:     &metav1.LabelSelector{MatchLabels: map[string]string{v1beta2.LabelS3Member: "true"}},
 		}}
-		got := strings.Join(restrict(budget, snap, memory.restarted(snap, false)), ",")
+		got := strings.Join(restrict(budget, snap, map[string][]string{"restarted": {"a"}}[name]), ",")
 		minimum, selector := 2, v1beta2.LabelS3Member+"=true"
 		if c.want != "" {
 			minimum, selector = 3, v1beta2.LabelNode+" notin (a)"
@@ -133,21 +131,5 @@ func TestGatewayBudgetProtectsTheMajority(t *testing.T) {
 			(budget.Spec.MaxUnavailable != nil) != (c.want == open) {
 			t.Errorf("%s: got %s, %v and %v, want %s", name, got, budget.Spec, reasons, c.want)
 		}
-	}
-}
-
-func TestRestartIsRememberedUntilCatchUp(t *testing.T) {
-	var memory Memory
-	snap, outage := healthyCluster(), healthyCluster()
-	memory.restarted(snap, false)
-	delete(outage.Processes, "a")
-	memory.restarted(outage, false)
-	restartFirst(snap)
-	var got []int
-	for _, caughtUp := range []bool{false, false, true, false} {
-		got = append(got, len(memory.restarted(snap, caughtUp)))
-	}
-	if want := []int{1, 1, 0, 0}; !slices.Equal(got, want) {
-		t.Errorf("restarted members per observation: got %v, want %v", got, want)
 	}
 }

@@ -305,6 +305,9 @@ func (p *proof) resetScans() { p.j.FirstScan, p.j.FinalScan, p.j.CompletedAt = n
 
 // finish adds the journal, the progress and the requeue interval to a plan.
 func (p *proof) finish(plan Plan) Plan {
+	if unfit := checkFit(p); unfit.Blocks() && plan.Action != nil && plan.Action.Repair == adminapi.RepairBlocks {
+		plan.Action, plan.Gates = nil, append(plan.Gates, unfit)
+	}
 	plan.Journal = p.j
 	plan.Earliest, plan.Progress = p.earliest(), p.progress()
 	switch {

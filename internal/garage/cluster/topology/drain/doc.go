@@ -51,6 +51,6 @@
 // An external source is queried through another member. Its view of the layout is unavailable, so the user must set
 // AssumeConsistent, and both disk scans are skipped.
 //
-// A drain does not verify block contents. Without fsync, a host that loses power can lose blocks that it received in
-// the last minute.
+// A drain verifies block contents only if a block could be left with one unchecked replica, and only before it removes
+// the role. Without fsync, a host that loses power can lose blocks that it received in the last minute.
 package drain

@@ -43,6 +43,8 @@ type Input struct {
 	AssumeConsistent bool
 	// Factor is the replication factor.
 	Factor int
+	// NeedsScrub is true if a block may have at most one replica on the nodes that stay.
+	NeedsScrub bool
 	// MinHealthy is the number of connected nodes that the new layout must have.
 	MinHealthy int
 	// BlockSize is the maximum block size in bytes. Zero means Garage's default.
@@ -111,6 +113,8 @@ type Member struct {
 	Relayed bool
 	// Incarnation identifies one run of the process by Pod UID and restart count.
 	Incarnation string
+	// Unfit explains why the node must not get a block repair now, or is "".
+	Unfit string
 	// Serves reports whether the Pod is an endpoint of the S3 Service.
 	Serves bool
 	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
@@ -128,6 +132,7 @@ type MemberState struct {
 	Statistics  adminapi.NodeStatistics
 	Workers     []adminapi.Worker
 	BlockErrors []adminapi.BlockError
+	Scrub       adminapi.Scrub
 	// Dangling counts the BlockErrors that the drain ignores, because they are left over from interrupted uploads.
 	Dangling int
 	// Tranquility is the configured resync-tranquility. Workers is no substitute: a paused worker shows the old value.
@@ -157,6 +162,8 @@ type Journal struct {
 	Version       uint64
 	Hash, Refused string
 	StartedAt     time.Time
+	// ScrubAfter is the end of the latest scrub before the drain in Unix milliseconds, or 0 until it is needed.
+	ScrubAfter int64
 	// Cancelled reports whether the role is being restored.
 	Cancelled bool
 	// Seen is the layout version without the source that every member has reported. Roles is the hash of its roles.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -30,7 +31,7 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 			Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI),
 		},
 		Refused: msgfmt.Truncate(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt),
-		SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles,
+		SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles, ScrubAfter: j.ScrubAfter,
 		SettledAt: timeToStatus(j.SettledAt), QuietSince: timeToStatus(j.EmptyAt), CompletedAt: timeToStatus(j.CompletedAt),
 		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source),
 		Recount: repairToStatus(j.Recount),
@@ -68,14 +69,7 @@ func roundUpToPowerOfTen(count fact.Fact[uint64], previous *int64) *int64 {
 	if !known {
 		return previous
 	}
-	bound := int64(0)
-	if n > 0 {
-		bound = 1
-	}
-	for uint64(bound) < n && bound <= math.MaxInt64/10 {
-		bound *= 10
-	}
-	return &bound
+	return new(observe.Magnitude(n))
 }
 
 func repairsToStatus(all []Repair) []v1beta2.DrainRepair {
@@ -124,7 +118,7 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 			Zone: stored.Role.Zone, Tags: stored.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value())),
 		},
 		Version: uint64(stored.LayoutVersion), Hash: stored.TargetHash, Refused: stored.Refused,
-		StartedAt: timeFromStatus(stored.StartedAt),
+		StartedAt: timeFromStatus(stored.StartedAt), ScrubAfter: stored.ScrubAfter,
 		Cancelled: ptr.Deref(stored.Cancelled, false), Seen: uint64(stored.SeenLayoutVersion), Roles: stored.RoleHash,
 		SettledAt: timeFromStatus(stored.SettledAt), EmptyAt: timeFromStatus(stored.QuietSince),
 		CompletedAt: timeFromStatus(stored.CompletedAt),

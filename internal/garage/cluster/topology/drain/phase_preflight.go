@@ -25,6 +25,8 @@ var (
 	GateBusy = wait.Gate{
 		Name: "NothingElseRuns", Patience: wait.Unlimited, Reason: v1beta2.ReasonWaitingForStorageRollout,
 	}
+	// GateFit waits for every member to have complete metadata before a drain removes a role or repairs blocks.
+	GateFit = wait.Gate{Name: "MetadataComplete", Patience: wait.Unlimited}
 	// GateVersions waits for all members to run one minor version of Garage that reports row counts.
 	GateVersions = wait.Gate{Name: "OneMinorVersion", Reason: v1beta2.ReasonUnsupportedVersion}
 	// GateEngine waits for the user to cancel the drain of a node whose database cannot count its rows.
@@ -40,7 +42,7 @@ var (
 // preflightChecks must pass before a drain starts, and again before the removal is applied.
 var preflightChecks = []func(*proof) wait.Wait{
 	checkReachable, sitesAgree, layoutWritable, checkMode, checkPeers, checkBusy, checkVersions, checkEngine,
-	checkSurvivors, checkMinHealthy, checkFreeSpace, checkDirectories,
+	checkSurvivors, checkMinHealthy, checkFreeSpace, checkDirectories, checkScrubEnabled, checkFit,
 	func(p *proof) wait.Wait { return checkForeignStaging(p, layout.Hash(p.removal())) },
 	checkSettled, checkBlockErrors, checkHealthy,
 }
@@ -55,6 +57,17 @@ func checkBusy(p *proof) wait.Wait {
 		return p.Obstacle
 	}
 	return closed
+}
+
+// checkFit blocks while a member's tables may lack rows. Its block repair would delete the files that they refer to.
+func checkFit(p *proof) wait.Wait {
+	var found layout.Findings
+	for _, m := range p.members() {
+		if m.Unfit != "" {
+			found.Add(m.Name, m.Name+" "+m.Unfit)
+		}
+	}
+	return p.Inspect(found.At(GateFit))
 }
 
 func checkDirectories(p *proof) wait.Wait {

@@ -37,6 +37,10 @@ func (p *proof) remove() (plan Plan, applied bool) {
 	}
 	plan.Gates = append(p.preflight(), wait.Check(p, checkOutOfService, checkAccepted)...)
 	if len(plan.Gates) == 0 {
+		scrubs := p.scrub()
+		plan.Gates, plan.Action = scrubs.gates, scrubs.action
+	}
+	if len(plan.Gates) == 0 {
 		p.j.Hash = layout.Hash(p.removal())
 		plan.Action = &Action{Kind: Remove, Node: p.writer, Change: p.removal(), Version: p.j.Version, Hash: p.j.Hash}
 	}

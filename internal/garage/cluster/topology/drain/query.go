@@ -159,7 +159,7 @@ func QueryMembers(
 		member := Member{
 			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.Unobserved(),
 			Serves: node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
-			Remote: node.Relayed && snap.Cluster.IsFederated(), Relayed: node.Relayed,
+			Remote: node.Relayed && snap.Cluster.IsFederated(), Relayed: node.Relayed, Unfit: node.UnfitForBlockRepair(),
 		}
 		if !node.Unobserved() && !member.Remote {
 			member.RPCTimeout = snap.Plan.RPCTimeout()
@@ -257,7 +257,8 @@ func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observ
 	if q.dangling != nil {
 		state.Dangling = q.dangling.Count(ctx, api, blocks, resync.IgnoreParts)
 	}
-	return state, nil
+	state.Scrub, err = api.GetScrub(ctx, workers.Value)
+	return state, err
 }
 
 // tranquility reads the node's resync-tranquility, which is needed only once repairs have started.

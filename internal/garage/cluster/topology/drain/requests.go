@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -62,6 +63,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 			in.Retiring = append(in.Retiring, observe.Recorded(node.GarageNode))
 		}
 	}
+	in.NeedsScrub = leavesOneReplica(health.Replicas(snap), in.Retiring)
 	return in
 }
 

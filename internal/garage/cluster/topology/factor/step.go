@@ -224,12 +224,11 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 		}
 	}
 	var ids []adminapi.NodeID
-	processes := observe.Processes{} // the restart of a gateway must not void the evidence
 	for _, node := range snap.Nodes {
-		ids, processes[node.Name()] = append(ids, observe.Recorded(node.GarageNode)), snap.Processes.Of(node.Name())
+		ids = append(ids, observe.Recorded(node.GarageNode))
 	}
-	snap.Processes = processes
-	return rebuild.Advance(ctx, env, snap, &m.rebuild, ids, eventReason)
+	task := rebuild.Task{Losses: ids, Parts: resync.IgnoreParts, EventReason: eventReason}
+	return rebuild.Advance(ctx, env, snap, &m.rebuild, task)
 }
 
 // mostUrgent returns the closed gate with the least patience, so that bulk work does not hide a failure.

@@ -82,7 +82,7 @@ func TestSuccessfulRetryEndsAFailure(t *testing.T) {
 func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 	var p Progress
 	now := start
-	for round, want := range []time.Duration{startDelay, 2 * startDelay} {
+	for round, want := range []time.Duration{startDelay, 2 * startDelay, startDelay} {
 		began := now
 		for ; p.round == round && now.Sub(began) < time.Hour; now = now.Add(time.Second) {
 			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(finished())}}, now); len(launch) > 0 {
@@ -94,7 +94,7 @@ func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 		}
 	}
 	if wait := p.notBefore.Sub(now); wait < 10*time.Minute {
-		t.Errorf("the second pass starts after %s", wait)
+		t.Errorf("the last repair starts %s after the last table sync", wait)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestDisconnectionRepeatsOnlyTableRounds(t *testing.T) {
 	for round, kept := range []int{0, 1, 0, 1, 1} {
 		p := Progress{round: round}
 		p.launched(Member{}, start)
-		if p.interrupt(); len(p.repairs) != kept {
+		if p.Interrupt(); len(p.repairs) != kept {
 			t.Errorf("round %d keeps %d repairs, want %d", round, len(p.repairs), kept)
 		}
 	}
@@ -119,7 +119,8 @@ func TestBlocksCountAsCopiedAfterTheRepairThatReachesThem(t *testing.T) {
 			}
 			_, copied = p.Copied()
 		}
-		if _, copied := p.Copied(); !copied || p.round != round || p.notBefore.Sub(start) < 2*time.Hour {
+		if _, copied := p.Copied(); !copied || p.round != round ||
+			round > secondPass && p.notBefore.Sub(start) < 2*time.Hour {
 			t.Errorf("copied is %t in round %d, want round %d; second pass at %s", copied, p.round, round, p.notBefore)
 		}
 	}
@@ -131,6 +132,34 @@ func TestFailedRepairStaysAFailureWhileItIsRepeated(t *testing.T) {
 		p.launched(member, start)
 		if _, waiting, failing := p.observe([]Member{member}, start); len(waiting) != 1 || len(failing) != launches {
 			t.Errorf("after %d earlier launches: waiting for %q, failing %q", launches, waiting, failing)
+		}
+	}
+}
+
+func TestLosslessVerificationWaitsForQueuedBlocks(t *testing.T) {
+	for queue, want := range map[uint64]time.Duration{0: startDelay, 1: time.Hour} {
+		p, workers, now := Progress{round: lastRound, lossless: true, notBefore: start.Add(time.Hour)}, finished(), start
+		workers[1].QueueLength = fact.Known(queue)
+		for ; now.Sub(start) < 2*time.Hour; now = now.Add(time.Second) {
+			if launch, waiting, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
+				t.Fatal("the last round launched a repair")
+			} else if len(waiting) == 0 {
+				break
+			}
+		}
+		if got := now.Sub(start); got != want {
+			t.Errorf("with %d queued blocks, the round took %s, want %s", queue, got, want)
+		}
+	}
+}
+
+func TestRepairWaitsForAFitNode(t *testing.T) {
+	repairing := finished()
+	repairing[2].State = adminapi.WorkerBusy
+	for _, member := range []Member{{Workers: fact.Known(finished()), Unfit: "empty"}, {Workers: fact.Known(repairing)}} {
+		p := Progress{round: 1}
+		if launch, waiting, _ := p.observe([]Member{member}, start); len(launch) > 0 || len(waiting) == 0 {
+			t.Errorf("%d launches, waiting for %q", len(launch), waiting)
 		}
 	}
 }

@@ -2,9 +2,12 @@
 //
 // A settled layout is no evidence of that. A quorum of the old nodes settles it, and Garage fetches a block only ten
 // minutes after its metadata arrives, or never if only the block file was lost. So every storage node first pushes its
-// tables and then repairs its blocks. Both are repeated after a quiet period, which covers writes that were in flight
-// and resync workers that missed a wake-up. Since Garage 2.5, only the second block repair reaches the blocks whose
-// metadata has just arrived.
+// tables and then repairs its blocks. The tables are pushed again once their Merkle trees, which a sync compares, are
+// current. A quiet period follows the last row, because since Garage 2.5 a repair skips the blocks whose metadata has
+// just arrived. It also covers resync workers that missed a wake-up. Then the blocks are repaired again.
+//
+// If nothing was lost, only the nodes that restarted get a block repair, and only the first one. Every other missing
+// block is in a resync queue, so the last round waits for each queue to be empty, or idle after the quiet period.
 //
 // Progress is kept in memory, because repeating a repair is harmless. It is discarded when a process restarts or the
 // layout changes. A member whose state is unknown has not finished.
@@ -41,16 +44,28 @@ var (
 	}
 )
 
-// rounds are the repairs in order. The quiet period precedes the round at index secondPass.
+// rounds are the repairs in order. The quiet period precedes the round at index lastRound.
 var rounds = []adminapi.Repair{
 	adminapi.RepairTables, adminapi.RepairBlocks, adminapi.RepairTables, adminapi.RepairBlocks,
 }
 
 const (
-	secondPass = 2
+	secondPass, lastRound = 2, 3
+	// maxQueuedRows is the longest queue of a Merkle tree that still keeps up. Under load, it is rarely empty.
+	maxQueuedRows = 100
 	// startDelay is how long an idle or absent worker may simply not have started yet.
 	startDelay = 30 * time.Second
 )
+
+// A Task says what to verify.
+type Task struct {
+	// Losses are the nodes that have lost data.
+	Losses []adminapi.NodeID
+	// Restarted are the nodes that may have forgotten to fetch a block. They count only without Losses.
+	Restarted   []adminapi.NodeID
+	Parts       resync.Parts
+	EventReason string
+}
 
 // A Member is a storage node and its responses.
 type Member struct {
@@ -61,6 +76,8 @@ type Member struct {
 	FailedBlocks int
 	// DanglingBlocks counts those of them that no complete object needs.
 	DanglingBlocks int
+	// Unfit explains why the current round's repair must not start on the node yet, or is "".
+	Unfit string
 }
 
 // Progress is the state of one cluster's verification. The zero value has not started.
@@ -74,8 +91,13 @@ type Progress struct {
 	rpcTimeout time.Duration
 	// postponed means that a member's first block repair skips the blocks whose metadata has just arrived.
 	postponed bool
-	dangling  resync.Dangling
+	// lossless means that the task has no Losses.
+	lossless bool
+	dangling resync.Dangling
 }
+
+// Scanned reports whether the first block repair has ended on every node that needed one.
+func (p *Progress) Scanned() bool { return p.round >= secondPass }
 
 // Copied reports whether every member has received the tables, and whether it has fetched their blocks.
 func (p *Progress) Copied() (tables, blocks bool) {
@@ -107,8 +129,8 @@ func (p *Progress) launched(m Member, now time.Time) {
 	p.repairs[m.ID] = r
 }
 
-// interrupt repeats a table round, because a table sync succeeds without a peer that is disconnected.
-func (p *Progress) interrupt() {
+// Interrupt repeats a table round, because a table sync succeeds without a peer that is disconnected.
+func (p *Progress) Interrupt() {
 	if p.round < len(rounds) && rounds[p.round] == adminapi.RepairTables {
 		p.repairs = nil
 	}
@@ -131,7 +153,7 @@ func (p *Progress) observe(members []Member, now time.Time) (launch []Member, wa
 	}
 	if len(waiting) == 0 {
 		p.round, p.repairs = p.round+1, nil
-		if p.round == secondPass {
+		if p.round == lastRound {
 			p.notBefore = now.Add(max(resync.DeletionDelay, resync.WriteCheckDelay(p.rpcTimeout)) + resync.Margin)
 		}
 	}
@@ -154,6 +176,12 @@ func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 	switch r := p.repairs[m.ID]; {
 	case !known:
 		return "did not report its workers: " + m.Workers.Why(), false
+	case p.lossless && p.round == lastRound:
+		return p.checkQueue(m, workers, now), false
+	case m.Unfit != "":
+		return m.Unfit, false
+	case r == nil && slices.ContainsFunc(workers, p.runsRepair):
+		return "is finishing an earlier blocks repair", false
 	case r == nil || now.Sub(r.startedAt) < startDelay:
 		return "is starting a " + string(rounds[p.round]) + " repair", r == nil
 	case rounds[p.round] == adminapi.RepairBlocks:
@@ -162,6 +190,24 @@ func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 		return "is syncing tables", false
 	}
 	return "", false
+}
+
+func (p *Progress) runsRepair(w adminapi.Worker) bool {
+	name, hasWorker := rounds[p.round].Worker()
+	return hasWorker && w.Name == name && w.State != adminapi.WorkerDone
+}
+
+// checkQueue returns why the member may not have processed the blocks that were queued before the quiet period.
+func (p *Progress) checkQueue(m Member, workers []adminapi.Worker, now time.Time) string {
+	if p.repairs[m.ID] == nil {
+		p.launched(m, now)
+		p.repairs[m.ID].doneAt = now
+	}
+	if now.Before(p.notBefore) && adminapi.ResyncQueue(workers) > uint64(m.FailedBlocks) {
+		clear(p.repairs[m.ID].idle)
+		return "has queued blocks, which Garage checks by " + p.notBefore.UTC().Format("15:04 MST")
+	}
+	return p.repairs[m.ID].checkResync(m, workers, now)
 }
 
 func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time) (why string, launch bool) {
@@ -175,16 +221,20 @@ func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time)
 	case r.doneAt.IsZero():
 		r.doneAt, r.failed = now, false
 	}
+	return r.checkResync(m, workers, now), false
+}
+
+func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time) string {
 	busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
 	switch {
 	case m.FailedBlocks > m.DanglingBlocks:
-		return "is retrying blocks that it cannot fetch", false
+		return "is retrying blocks that it cannot fetch"
 	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
-		return resync.NotRetried, false
+		return resync.NotRetried
 	case now.Sub(r.doneAt) < startDelay || !r.allSeenIdle(adminapi.ResyncWorkers(workers), busy):
-		return "is fetching blocks", false
+		return "is fetching blocks"
 	}
-	return "", false
+	return ""
 }
 
 func (r *repair) allSeenIdle(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
@@ -196,33 +246,25 @@ func (r *repair) allSeenIdle(workers []adminapi.Worker, busy func(adminapi.Worke
 	return all
 }
 
-// Advance continues the verification for the nodes that have lost data. It returns what the verification waits for, or
-// the zero Wait once it has passed. The snapshot must not include lost nodes.
-func Advance(
-	ctx context.Context, env step.Env, snap observe.Snapshot, p *Progress, losses []adminapi.NodeID, eventReason string,
-) wait.Wait {
+// Advance continues a verification. It returns what that waits for, or the zero Wait once it has passed. The snapshot
+// must not include lost nodes or gateways.
+func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progress, task Task) wait.Wait {
 	if why := health.Why(health.Members(snap), ""); why != "" {
-		p.interrupt()
+		p.Interrupt()
 		if newest := snap.Newest(); newest.Layout.Version > 0 && !layout.Settled(newest.History) {
 			return GateRepairs.Closed(why) // the layout change reports the nodes that are down meanwhile
 		}
 		return gateMembers.Closed(why).With(wait.Do("Bring the unavailable nodes back"))
 	}
-	current := snap.Newest().Layout // all members agree
-	if subject := fmt.Sprint(losses, current.Version, snap.Processes.Incarnations()); p.subject != subject {
-		*p = Progress{subject: subject}
-	}
-	if snap.Plan != nil {
-		p.rpcTimeout = max(p.rpcTimeout, snap.Plan.RPCTimeout())
-	}
+	p.resume(snap, task)
 	for p.round < len(rounds) {
 		now := env.Clock.Now()
-		if now.Before(p.notBefore) {
+		if now.Before(p.notBefore) && !p.lossless {
 			return GateRepairs.Closed(
 				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST"))
 		}
-		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], dangling: &p.dangling}
-		launch, waiting, failing := p.observe(observe.Concurrently(participants(current, c.repair, losses),
+		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, progress: p}
+		launch, waiting, failing := p.observe(observe.Concurrently(task.participants(snap.Newest().Layout, p.round),
 			func(id adminapi.NodeID) Member { return c.query(ctx, id) }), now)
 		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
 			if err != nil {
@@ -230,7 +272,7 @@ func Advance(
 				continue
 			}
 			p.launched(launch[i], env.Clock.Now())
-			env.Events.Action(snap.Cluster, nil, eventReason, "Repair",
+			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}
 		if len(failing) > 0 {
@@ -244,11 +286,29 @@ func Advance(
 	return wait.Wait{}
 }
 
-// participants returns the nodes that run a repair. If the affected nodes kept their roles, only they lack blocks.
-func participants(current adminapi.Layout, repair adminapi.Repair, losses []adminapi.NodeID) []adminapi.NodeID {
+// resume discards the evidence unless it is about the same losses, layout and storage processes.
+func (p *Progress) resume(snap observe.Snapshot, task Task) {
+	processes := observe.Processes{}
+	for _, node := range snap.Nodes {
+		processes[node.Name()] = snap.Processes.Of(node.Name())
+	}
+	if subject := fmt.Sprint(task.Losses, snap.Newest().Layout.Version, processes.Incarnations()); p.subject != subject {
+		*p = Progress{subject: subject, lossless: len(task.Losses) == 0}
+	}
+	if snap.Plan != nil {
+		p.rpcTimeout = max(p.rpcTimeout, snap.Plan.RPCTimeout())
+	}
+}
+
+// participants returns the nodes of a round. If the nodes with losses kept their roles, only they lack blocks.
+func (t Task) participants(current adminapi.Layout, round int) []adminapi.NodeID {
 	removed := func(id adminapi.NodeID) bool { return !adminapi.HasRole(current.Roles, id) }
-	if repair == adminapi.RepairBlocks && !slices.ContainsFunc(losses, removed) {
-		return losses
+	switch {
+	case rounds[round] == adminapi.RepairTables, slices.ContainsFunc(t.Losses, removed):
+	case len(t.Losses) > 0:
+		return t.Losses
+	case round < lastRound:
+		return slices.DeleteFunc(slices.Clone(t.Restarted), removed)
 	}
 	var ids []adminapi.NodeID
 	for _, role := range current.Roles {
@@ -264,7 +324,8 @@ type caller struct {
 	admin    observe.Admin
 	snap     observe.Snapshot
 	repair   adminapi.Repair
-	dangling *resync.Dangling
+	parts    resync.Parts
+	progress *Progress
 }
 
 // connect reaches a node that the operator does not run through a member.
@@ -279,7 +340,9 @@ func (c caller) connect(ctx context.Context, id adminapi.NodeID) (*adminapi.Clie
 func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	member := Member{Name: fmt.Sprintf("node %.16s", id), ID: id}
 	if node, exists := c.snap.Nodes.WithID(id); exists {
-		member.Name = node.Name()
+		if member.Name = node.Name(); c.repair == adminapi.RepairBlocks {
+			member.Unfit = node.UnfitForBlockRepair()
+		}
 	}
 	var (
 		workers observe.WorkerList
@@ -295,15 +358,26 @@ func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	if err == nil && c.repair == adminapi.RepairBlocks {
 		failed, err = api.ListBlockErrors(ctx)
 	}
+	if err == nil && c.progress.round == secondPass && c.progress.repairs[id] == nil {
+		member.Unfit, err = merkleBacklog(ctx, api)
+	}
 	member.Workers, member.FailedBlocks = observe.WorkersOf(id, workers, err), len(failed.Value)
 	if member.FailedBlocks > 0 {
-		parts := resync.NeedParts
-		if c.snap.Cluster.Status.FactorMigration.Running() {
-			parts = resync.IgnoreParts
-		}
-		member.DanglingBlocks = c.dangling.Count(ctx, api, failed, parts)
+		member.DanglingBlocks = c.progress.dangling.Count(ctx, api, failed, c.parts)
 	}
 	return member
+}
+
+// merkleBacklog explains why a table sync would skip some of the node's rows, or returns "".
+func merkleBacklog(ctx context.Context, api *adminapi.Client) (string, error) {
+	statistics, err := api.GetNodeStatistics(ctx)
+	tables, _ := statistics.Value.Tables.Get() // unknown before Garage 2.3
+	for _, table := range tables {
+		if table.Queued() > maxQueuedRows {
+			return "has rows that are not in its Merkle trees yet", nil
+		}
+	}
+	return "", err
 }
 
 func (c caller) launch(ctx context.Context, m Member) error {

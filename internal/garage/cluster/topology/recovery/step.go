@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -39,7 +40,8 @@ func Run(
 		*progress = rebuild.Progress{}
 	} else {
 		members := env.Admin.WithUndeclaredNodes(ctx, snap).WithoutLost().WithoutGateways()
-		in.Rebuild = fact.Known(rebuild.Advance(ctx, env, members, progress, plan.Resyncing, eventReason))
+		task := rebuild.Task{Losses: plan.Resyncing, Parts: resync.NeedParts, EventReason: eventReason}
+		in.Rebuild = fact.Known(rebuild.Advance(ctx, env, members, progress, task))
 		plan = Decide(in)
 	}
 	for _, action := range plan.Actions {

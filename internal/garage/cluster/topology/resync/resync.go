@@ -144,7 +144,7 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, faile
 		return "has not retried its failed blocks yet", true
 	case len(workers) == 0:
 		return "reported no resync workers", true
-	case queueEmpty(workers):
+	case adminapi.ResyncQueue(state.Workers) == 0:
 		return "", false
 	case now.Before(end):
 		return "may have blocks to move until " + end.UTC().Format(time.TimeOnly), false
@@ -152,16 +152,6 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, faile
 		return "is still resyncing blocks", false
 	}
 	return "", false
-}
-
-// queueEmpty reports whether the resync queue, which all workers share, has no entries, due or not.
-func queueEmpty(workers []adminapi.Worker) bool {
-	for _, worker := range workers {
-		if queue, _ := worker.QueueLength.Get(); queue > 0 { // ResyncWorkers returns only workers with a known length
-			return false
-		}
-	}
-	return true
 }
 
 // allSeenIdle reports whether each worker has been seen idle at some point. Under write load they are never all idle at
@@ -314,11 +304,7 @@ func queryWorkers(
 		return fact.Unknown[MemberState](response.Why())
 	}
 	report := MemberState{Workers: workers}
-	mayHaveErrors := slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
-		count, known := w.PersistentErrors.Get()
-		return !known || count > 0
-	})
-	if !mayHaveErrors {
+	if !adminapi.MayHaveBlockErrors(workers) {
 		return fact.Known(report)
 	}
 	blocks, err := api.ListBlockErrors(ctx)

@@ -1,0 +1,41 @@
+package v1beta2
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// ConditionFullyReplicated reports whether every storage node has the metadata and the blocks that the layout assigns
+// to it. It does not affect Ready.
+const ConditionFullyReplicated = "FullyReplicated"
+
+// Reasons for the FullyReplicated condition.
+const (
+	// ReasonReplicasVerified (True) means that no outage, layout change or block error has followed the verification.
+	ReasonReplicasVerified = "ReplicasVerified"
+	// ReasonRestoringReplicas (False) means that the replicas are not verified since an outage or a layout change.
+	ReasonRestoringReplicas = "RestoringReplicas"
+	// ReasonBlockErrors (False) means that a node has failed to fetch or hand over blocks.
+	ReasonBlockErrors = "BlockErrors"
+	// ReasonMetadataUnconfirmed (False) means that the verification needs AnnotationAcceptMetadata.
+	ReasonMetadataUnconfirmed = "MetadataUnconfirmed"
+	// ReasonNodesNotObserved (Unknown) means that a storage node does not respond.
+	ReasonNodesNotObserved = "NodesNotObserved"
+)
+
+// AnnotationAcceptMetadata on a GarageCluster accepts metadata databases that may be empty or rolled back, so that
+// block files that they do not refer to can be deleted. The FullyReplicated condition shows the value.
+const AnnotationAcceptMetadata = "garage.rajsingh.info/accept-metadata"
+
+// ReplicationStatus records the last verification that all data has all of its replicas.
+// +kubebuilder:validation:MinProperties=1
+type ReplicationStatus struct {
+	// verifiedAt is when the last verification ended.
+	// +optional
+	VerifiedAt *metav1.Time `json:"verifiedAt,omitempty"`
+	// layoutHash is a digest of the storage roles that were verified.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	LayoutHash string `json:"layoutHash,omitempty"`
+	// outdated is true if there has been an outage or a layout change since then.
+	// +optional
+	Outdated *bool `json:"outdated,omitempty"`
+}

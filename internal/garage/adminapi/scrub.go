@@ -1,0 +1,50 @@
+package adminapi
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// ScrubWorker is the name of the worker that checks the contents of blocks.
+const ScrubWorker = "Block scrub worker"
+
+// Scrub is the state of a node's scrubs. It persists across restarts.
+type Scrub struct {
+	// Enabled is false with disable_scrub. Running includes a paused scrub.
+	Enabled, Running bool
+	// CompletedAt is when the last scrub ended by the node's clock, or zero.
+	CompletedAt time.Time
+	// Corruptions is the number of corrupt blocks that all scrubs have found.
+	Corruptions uint64
+}
+
+// ScrubOf returns the state of the scrub worker. The worker does not report CompletedAt while it is running.
+func ScrubOf(workers []Worker) Scrub {
+	i := slices.IndexFunc(workers, func(w Worker) bool { return w.Name == ScrubWorker })
+	if i < 0 {
+		return Scrub{}
+	}
+	state := Scrub{Enabled: true}
+	_, state.Running = workers[i].Progress.Get()
+	state.Corruptions, _ = workers[i].PersistentErrors.Get()
+	for _, line := range workers[i].Freeform {
+		if at, err := time.Parse("Last scrub completed at "+time.RFC3339, line); err == nil && at.Unix() > 0 {
+			state.CompletedAt = at
+		}
+	}
+	return state
+}
+
+// GetScrub is like ScrubOf, but queries CompletedAt if a scrub is running.
+func (c *Client) GetScrub(ctx context.Context, workers []Worker) (Scrub, error) {
+	state := ScrubOf(workers)
+	if !state.Running {
+		return state, nil
+	}
+	last, err := c.GetWorkerVariable(ctx, "scrub-last-completed")
+	if err == nil && last.Value != "never" {
+		state.CompletedAt, err = time.Parse(time.RFC3339, last.Value)
+	}
+	return state, err
+}

@@ -1,0 +1,113 @@
+package replication
+
+import (
+	"cmp"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// Operation names the failures of a verification in status.waits.
+const Operation = "Replication"
+
+// gateAccepted waits for the user to restore or accept a metadata database that no intact peer can refill.
+var gateAccepted = wait.Gate{Name: "MetadataAccepted", Reason: v1beta2.ReasonMetadataUnconfirmed}
+
+// Result is what the statuses report.
+type Result struct {
+	Condition metav1.Condition
+	Cluster   v1beta2.ReplicationStatus
+	// Nodes and Scrubs are keyed by GarageNode name.
+	Nodes  map[string]v1beta1.NodeReplication
+	Scrubs map[string]v1beta1.NodeScrub
+	// Waits has only the failures, because a rollout or a GitOps sync is complete without the verification.
+	Waits []wait.Wait
+}
+
+// Unobserved returns the condition of a cluster whose nodes did not all answer.
+func Unobserved(why string) metav1.Condition {
+	return condition(metav1.ConditionUnknown, v1beta2.ReasonNodesNotObserved, "The replicas cannot be counted: "+why)
+}
+
+func condition(status metav1.ConditionStatus, reason, message string) metav1.Condition {
+	return metav1.Condition{Type: v1beta2.ConditionFullyReplicated, Status: status, Reason: reason, Message: message}
+}
+
+func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
+	r := Result{Cluster: *m.cluster, Nodes: map[string]v1beta1.NodeReplication{}, Scrubs: map[string]v1beta1.NodeScrub{}}
+	var failing layout.Findings
+	for _, n := range slices.Concat(m.members, m.joining) {
+		name := n.node.Name()
+		if !n.isBehind() {
+			n.Backlog = 0
+		}
+		if r.Nodes[name], r.Scrubs[name] = n.NodeReplication, n.scrub; n.BlockErrors > 0 {
+			failing.Add(name, name+" has blocks that failed to resync")
+		}
+	}
+	// The remedy for block errors includes a block repair, which a database that is in doubt must not get.
+	if failed := layout.NewAdvisor(snap).BlockErrors(failing); failed.Blocks() && m.names((*member).inDoubt) == nil {
+		pending = failed
+	}
+	r.Condition = m.condition(pending)
+	// Mere doubt does not stall the cluster, because every recreation from retained volumes causes it.
+	incomplete := m.names(func(n *member) bool { return n.Database == v1beta1.DatabaseIncomplete })
+	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || incomplete != nil) {
+		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
+	}
+	return r
+}
+
+func (m *Memory) condition(pending wait.Wait) metav1.Condition {
+	reason := v1beta2.ReasonRestoringReplicas
+	switch silent := m.names(func(n *member) bool { return n.silent != "" }); {
+	case len(m.members) == 0:
+		return Unobserved("no node that the operator runs has a storage role")
+	case len(silent) > 0:
+		return Unobserved("no response from " + msgfmt.Names(silent))
+	case !pending.Blocks():
+		return condition(metav1.ConditionTrue, v1beta2.ReasonReplicasVerified,
+			"Every storage node has its metadata and blocks.")
+	case pending.Gate == gateAccepted:
+		reason = v1beta2.ReasonMetadataUnconfirmed
+	case pending.Gate == layout.GateErrors:
+		reason = v1beta2.ReasonBlockErrors
+	}
+	return condition(metav1.ConditionFalse, reason, "Some data may lack a replica: "+wait.Describe(pending))
+}
+
+func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
+	names := m.names((*member).inDoubt)
+	return gateAccepted.Closedf("the metadata database of %s may be empty or rolled back, and too few intact peers "+
+		"remain to refill it", msgfmt.Names(names)).On(names...).With(
+		wait.Do("If objects are missing and you have a newer database, put it back"),
+		m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs"))
+}
+
+// Discount marks the members of the object data whose replicas the statuses do not vouch for. If it cannot tell which
+// members lack data, it marks the group as unknown.
+func Discount(snap observe.Snapshot, data *redundancy.Group) {
+	for i, member := range data.Members {
+		if node, exists := snap.Nodes.Get(member.Name); exists && !node.External() {
+			record := node.GarageNode.Status.Replication
+			behind := !node.CaughtUp() || record.State != v1beta1.ReplicationVerified || record.BlockErrors > 0
+			data.Members[i].Unavailable = member.Unavailable || behind
+		}
+	}
+	verified := snap.Cluster.Status.Replication
+	moved := verified.LayoutHash != placement(snap.Newest().Layout)
+	unexplained := ptr.Deref(verified.Outdated, false) && len(data.Down()) == 0
+	if verified.VerifiedAt != nil && cmp.Or(moved, unexplained) {
+		data.Unknown = cmp.Or(data.Unknown, "the replicas are not verified yet (see condition FullyReplicated)")
+	}
+}

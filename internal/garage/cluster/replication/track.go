@@ -1,0 +1,188 @@
+package replication
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+)
+
+// A member is a storage node that the operator runs.
+type member struct {
+	v1beta1.NodeReplication
+	reading
+
+	node  observe.Node
+	scrub v1beta1.NodeScrub
+	// counts are the last two numbers of block references while the database was not in doubt. One is not enough,
+	// because a new process can answer before its Pod shows the restart.
+	counts []int64
+}
+
+func (n *member) id() adminapi.NodeID { return observe.Recorded(n.node.GarageNode) }
+func (n *member) inDoubt() bool       { return n.Database != "" }
+func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
+func (n *member) isCatchingUp() bool  { return n.State == v1beta1.ReplicationCatchingUp }
+
+// names returns the names of the members that match.
+func (m *Memory) names(matches func(*member) bool) (names []string) {
+	for _, n := range m.members {
+		if matches(n) {
+			names = append(names, n.node.Name())
+		}
+	}
+	return names
+}
+
+// load selects the members, and takes the records that are not in memory from the statuses.
+func (m *Memory) load(snap observe.Snapshot) {
+	if m.cluster == nil {
+		m.cluster = snap.Cluster.Status.Replication.DeepCopy()
+	}
+	previous, roles := slices.Concat(m.members, m.joining), snap.Newest().Layout.Roles
+	m.members, m.joining = nil, nil
+	for _, node := range snap.WithoutGateways().Nodes {
+		status, id := node.GarageNode.Status, observe.Recorded(node.GarageNode)
+		n := &member{NodeReplication: status.Replication, scrub: status.Scrub}
+		if i := slices.IndexFunc(previous, func(n *member) bool { return n.id() == id }); i >= 0 {
+			n = previous[i]
+		}
+		n.node = node
+		switch {
+		case node.External(), id == "":
+		case adminapi.HasRole(roles, id), snap.StoresData(node):
+			m.members = append(m.members, n)
+		case observe.NeverInLayout(status), ptr.Deref(status.Joining, false):
+			if process, responds := snap.Processes.Verified(node).Get(); responds {
+				n.State, n.Process = v1beta1.ReplicationJoining, process.Incarnation()
+			}
+			m.joining = append(m.joining, n)
+		}
+	}
+}
+
+// track records the restarts, disconnections and layout changes that the snapshot shows.
+func (m *Memory) track(snap observe.Snapshot) {
+	down, current := health.Replicas(snap).Down(), snap.Newest().Layout
+	moved, partitioned := current.Version > 0 && placement(current) != m.cluster.LayoutHash, len(down) > 0
+	for _, n := range m.members {
+		if moved && !n.isBehind() {
+			n.State = v1beta1.ReplicationResyncing
+		}
+		if n.State == "" || slices.Contains(down, n.node.Name()) {
+			n.State = v1beta1.ReplicationCatchingUp
+		}
+		if process, responds := snap.Processes.Verified(n.node).Get(); responds {
+			partitioned = partitioned || process.Health.StorageNodesUp < process.Health.StorageNodes
+			n.trackProcess(snap.Cluster, process)
+		}
+	}
+	if partitioned {
+		m.progress = rebuild.Progress{}
+	}
+	if cmp.Or(moved, partitioned, snap.Recovering() != "", len(m.names((*member).isBehind)) > 0) {
+		m.cluster.Outdated = new(true)
+	}
+}
+
+func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
+	replicated, migrating := render.Factor(cluster) > 1, cluster.Status.FactorMigration.Running()
+	if n.Process != process.Incarnation() {
+		if n.inDoubt() || !n.keptDatabase(process) {
+			n.Database = v1beta1.DatabaseUnconfirmed
+		}
+		n.State, n.Process = v1beta1.ReplicationCatchingUp, process.Incarnation()
+		// An only replica has no peer to fetch from, and a migration repairs every node itself.
+		n.NeedsBlockRepair = new(replicated && !migrating)
+	}
+	if migrating || process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID) {
+		n.trust() // its rows are moving to other nodes
+	} else if count, known := n.references.Get(); known {
+		n.trackReferences(count, replicated)
+	}
+}
+
+// keptDatabase reports whether there is evidence that a new process has the database of the previous one.
+func (n *member) keptDatabase(process observe.Process) bool {
+	switch count, known := n.references.Get(); {
+	case n.Process == "": // a takeover finds the node in service, but a recreated cluster may be on restored volumes
+		return n.node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
+	case !known || count < n.MinBlockReferences:
+		return false
+	case len(n.counts) > 0:
+		return count >= slices.Max(n.counts)
+	}
+	return strings.HasPrefix(n.Process, string(process.PodUID)+"/") // restoring a volume takes a new Pod
+}
+
+func (n *member) trackReferences(count int64, replicated bool) {
+	switch {
+	case n.inDoubt() && count < n.MinBlockReferences:
+		n.Database = v1beta1.DatabaseIncomplete
+	case n.Database == v1beta1.DatabaseUnconfirmed && !replicated: // it gets no block repair unasked
+		n.trust()
+	}
+	if n.inDoubt() {
+		return
+	}
+	n.counts = append(n.counts[max(len(n.counts)-1, 0):], count)
+	if count = slices.Max(n.counts); 2*count < 3*n.MinBlockReferences || count > 4*n.MinBlockReferences {
+		n.MinBlockReferences = (count + 1) / 2
+	}
+}
+
+func (n *member) trust() { n.Database, n.MinBlockReferences, n.counts = "", 0, nil }
+
+// caughtUp records that the members have pushed their tables to each other. That ends the doubt about a database if
+// every row had a replica on an intact one: any write quorum, or any set of replicas, must include such a node.
+func (m *Memory) caughtUp(factor int) {
+	unproven := m.names(func(n *member) bool { return n.inDoubt() || n.isBehind() })
+	refilled := len(m.names((*member).inDoubt)) <= factor/2 || len(unproven) < factor
+	for _, n := range m.members {
+		if n.isCatchingUp() {
+			n.State = v1beta1.ReplicationResyncing
+		}
+		if refilled {
+			n.Database = ""
+		}
+	}
+}
+
+// acceptance returns the consent to trust the databases that are in doubt. It names their current processes.
+func (m *Memory) acceptance(cluster *v1beta2.GarageCluster) consent.Consent {
+	accept := consent.Consent{On: cluster, Key: v1beta2.AnnotationAcceptMetadata}
+	for _, n := range m.members {
+		if n.inDoubt() {
+			accept.Token = fmt.Sprintf("%.6x", sha256.Sum256([]byte(accept.Token+n.Process)))
+			accept.Loss = append(accept.Loss, loss.Unknown("node", n.node.Name(), "unreferenced block file"))
+		}
+	}
+	return accept
+}
+
+// placement returns a digest of what determines the owners of blocks. Gateways and tags do not.
+func placement(current adminapi.Layout) string {
+	change := adminapi.LayoutChange{Redundancy: &current.Redundancy}
+	for _, role := range current.Roles {
+		if _, stores := role.Capacity.Storage(); stores {
+			partitions, _ := role.StoredPartitions.Get()
+			share := adminapi.Role{Zone: role.Zone, Capacity: adminapi.Bytes(partitions)}
+			change.Roles = append(change.Roles, adminapi.Assign(role.ID, share))
+		}
+	}
+	return layout.Hash(change)
+}

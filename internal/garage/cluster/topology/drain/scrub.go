@@ -1,0 +1,67 @@
+package drain
+
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateScrubEnabled waits for the user to enable scrubs, without which a drain cannot check the contents of blocks.
+	GateScrubEnabled = wait.Gate{Name: "ScrubEnabled", Reason: v1beta2.ReasonUnsupportedStorage}
+	// GateScrubbed waits for every storage node to check the contents of its blocks before a drain.
+	GateScrubbed = wait.Gate{Name: "BlocksScrubbed", Patience: wait.Unlimited}
+)
+
+// leavesOneReplica reports whether a block may have at most one replica outside the source and the retiring nodes.
+func leavesOneReplica(data redundancy.Group, retiring []adminapi.NodeID) bool {
+	for i, member := range data.Members {
+		data.Members[i].Node, data.Members[i].Unavailable = "stays", slices.Contains(retiring, adminapi.NodeID(member.ID))
+	}
+	return min(data.Replicas-1, data.Remaining("")) <= 1
+}
+
+// toScrub returns the members that must complete a scrub before the source loses its role.
+func (p *proof) toScrub() []*Member {
+	if !p.NeedsScrub || p.source == nil || !adminapi.HasRole(p.latest.Roles, p.j.ID) {
+		return nil
+	}
+	return append(p.destinations(), p.source)
+}
+
+func checkScrubEnabled(p *proof) wait.Wait {
+	var found layout.Findings
+	for _, m := range p.toScrub() {
+		if state, known := m.State.Get(); known && !state.Scrub.Enabled {
+			found.Add(m.Name, m.Name+" has scrubs disabled, but a block could be left with one unchecked replica")
+		}
+	}
+	return found.At(GateScrubEnabled).With(wait.EditSpec("Unset spec.blocks.disableScrub; the drain starts after the " +
+		"rollout. If it has already started, cancel it first"))
+}
+
+// scrub passes once every storage node has completed a scrub during this drain. Garage replaces a corrupt block from
+// another replica, or else reports a block error. The preflight checks must have passed.
+func (p *proof) scrub() (seen stepResult) {
+	if p.j.ScrubAfter == 0 { // by Garage's clocks, which may differ from the operator's
+		for _, m := range p.toScrub() {
+			state, _ := m.State.Get()
+			p.j.ScrubAfter = max(p.j.ScrubAfter, state.Scrub.CompletedAt.UnixMilli(), 1)
+		}
+	}
+	var found layout.Findings
+	for _, m := range p.toScrub() {
+		if state, _ := m.State.Get(); state.Scrub.CompletedAt.UnixMilli() <= p.j.ScrubAfter {
+			found.Add(m.Name, m.Name+" is checking the contents of its blocks")
+			if !state.Scrub.Running {
+				seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubStart}
+			}
+		}
+	}
+	seen.gates = wait.Closed(found.At(GateScrubbed))
+	return seen
+}

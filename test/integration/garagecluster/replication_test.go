@@ -1,0 +1,223 @@
+//go:build integration
+
+package garagecluster
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"golang.org/x/crypto/blake2b"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
+	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func (l *drainFixture) fullyReplicated(g gomega.Gomega) metav1.Condition {
+	found := meta.FindStatusCondition(l.getCluster(g).Status.Conditions, v1beta2.ConditionFullyReplicated)
+	return ptr.Deref(found, metav1.Condition{})
+}
+
+func (l *drainFixture) awaitReplication(reason string) {
+	l.Helper()
+	l.waitForReason(l.cluster, v1beta2.ConditionFullyReplicated, reason)
+}
+
+// putBlock writes an object that consists of one block, and returns the block's hash.
+func (l *drainFixture) putBlock(server *realgarage.Server, key string) (string, error) {
+	content := make([]byte, 20_000)
+	_, _ = rand.Read(content)
+	return fmt.Sprintf("%.32x", blake2b.Sum512(content)), l.bucket.Put(l.Context(), server, key, content)
+}
+
+// churn writes two objects per second and deletes every second one. kept returns the blocks of the others so far.
+func (l *drainFixture) churn() (kept func() []string) {
+	var (
+		mu     sync.Mutex
+		hashes []string
+		writer sync.WaitGroup
+	)
+	ctx, stop := context.WithCancel(l.Context())
+	l.Cleanup(func() { stop(); writer.Wait() })
+	writer.Go(func() {
+		for i := 0; observe.Pause(ctx, 500*time.Millisecond) == nil; i++ {
+			servers := l.endpoints(clusterName)
+			if len(servers) == 0 {
+				continue
+			}
+			server, key := servers[i/2%len(servers)], fmt.Sprint("churn-", i)
+			if hash, err := l.putBlock(server, key); i%2 == 0 {
+				_ = l.bucket.Delete(ctx, server, key)
+			} else if err == nil {
+				mu.Lock()
+				hashes = append(hashes, hash)
+				mu.Unlock()
+			}
+		}
+	})
+	return func() []string {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(hashes)
+	}
+}
+
+// blockFiles returns the files that a running node has of the blocks.
+func (l *fixture) blockFiles(ordinal int, hashes ...string) (files []string) {
+	data := l.kubelet.Dir(render.PodName(render.NodeName(clusterName, ordinal)), "/data/data")
+	for _, hash := range hashes {
+		found, _ := filepath.Glob(filepath.Join(data, hash[:2], hash[2:4], hash+"*"))
+		files = append(files, slices.DeleteFunc(found, func(f string) bool { return strings.Contains(f, ".tmp") })...)
+	}
+	return files
+}
+
+func (l *fixture) countBlocks(nodes int, hashes []string) (counts []int) {
+	for ordinal := range nodes {
+		counts = append(counts, len(l.blockFiles(ordinal, hashes...)))
+	}
+	return counts
+}
+
+// behind returns the nodes that check-node does not count as replicas.
+func (l *drainFixture) behind() []string {
+	l.Helper()
+	inspector := garagecontroller.Reconciler{Client: l.Client, Live: l.Client}
+	groups, err := inspector.Replicas(l.Context(), l.getCluster(l))
+	l.Must(err)
+	return groups[0].Down()
+}
+
+func TestFullyReplicatedAgreesWithTheDisks(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, stop := startDrains(t, func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Storage.Replicas = new(int32(3))
+		cluster.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
+	})
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	kept := l.churn()
+	expectAllBlocks := func(after string) {
+		t.Helper()
+		hashes := kept()
+		before := l.countBlocks(3, hashes)
+		l.awaitReplication(v1beta2.ReasonReplicasVerified)
+		l.Expect(l.countBlocks(3, hashes)).To(gomega.HaveEach(len(hashes)), after)
+		t.Logf("after %s: %v of %d blocks when Ready, and all when FullyReplicated", after, before, len(hashes))
+	}
+
+	l.stopForGood(firstNode)
+	l.awaitReplication(v1beta2.ReasonNodesNotObserved)
+	l.Eventually(func() int { return len(kept()) }).Should(gomega.BeNumerically(">", len(kept())+20))
+	l.kubelet.MarkSchedulable(render.PodName(firstNode))
+	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
+	l.waitReady(l.cluster)
+	stop() // the statuses must be enough for a new leader
+	l.startController(controllerOptions{clock: l.clock})
+	l.Expect(l.behind()).To(gomega.ConsistOf(firstNode))
+	expectAllBlocks("an outage")
+	l.Expect(l.behind()).To(gomega.BeEmpty())
+
+	// No queue has this block any more, like one that a stopping Garage has forgotten to fetch.
+	l.Must(os.Remove(l.blockFiles(1, kept()[0])[0]))
+	l.edit(l.cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "warn" })
+	l.waitReady(l.cluster)
+	l.Expect(l.blockFiles(1, kept()[0])).To(gomega.BeEmpty(), "the rollout has waited for a block repair")
+	expectAllBlocks("a rollout")
+
+	l.scale(l.cluster, 4)
+	l.waitReady(l.cluster)
+	hashes := kept()
+	before := l.countBlocks(4, hashes)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	verified := l.countBlocks(4, hashes)
+	for _, hash := range hashes { // the former owners delete their files
+		l.Eventually(l.countBlocks).WithArguments(4, []string{hash}).Should(gomega.ConsistOf(0, 1, 1, 1))
+	}
+	l.Expect(l.blockFiles(3, hashes...)).To(gomega.And(gomega.HaveLen(verified[3]), gomega.Not(gomega.BeEmpty())))
+	t.Logf("after a scale-up: %v of %d blocks when Ready, and %v when FullyReplicated", before, len(hashes), verified)
+}
+
+func TestFullyReplicatedDoesNotFlap(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startRecoveries(t, 3, 3)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	kept := l.churn()
+	l.Consistently(l.fullyReplicated, 10*time.Minute, time.Second).Should(gomega.Equal(l.fullyReplicated(l)))
+	l.Expect(len(kept())).To(gomega.BeNumerically(">", 100))
+	t.Logf("%d objects were kept, and as many deleted", len(kept()))
+}
+
+// A crash of all nodes needs no help. If all return with empty databases, their files stay until the user agrees.
+func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startRecoveries(t, 3, 3)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	for _, pod := range threePods {
+		l.kubelet.Kill(pod)
+	}
+	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+
+	files := l.blocksOf(firstNode)
+	for _, pod := range threePods {
+		l.Must(os.RemoveAll(filepath.Join(l.kubelet.Dir(pod, "/data/metadata"), "db.lmdb")))
+	}
+	for _, pod := range threePods {
+		l.kubelet.Kill(pod)
+	}
+	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
+	l.Consistently(l.blocksOf, time.Minute, time.Second).WithArguments(firstNode).Should(gomega.Equal(files))
+	remedies := kitwait.Remedies(kitwait.Of(l.getCluster(l).Status.Waits, replication.Operation))
+	l.Expect(remedies).To(gomega.HaveLen(2))
+	l.kubectl(remedies[1].Command[1:])
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
+}
+
+// With two replicas, a drain replaces the corrupt ones while the source still has its role.
+func TestDrainScrubsTheLastReplica(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const source = "garage-storage-2"
+	l, _ := startRecoveries(t, 3, 2)
+	var hash string
+	l.Eventually(func() (_ []int, err error) {
+		hash, err = l.putBlock(l.server(0), rand.Text())
+		return l.countBlocks(3, []string{hash}), err
+	}).Should(gomega.Equal([]int{1, 0, 1}))
+	file := l.blockFiles(0, hash)[0]
+	intact, err := os.ReadFile(file)
+	l.Must(err)
+	l.Must(os.WriteFile(file, make([]byte, len(intact)), 0o600))
+
+	l.setDrainAnnotation(source, "true")
+	l.Eventually(func() bool { return *l.nodes()[source].Status.InLayout }).Should(gomega.BeFalse())
+	l.Expect(file + ".corrupted").To(gomega.BeAnExistingFile())
+	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonCompleted)
+	l.Expect(os.ReadFile(file)).To(gomega.Equal(intact))
+	for name, want := range map[string]int64{firstNode: 1, "garage-storage-1": 0} {
+		scrub := l.nodes()[name].Status.Scrub
+		l.Expect(scrub.CorruptBlocks).To(gomega.HaveValue(gomega.Equal(want)), name)
+		l.Expect(scrub.CompletedAt).NotTo(gomega.BeNil())
+	}
+}
