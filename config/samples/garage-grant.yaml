@@ -11,3 +11,8 @@ spec:
       namespaceSelector: {matchLabels: {example.com/s3: enabled}}
   to:
     - {kind: GarageCluster, name: garage}
+  # Each namespace gets this much.
+  limits:
+    maxBuckets: 10
+    maxKeys: 20
+    bucketQuotas: {maxSize: 100Gi}

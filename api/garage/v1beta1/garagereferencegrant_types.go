@@ -59,6 +59,26 @@ type GarageReferenceGrantSpec struct {
 	// +kubebuilder:validation:items:MaxLength=253
 	// +kubebuilder:validation:items:Pattern=`^(\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
 	WebsiteHostnames []string `json:"websiteHostnames,omitempty"`
+	// limits bounds what each namespace in from takes from each GarageCluster in to. If several grants set a limit, the
+	// lowest applies. Lowering a limit deletes nothing.
+	// +optional
+	Limits GrantLimits `json:"limits,omitzero"`
+}
+
+// GrantLimits bounds one tenant. With a limit on buckets, its keys cannot have the permission createBucket.
+// +kubebuilder:validation:MinProperties=1
+type GrantLimits struct {
+	// maxBuckets is the number of buckets, including those that deleted GarageBuckets have retained.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	MaxBuckets *int64 `json:"maxBuckets,omitempty"`
+	// maxKeys is the number of keys. The two keys of a rotation count as one.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	MaxKeys *int64 `json:"maxKeys,omitempty"`
+	// bucketQuotas are the default and the highest quotas of each bucket.
+	// +optional
+	BucketQuotas *BucketQuotas `json:"bucketQuotas,omitempty"`
 }
 
 // GrantFrom selects referring objects by kind and namespace.

@@ -27,6 +27,8 @@ const (
 	ReasonAdoptionBlocked = "AdoptionBlocked"
 	// ReasonDisplaced (False) means that another resource has taken over the bucket or key.
 	ReasonDisplaced = "Displaced"
+	// ReasonGrantLimitExceeded (False) means that the spec asks for more than a GarageReferenceGrant allows.
+	ReasonGrantLimitExceeded = "GrantLimitExceeded"
 	// ReasonBucketMissing (False) means that Garage has no bucket with the recorded or requested ID.
 	ReasonBucketMissing = "BucketMissing"
 	// ReasonBucketNotEmpty (False) means that objects block the bucket's deletion.

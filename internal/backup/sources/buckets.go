@@ -199,9 +199,19 @@ func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) 
 	own, err := c.resources(ctx, selector)
 	ids := map[string]bool{}
 	for _, bucket := range own {
+		markers, exists := marker.Listed(all, bucket.Status.BucketID)
+		if exists && c.isTenant() && !c.holds(&bucket, adminapi.Bucket{Markers: markers}) {
+			name := client.ObjectKeyFromObject(&bucket)
+			return nil, notReady(inspect("GarageBucket", name), "GarageBucket %s does not hold the bucket in its status", name)
+		}
 		ids[bucket.Status.BucketID] = true
 	}
 	return slices.DeleteFunc(all, func(bucket adminapi.Bucket) bool { return !ids[bucket.ID] }), err
+}
+
+// holds reports whether the bucket's marker names the GarageBucket, which may be nil.
+func (c *Cluster) holds(manager *garagev1beta1.GarageBucket, bucket adminapi.Bucket) bool {
+	return manager != nil && marker.OfBucket(bucket).Names(c.access.OwnerID, manager)
 }
 
 // isDestination recognizes the destination by its key, because its endpoint can be any address of the cluster.
@@ -258,7 +268,12 @@ var gateReceiver = wait.Gate{Name: "BucketOfAnotherTenant", Reason: v1alpha1.Rea
 // checkReceiver returns a problem if another tenant could read the restored data. The user can allow this only by
 // renaming the bucket to its own name. A rename to another name is not consent, because it may be a collision.
 func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBucket, renames []v1alpha1.Rename) error {
+	site, marked := c.Target.Site(c.access.ClusterID), marker.OfBucket(bucket.observed)
 	switch {
+	case c.isTenant() && !c.holds(manager, bucket.observed):
+		return c.notOwn(bucket.As)
+	case !site.Admits(marked.Cluster):
+		return resource.Blocked(site.Refusal("bucket "+bucket.As, marked.Cluster))
 	case c.mayReceive(bucket, manager),
 		bucket.As == bucket.Name && slices.Contains(renames, v1alpha1.Rename{From: bucket.Name, To: bucket.Name}):
 		return nil
@@ -299,22 +314,21 @@ func managerOf(own []garagev1beta1.GarageBucket, alias string) (manager *garagev
 	return manager
 }
 
+// notOwn gives the same answer whether or not another tenant has a bucket of that name.
+func (c *Cluster) notOwn(alias string) error {
+	return resource.Blocked(gateGrant.Closed("This namespace can restore only into its own buckets").With(wait.Do(
+		fmt.Sprintf("Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket", alias, c.Name))))
+}
+
 func (c *Cluster) ensureBucket(
 	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
 ) (adminapi.Bucket, error) {
-	// The answer is the same whether or not another tenant has a bucket of that name.
-	denied := resource.Blocked(gateGrant.Closed("This namespace can restore only into its own buckets").With(wait.Do(
-		fmt.Sprintf("Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket", target.As, c.Name))))
 	if c.isTenant() && (manager == nil || lastID(manager) == "") {
-		return adminapi.Bucket{}, denied
+		return adminapi.Bucket{}, c.notOwn(target.As)
 	}
 	observed, err := c.garage.GetBucketByAlias(ctx, target.As)
-	switch {
-	case errors.Is(err, adminapi.ErrNoSuchBucket):
+	if errors.Is(err, adminapi.ErrNoSuchBucket) {
 		return c.createBucket(ctx, target, manager)
-	case err == nil && c.isTenant() && observed.ID != manager.Status.BucketID &&
-		marker.OfBucket(observed).Identity != c.markerOf(manager, target.As).Identity:
-		return adminapi.Bucket{}, denied
 	}
 	return observed, err
 }
@@ -340,7 +354,7 @@ func (c *Cluster) createBucket(
 	if marked.Identity == "" {
 		created, err = c.garage.CreateBucket(ctx, target.As)
 	} else {
-		marked.Serial = c.access.Clock.Now().Unix()
+		marked.Serial, marked.Cluster = c.access.Clock.Now().Unix(), c.access.ClusterID
 		err = managed.NewInventory().WithMarkerKey(ctx, c.garage, func(key string) (err error) {
 			created, err = c.garage.CreateBucket(ctx, target.As, adminapi.Alias{KeyID: key, Local: marked.String()})
 			return err

@@ -272,7 +272,8 @@ func (a Access) isGone(ctx context.Context, issuedFor string) bool {
 func (a Access) revokeUser(ctx context.Context, credential v1alpha1.Credential) error {
 	user := &authv1beta1.NatsUser{}
 	err := a.Live.Get(ctx, client.ObjectKey{Namespace: credential.Source.Namespace, Name: credential.ID}, user)
-	if err == nil && user.Labels[v1alpha1.LabelOperation] != "" {
+	isOwn, _ := path.Match("*/"+a.Owner.GetNamespace()+"/*/*", user.Annotations[annotationIssuedFor])
+	if err == nil && isOwn { // the journal may have been edited
 		err = a.Client.Delete(ctx, user, client.Preconditions{UID: &user.UID})
 	}
 	return client.IgnoreNotFound(err)

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/key"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
@@ -84,9 +85,24 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		pool := p.Session.NATSConnections(c)
 		defer pool.Close()
 		id := p.Session.OwnerID(ctx, jetstreamcontroller.Owner, object.GetNamespace())
-		steps = jetstreamcontroller.Preview(ctx, c, pool, id, object)
+		steps = jetstreamcontroller.Preview(ctx, c, pool, id, p.site(ctx), object)
 	}
 	return withDistinctTargets(steps), cmp.Or(c.Denied(), err)
+}
+
+// site admits every Kubernetes cluster if the user may not read the ID of this one.
+func (p Planner) site(ctx context.Context) owner.Site {
+	cluster, err := owner.ReadCluster(ctx, p.Session)
+	return owner.Site{Cluster: cluster, RunsServers: err != nil}
+}
+
+func (p Planner) garageSite(ctx context.Context, cluster client.ObjectKey) owner.Site {
+	site := p.site(ctx)
+	target, err := garageconnect.Resolve(ctx, p.Session, cluster)
+	if err != nil || site.RunsServers {
+		return owner.Site{RunsServers: true}
+	}
+	return target.Site(site.Cluster)
 }
 
 // withDistinctTargets names a member once per step, even if several requests select it.
@@ -118,7 +134,7 @@ func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.Garage
 	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageBucket, object)
 	steps := bucket.Preview(ctx, object, identity, func() (bucket.Reader, error) {
 		return p.Session.GarageAdmin(ctx, cluster)
-	}, p.managerOf(ctx, object))
+	}, p.managerOf(ctx, object), p.garageSite(ctx, cluster))
 	if !steps.Has(preview.Adopt) {
 		return steps, nil
 	}
@@ -157,7 +173,7 @@ func (p Planner) previewKey(ctx context.Context, object *garagev1beta1.GarageKey
 			return nil, err
 		}
 		return api.ListKeys(ctx)
-	})
+	}, p.garageSite(ctx, cluster))
 }
 
 // operator returns the installed controller, whose flags affect what it renders.

@@ -69,6 +69,7 @@ type syncer struct {
 	// observed is Garage's latest report. isFresh is false if it is from an earlier reconcile.
 	observed adminapi.Bucket
 	isFresh  bool
+	limits   policy.Limits
 }
 
 // syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.
@@ -97,13 +98,15 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
 		return err
 	}
-	if err := s.AddFinalizer(ctx); err != nil {
+	var err error
+	s.limits, err = s.Limits(ctx)
+	if err := cmp.Or(err, s.AddFinalizer(ctx)); err != nil {
 		return err
 	}
 	if err := s.ensureBucket(ctx); err != nil {
 		return err
 	}
-	err := s.configure(ctx)
+	err = s.configure(ctx)
 	if resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.IgnoreProblem(err) != nil {
 		s.Buckets.Forget(s.Target, s.observed.ID)
 		return err
@@ -116,7 +119,7 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served.").
 			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website"))
 	}
-	return cmp.Or(s.reportPermissions(ctx), err)
+	return cmp.Or(s.reportPermissions(ctx), err, s.checkQuotas())
 }
 
 // record keeps the result of a successful Admin API call. If it has no markers, the known ones stay.
@@ -182,7 +185,7 @@ func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
 	if err := s.record(s.readMarkers(ctx)); err != nil {
 		return false, adminapi.IgnoreNotFound(err)
 	}
-	verdict, _ := s.verdict(s.observed)
+	verdict, err := s.verdict(ctx)
 	if s.bucket.Status.BucketID == "" {
 		return verdict == owner.Held && s.hasIdentity(s.observed), nil
 	}
@@ -190,7 +193,7 @@ func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
 		s.Events.Warning(s.bucket, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: the bucket has another holder")
 		return false, nil
 	}
-	return true, nil
+	return true, err
 }
 
 // readMarkers returns the bucket that the GarageBucket may hold. Its owner can make the reply about it too large, and

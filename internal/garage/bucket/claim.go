@@ -67,23 +67,40 @@ func (s *syncer) hasIdentity(bucket adminapi.Bucket) bool {
 	return marker.OfBucket(bucket).Identity == s.Identity().Digest()
 }
 
-func (s *syncer) verdict(bucket adminapi.Bucket) (owner.Verdict, error) {
-	marked := marker.OfBucket(bucket)
-	verdict := s.Verdict(marked.Identity, marked.Holder, s.bucket.Status.Holder)
-	return verdict, s.CheckVerdict(verdict, "bucket "+bucket.ID, marked.Holder)
+// verdict returns a Problem unless the GarageBucket may use the observed bucket. Without a marker, that takes the same
+// grant as an adoption, because a tenant may be able to write any ID into its status.
+func (s *syncer) verdict(ctx context.Context) (owner.Verdict, error) {
+	marked, id := marker.OfBucket(s.observed), s.observed.ID
+	if marked.Holder == "" {
+		return owner.Unmarked, s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
+	}
+	return s.Verdict("bucket "+id, marked.Identity, marked.Holder, marked.Cluster, s.bucket.Status.Holder)
+}
+
+// dropForeignID resets a status that names the bucket of another GarageBucket of this installation.
+func (s *syncer) dropForeignID(ctx context.Context, verdict owner.Verdict) error {
+	marked := marker.OfBucket(s.observed)
+	if verdict != owner.Foreign || !marked.IsFrom(s.OwnerID) || marked.Cluster != s.ClusterID {
+		return nil
+	}
+	s.Events.Warning(s.bucket, nil, "StatusReset", "Sync", "status.bucketId named the bucket of another GarageBucket")
+	s.bucket.Status = v1beta1.GarageBucketStatus{
+		ResourceStatus: s.bucket.Status.ResourceStatus, WebsiteExposure: s.bucket.Status.WebsiteExposure,
+	}
+	return cmp.Or(s.SaveStatus(ctx), resource.ErrStale)
 }
 
 // hold checks that the GarageBucket may change the observed bucket, and takes it back if the status has no journal.
 func (s *syncer) hold(ctx context.Context) error {
 	status := &s.bucket.Status
-	verdict, err := s.verdict(s.observed)
+	verdict, err := s.verdict(ctx)
 	isCurrent := verdict == owner.Held && status.Holder == s.Holder() && status.BucketID == s.observed.ID
 	if err != nil || isCurrent || verdict == owner.Unmarked {
-		return err
+		return cmp.Or(s.dropForeignID(ctx, verdict), err)
 	}
 	// The marker may already name this holder, but only on the nodes that a failed write reached.
 	marked := marker.OfBucket(s.observed)
-	marked.Holder = s.Holder()
+	marked.Holder, marked.Cluster = s.Holder(), s.ClusterID
 	if err := s.CheckCurrent(ctx); err != nil {
 		return err
 	}
@@ -111,7 +128,9 @@ func restoreJournal(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) {
 
 // newMarker returns the marker for the given journal of settings.
 func (s *syncer) newMarker(alias string, settings []string) marker.Bucket {
-	return marker.NewBucket(s.Identity(), s.Holder(), alias, settings)
+	marked := marker.NewBucket(s.Identity(), s.Holder(), alias, settings)
+	marked.Cluster = s.ClusterID
+	return marked
 }
 
 // addMarker gives the marker a serial that supersedes the bucket's others, and writes it.
@@ -229,6 +248,9 @@ func (s *syncer) checkUnmanaged(ctx context.Context) error {
 				client.ObjectKeyFromObject(&other))).With(wait.Do("Delete it with deletionPolicy Retain first"))
 		}
 	}
+	if err := s.CheckSite("bucket "+s.observed.ID, marked.Cluster); err != nil {
+		return err
+	}
 	if marked.Holder != "" && !marked.IsFrom(s.OwnerID) {
 		return s.CheckHandover(gateHandover, "bucket "+s.observed.ID, marked.Holder)
 	}
@@ -252,11 +274,23 @@ func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
 	return nil
 }
 
-// create creates the bucket together with its name and its marker.
 func (s *syncer) create(ctx context.Context) error {
 	if err := s.recheckRejectedAlias(ctx); err != nil {
 		return err
 	}
+	return s.WithinLimit(s.limits.Buckets, func(after time.Time) (used int, _ error) {
+		all, err := s.Inventory.Buckets(ctx, s.Garage, after)
+		for _, bucket := range all {
+			if marker.OfBucket(bucket).SharesNamespace(s.Identity()) {
+				used++
+			}
+		}
+		return used, err
+	}, func() error { return s.createMarked(ctx) })
+}
+
+// createMarked creates the bucket together with its name and its marker.
+func (s *syncer) createMarked(ctx context.Context) error {
 	marked := s.newMarker(s.alias(), declaredSettings(s.bucket.Spec))
 	marked.Serial = s.Clock.Now().Unix()
 	err := s.Inventory.WithMarkerKey(ctx, s.Garage, func(key string) error {

@@ -91,7 +91,7 @@ type ManagerOf func(id string) *v1beta1.GarageBucket
 // Preview returns what the operator would do with a changed GarageBucket, beyond an ordinary update.
 func Preview(
 	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, connect func() (Reader, error),
-	managerOf ManagerOf,
+	managerOf ManagerOf, site owner.Site,
 ) (steps preview.Steps) {
 	bucket = bucket.DeepCopy()
 	if !needsPreview(bucket) {
@@ -104,6 +104,9 @@ func Preview(
 	}
 	if err != nil {
 		return previewUnknown(bucket, err)
+	}
+	if marked := marker.OfBucket(observed); !site.Admits(marked.Cluster) {
+		return preview.Only(preview.Blocked, wait.Describe(site.Refusal("bucket "+observed.ID, marked.Cluster)))
 	}
 	if observed.ID != "" {
 		steps = previewChange(bucket, identity, observed, managerOf)

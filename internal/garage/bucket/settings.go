@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -30,7 +31,7 @@ func (s *syncer) configure(ctx context.Context) error {
 	})
 	status.BucketID, status.Holder = s.observed.ID, s.Holder()
 	status.ManagedGlobalAliases = union(existing, s.alias())
-	status.ManagedSettings = union(status.ManagedSettings, allowed...)
+	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposed()...)...)
 	if err := cmp.Or(s.SaveStatus(ctx), s.ClearReclaim(ctx)); err != nil {
 		return err
 	}
@@ -38,7 +39,7 @@ func (s *syncer) configure(ctx context.Context) error {
 		return err
 	}
 	status.ManagedSettings = slices.DeleteFunc(status.ManagedSettings, func(setting string) bool {
-		return !slices.Contains(declaredSettings(s.bucket.Spec), setting)
+		return !slices.Contains(append(declaredSettings(s.bucket.Spec), s.imposed()...), setting)
 	})
 	renamed := s.syncAliases(ctx)
 	if resource.IgnoreProblem(renamed) != nil {
@@ -73,10 +74,15 @@ func (s *syncer) syncMarker(ctx context.Context) error {
 }
 
 func (s *syncer) pendingUpdate() adminapi.BucketUpdate {
-	status := s.bucket.Status
-	return pendingUpdate(s.bucket.Spec, slices.DeleteFunc(slices.Clone(status.ManagedSettings), func(setting string) bool {
-		return slices.Contains(status.BlockedSettings, fingerprint(s.bucket.Spec, setting))
+	spec, status := s.bucket.Spec, s.bucket.Status
+	update := pendingUpdate(spec, slices.DeleteFunc(slices.Clone(status.ManagedSettings), func(setting string) bool {
+		return slices.Contains(status.BlockedSettings, fingerprint(spec, setting))
 	}), s.observed)
+	capped := s.limits.Cap(ptr.Deref(update.Quotas, s.observed.Quotas))
+	if update.Quotas = nil; !equality.Semantic.DeepEqual(capped, s.observed.Quotas) {
+		update.Quotas = &capped
+	}
+	return update
 }
 
 func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
@@ -131,7 +137,7 @@ func pendingUpdate(spec v1beta1.GarageBucketSpec, settings []string, observed ad
 	differs := func(setting string, want, has any) bool {
 		return slices.Contains(settings, setting) && !equality.Semantic.DeepEqual(want, has)
 	}
-	if want := quotas(spec.Quotas); differs(marker.SettingQuotas, want, observed.Quotas) {
+	if want := policy.Quotas(spec.Quotas); differs(marker.SettingQuotas, want, observed.Quotas) {
 		update.Quotas = &want
 	}
 	if want := websiteOf(spec.Website); differs(marker.SettingWebsite, want, observed.Website) {
@@ -154,15 +160,20 @@ func cors(spec *v1beta1.BucketCORS) []adminapi.CORSRule {
 	return rules
 }
 
-func quotas(spec *v1beta1.BucketQuotas) adminapi.Quotas {
-	if spec == nil {
-		return adminapi.Quotas{}
+// imposed returns the settings that the bucket has because of a grant.
+func (s *syncer) imposed() []string {
+	if s.limits.HasQuotas() {
+		return []string{marker.SettingQuotas}
 	}
-	want := adminapi.Quotas{MaxObjects: spec.MaxObjects}
-	if spec.MaxSize != nil {
-		want.MaxSize = new(spec.MaxSize.Value())
+	return nil
+}
+
+func (s *syncer) checkQuotas() error {
+	if !s.limits.Refuses(policy.Quotas(s.bucket.Spec.Quotas)) {
+		return nil
 	}
-	return want
+	return s.OverLimit("The bucket is usable, but has the grant's lower quotas. See status.quotaUsage.",
+		"Lower or remove spec.quotas")
 }
 
 func websiteOf(spec *v1beta1.BucketWebsite) adminapi.Website {

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // maxHops bounds a chain of connectTo.clusterRef, which may be a cycle.
@@ -110,6 +111,11 @@ func (t Target) IsLocal() bool {
 	spec := t.Cluster.Spec
 	return spec.ConnectTo == nil && len(spec.RemoteClusters) == 0 &&
 		len(ptr.Deref(spec.Network, v1beta2.NetworkSpec{}).BootstrapPeers) == 0
+}
+
+// Site returns the rules for taking buckets and keys into the given Kubernetes cluster.
+func (t Target) Site(cluster owner.Cluster) owner.Site {
+	return owner.Site{Cluster: cluster, RunsServers: t.IsLocal(), Via: t.Cluster}
 }
 
 // Front returns the GarageCluster whose servers answer S3 clients.

@@ -85,8 +85,15 @@ func (s *syncer) generateKey(ctx context.Context) error {
 
 // createKey leaves s.observed zero if the ID belongs to a deleted key.
 func (s *syncer) createKey(ctx context.Context, id, secret string) error {
-	created, err := s.Garage.ImportKey(ctx, id, secret, s.name())
-	s.Inventory.NoteMarked(s.Identity(), err)
+	if adminapi.IsMarkerKey(id) {
+		return s.rejectCredentials("the access key ID is reserved for the operator")
+	}
+	var created adminapi.Key
+	err := withinKeyLimit(ctx, s.editor, func() (err error) {
+		created, err = s.Garage.ImportKey(ctx, id, secret, s.name())
+		s.Inventory.NoteMarked(s.Identity(), err)
+		return err
+	})
 	if errors.Is(err, adminapi.ErrKeyExists) {
 		return s.refresh(ctx, id)
 	}
@@ -141,9 +148,6 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 	if !anyKeyID.MatchString(id) || strings.Contains(id, secret) || garageKeyID.MatchString(secret) {
 		return s.rejectCredentials("the access key ID is malformed, or was swapped with the secret key")
 	}
-	if adminapi.IsMarkerKey(id) {
-		return s.rejectCredentials("the access key ID is reserved for the operator")
-	}
 	if err := s.checkUnmanaged(ctx, id); err != nil {
 		return err
 	}
@@ -182,7 +186,7 @@ func (s *syncer) claimExisting(ctx context.Context, secret string) error {
 func (s *syncer) takeOver(ctx context.Context) error {
 	label, earlier := marker.SplitKey(s.observed.Name)
 	marked := marker.Key{
-		Identity: s.Identity(), Holder: s.Holder(), Imported: true,
+		Identity: s.Identity(), Holder: s.Holder(), Cluster: s.ClusterID, Imported: true,
 		Disabled: earlier.Disabled, Expiration: earlier.Expiration,
 	}
 	if !earlier.Retained && earlier.Identity.ID == marked.Identity.ID {
@@ -205,6 +209,9 @@ func (s *syncer) authorizeExisting(ctx context.Context, secret string) error {
 	if s.observed.Secret != secret {
 		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s already exists with a different secret key.", id).
 			With(wait.Do("Correct the credentials to import"))
+	}
+	if err := s.CheckSite("key "+id, marked.Cluster); err != nil {
+		return err
 	}
 	if marked.Holder != "" && marked.Identity.ID != s.Identity().ID {
 		return s.CheckHandover(gateHandover, "key "+id, marked.Holder)

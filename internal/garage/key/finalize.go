@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -33,7 +34,7 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 		return managed.Skippable(err)
 	}
 	switch err := e.prepareDeletion(ctx); {
-	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced:
+	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced, resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster:
 		e.Events.Warning(key, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource manages the key")
 		return nil
 	case err != nil || key.Status.AccessKeyID == "":
@@ -68,7 +69,7 @@ func (e editor) prepareDeletion(ctx context.Context) error {
 			return e.takeBack(ctx, own.ID)
 		}
 	}
-	return e.checkHeld(ctx)
+	return cmp.Or(e.checkHeld(ctx), dropForeignPrevious(ctx, e))
 }
 
 // retain never waits for Garage, because Retain is the way out of a blocked deletion.
@@ -113,7 +114,7 @@ func (e editor) markRetained(ctx context.Context) error {
 // abandon reports the keys that stay valid, in a place that outlives the GarageKey's namespace.
 func (e editor) abandon(ctx context.Context, holder, cause string) error {
 	if ready := meta.FindStatusCondition(e.key.Status.Conditions, v1beta1.ConditionReady); ready != nil &&
-		ready.Reason == v1beta1.ReasonDisplaced {
+		(ready.Reason == v1beta1.ReasonDisplaced || ready.Reason == owner.ReasonHeldByOtherCluster) {
 		return nil
 	}
 	command := "/garage key delete"

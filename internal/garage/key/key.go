@@ -119,7 +119,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 // observe reads the Secret and the key. A cached key is used only while the Secret still has the right secret key.
 func (s *syncer) observe(ctx context.Context) (err error) {
 	s.secret, err = s.ReadSecret(ctx, secretName(s.key))
-	if err != nil {
+	if err := cmp.Or(err, dropForeignPrevious(ctx, s.editor)); err != nil {
 		return err
 	}
 	if !hasOwnStatus(s.key) {
@@ -128,7 +128,7 @@ func (s *syncer) observe(ctx context.Context) (err error) {
 		}
 	}
 	stored := s.storedSecretKey()
-	surveyed := s.key.Spec.AllBuckets == nil || s.isTenant() // its own drift check looks for new unmanaged buckets
+	surveyed := s.key.Spec.AllBuckets == nil || s.IsTenant() // its own drift check looks for new unmanaged buckets
 	if cached, ok := s.Keys.Get(s.Target, s.key.Status.AccessKeyID, s.Version(stored), surveyed); ok {
 		s.observed = cached
 		s.observed.Secret = stored
@@ -154,7 +154,7 @@ func (s *syncer) validate(ctx context.Context) error {
 	if _, err := s.secretData(); err != nil {
 		return err
 	}
-	if err := s.checkImportSource(); err != nil {
+	if err := cmp.Or(s.checkImportSource(), checkCreateBucket(ctx, s.editor)); err != nil {
 		return err
 	}
 	return s.claimSecret(ctx)

@@ -37,8 +37,9 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 	return nil
 }
 
-// grant adds the declared access that the key lacks. ensureKey has journalled it.
-func (s *syncer) grant(ctx context.Context) error {
+// grant adds the declared access that the key lacks. ensureKey has journalled it. An unconfirmed bucket keeps a new
+// key out of the Secret.
+func (s *syncer) grant(ctx context.Context) (unconfirmed error) {
 	for _, entry := range s.declared.access.Without(accessOf(s.observed)).List() {
 		switch err := s.add(ctx, entry); {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
@@ -49,11 +50,13 @@ func (s *syncer) grant(ctx context.Context) error {
 		case isRejected(err):
 			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage rejected a local alias: %v.", err).
 				With(wait.Do("Correct the GarageBucket")))
+		case resource.ReasonOf(err) == v1beta1.ReasonBucketNotReady:
+			unconfirmed = err
 		case err != nil:
 			return err
 		}
 	}
-	return nil
+	return unconfirmed
 }
 
 func isRejected(err error) bool {
@@ -63,6 +66,9 @@ func isRejected(err error) bool {
 // add gives the current key access to one bucket.
 func (s *syncer) add(ctx context.Context, entry v1beta1.BucketAccess) error {
 	if err := s.checkpoint(ctx); err != nil {
+		return err
+	}
+	if err := checkVouchers(ctx, s.Session, entry.BucketID, s.declared.vouchers[entry.BucketID]); err != nil {
 		return err
 	}
 	bucket, err := s.change(ctx, s.observed.ID, entry, s.Garage.AllowBucketKey, s.Garage.AddBucketAlias)

@@ -27,7 +27,7 @@ func (e editor) label() string { return cmp.Or(e.key.Spec.Name, e.key.Name) }
 func (e editor) name() string {
 	spec, status := e.key.Spec, e.key.Status
 	marked := marker.Key{
-		Identity: e.Identity(), Holder: e.Holder(), Local: e.Target.IsLocal(),
+		Identity: e.Identity(), Holder: e.Holder(), Cluster: e.ClusterID, Local: e.Target.IsLocal(),
 		Retained: spec.DeletionPolicy == v1beta1.DeletionRetain, Imported: spec.ImportKey != nil,
 		CreateBucket: status.ManagedCreateBucket, Grants: marker.GrantsOf(status.ManagedGrants),
 		Revision: status.RotationRevision,
@@ -38,24 +38,39 @@ func (e editor) name() string {
 	return marked.Name(e.label())
 }
 
-// verdict decides about a key that the status names, and returns a Problem if another resource holds it.
-func (e editor) verdict(key adminapi.Key) (owner.Verdict, error) {
-	marked := marker.OfKey(key)
-	if marked.Holder == "" || key.Name == e.label() { // after a takeover, spec.name is the whole name
+// verdict decides about a key that the status names, and returns a Problem unless the GarageKey may use it. Without a
+// marker, that takes the same grant as an import, because a tenant may be able to write any ID into its status.
+func (e editor) verdict(ctx context.Context, key adminapi.Key) (owner.Verdict, error) {
+	switch marked := marker.OfKey(key); {
+	case marked.Holder != "" && key.Name != e.label(): // after a takeover, spec.name is the whole name
+		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.Holder)
+	case marked.Holder == e.Holder(), key.ID == "", policy.MayResume(key, e.key.Namespace):
 		return owner.Unmarked, nil
 	}
-	verdict := e.Verdict(marked.Identity.Digest(), marked.Holder, e.key.Status.Holder)
-	return verdict, e.CheckVerdict(verdict, "key "+e.key.Status.AccessKeyID, marked.Holder)
+	return owner.Unmarked, e.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, key.ID)
 }
 
-// checkHeld returns a Problem if another resource has taken the key. It reads the list of keys, because a tenant can
-// make the reply about its own key slow or too large.
-func (e editor) checkHeld(ctx context.Context) error {
-	all, err := e.Inventory.Keys(ctx, e.Garage, e.Started)
-	if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.ID == e.key.Status.AccessKeyID }); i >= 0 {
-		_, err = e.verdict(all[i])
+// listed returns a key's name and expiry as of after the given time, or the zero value. It prefers the list of keys,
+// because a tenant can make the reply about its own key slow or too large.
+func (e editor) listed(ctx context.Context, id string, after time.Time) (adminapi.Key, error) {
+	all, err := e.Inventory.Keys(ctx, e.Garage, after)
+	if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
+		return all[i], nil
 	}
-	return adminapi.IgnoreTooLarge(err)
+	if adminapi.IgnoreTooLarge(err) != nil || id == "" {
+		return adminapi.Key{}, adminapi.IgnoreTooLarge(err)
+	}
+	key, err := e.Garage.GetKey(ctx, id)
+	return key, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
+}
+
+// checkHeld returns a Problem if another resource has taken the key.
+func (e editor) checkHeld(ctx context.Context) error {
+	key, err := e.listed(ctx, e.key.Status.AccessKeyID, e.Started)
+	if err == nil {
+		_, err = e.verdict(ctx, key)
+	}
+	return err
 }
 
 // withIdentity returns the keys that carry the identity and whose credentials have the origin that the spec asks for.
@@ -105,11 +120,11 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 		return resource.ErrStale
 	}
 	previous, err := e.previousKey(ctx, marked.Previous)
-	if err != nil {
+	if err := cmp.Or(e.CheckSite("key "+id, marked.Cluster), err); err != nil {
 		return err
 	}
 	// The marker may already name this holder, but only on the nodes that a failed write reached.
-	marked.Holder = e.Holder()
+	marked.Holder, marked.Cluster = e.Holder(), e.ClusterID
 	if err := e.rename(ctx, id, marked.Name(label)); err != nil {
 		return err
 	}
@@ -175,7 +190,7 @@ func (s *syncer) verify(ctx context.Context) error {
 	if key.ID == "" && s.key.Spec.ImportKey == nil {
 		key, err = s.findSuccessor(ctx)
 	}
-	verdict, displaced := s.verdict(key)
+	verdict, displaced := s.verdict(ctx, key)
 	if err := cmp.Or(err, displaced); err != nil {
 		return err
 	}
@@ -186,6 +201,7 @@ func (s *syncer) verify(ctx context.Context) error {
 		}
 		return s.takeBack(ctx, key.ID)
 	}
+	s.restoreJournal()
 	isRestored := !hasOwnStatus(s.key)
 	if status.Holder = s.Holder(); isRestored {
 		return cmp.Or(s.SaveStatus(ctx), resource.ErrStale)

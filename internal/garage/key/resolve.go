@@ -26,6 +26,8 @@ type declaration struct {
 	access policy.Access
 	// undecided is the journalled access that an unresolved reference may still declare.
 	undecided policy.Access
+	// vouchers has, by bucket ID, the GarageBuckets whose status the access relies on.
+	vouchers map[string][]*v1beta1.GarageBucket
 	// bucketName is the bucket for the key's Secret.
 	bucketName string
 	// required lists the IDs of the buckets that the key's own spec names.
@@ -43,6 +45,13 @@ func (d declaration) obsolete(key *v1beta1.GarageKey) policy.Access {
 func (d declaration) journal(key *v1beta1.GarageKey) []v1beta1.BucketAccess {
 	kept := policy.AccessOf(key.Status.ManagedGrants...).Without(d.obsolete(key))
 	return policy.AccessOf(append(kept.List(), d.access.List()...)...).List()
+}
+
+// rely returns the ID in a GarageBucket's status, and has it checked before any access is granted.
+func (d *declaration) rely(bucket *v1beta1.GarageBucket) string {
+	id := bucket.Status.BucketID
+	d.vouchers[id] = append(d.vouchers[id], bucket)
+	return id
 }
 
 func (d *declaration) note(err error) {
@@ -75,7 +84,10 @@ func (e editor) declareOffline(ctx context.Context) declaration {
 }
 
 func (r *resolver) declare(ctx context.Context) declaration {
-	r.access, r.undecided = policy.Access{}, policy.Access{}
+	r.access, r.undecided, r.vouchers = policy.Access{}, policy.Access{}, map[string][]*v1beta1.GarageBucket{}
+	if isEvicted(ctx, r.editor) {
+		return r.declaration
+	}
 	var unresolved v1beta1.Permissions
 	arrived := r.arrivedBuckets(ctx)
 	for i, entry := range r.key.Spec.BucketPermissions {
@@ -191,7 +203,7 @@ func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermis
 	found, err := r.ListBuckets(ctx, managed.WithBucketName(target))
 	if err = cmp.Or(r.Authorize(ctx, v1beta1.KindGarageBucket, *entry.BucketRef), err); len(found) > 0 &&
 		isCreated(found[0]) {
-		return found[0].Status.BucketID, found[0].Status.GlobalAlias, err
+		return r.rely(&found[0]), found[0].Status.GlobalAlias, err
 	}
 	return "", "", cmp.Or[error](err, resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for GarageBucket %s.",
 		target).With(wait.Do("Check that it exists, uses the same cluster and is Ready")))
@@ -225,7 +237,7 @@ func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (
 
 // authorizeBucketID requires from a tenant the same grant as a bucketRef to the GarageBucket that manages the bucket.
 func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
-	if !r.isTenant() {
+	if !r.IsTenant() {
 		return nil
 	}
 	managers, err := r.ListBuckets(ctx, managed.WithBucketID(id))
@@ -235,11 +247,17 @@ func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 	if len(managers) == 0 {
 		return r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
-	ref := v1beta1.ObjectReference{Namespace: managers[0].Namespace, Name: managers[0].Name}
-	err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
-	if err != nil && ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
-		if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
-			return byID
+	for _, manager := range managers { // a false claim must not end the access that the true one allows
+		ref := v1beta1.ObjectReference{Namespace: manager.Namespace, Name: manager.Name}
+		err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
+		if err != nil && ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
+			if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
+				return byID
+			}
+		}
+		if !isDenied(err) {
+			r.rely(&manager)
+			break
 		}
 	}
 	return err
@@ -264,7 +282,7 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 			into, err = r.undecided, denied
 		}
 		for _, entry := range managed.DeclaredAccess(&bucket)[name] {
-			into.Add(entry.BucketID, entry.Permissions, entry.LocalAliases...)
+			into.Add(r.rely(&bucket), entry.Permissions, entry.LocalAliases...)
 			if len(r.key.Spec.BucketPermissions) == 0 && entry.LocalAliases == nil {
 				r.bucketName = cmp.Or(r.bucketName, bucket.Status.GlobalAlias)
 			}
@@ -281,7 +299,7 @@ func (r *resolver) addAllBuckets(ctx context.Context) (err error) {
 	var ids []string
 	namespace := metav1.NamespaceAll
 	switch {
-	case r.isTenant():
+	case r.IsTenant():
 		namespace = r.key.Namespace
 	case r.isFresh:
 		if err := r.checkpoint(ctx); err != nil {
@@ -295,7 +313,9 @@ func (r *resolver) addAllBuckets(ctx context.Context) (err error) {
 	}
 	buckets, err := r.ListBuckets(ctx, client.InNamespace(namespace))
 	for _, bucket := range buckets {
-		if isCreated(bucket) {
+		if isCreated(bucket) && r.IsTenant() {
+			ids = append(ids, r.rely(&bucket))
+		} else if isCreated(bucket) {
 			ids = append(ids, bucket.Status.BucketID)
 		}
 	}

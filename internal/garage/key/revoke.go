@@ -24,9 +24,6 @@ type editor struct {
 	key *v1beta1.GarageKey
 }
 
-// isTenant reports whether the key is outside the GarageCluster's namespace, which has access to the admin token.
-func (e editor) isTenant() bool { return e.key.Namespace != e.Target.Cluster.Namespace }
-
 // revocations are the first steps of every reconcile. They decide from the journal, the GarageBuckets and the grants,
 // and read no Secret, bucket or key first, so nothing that a tenant controls can make them fail. The key's own buckets
 // come last, because a tenant can have any number of them.
@@ -46,6 +43,9 @@ func connected(
 		if err := session.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
 			return err
 		}
+		if err := dropForeignPrevious(ctx, editor{session, key}); err != nil {
+			return err
+		}
 		return step(editor{session, key}, ctx)
 	}
 }
@@ -60,8 +60,9 @@ func (e editor) revokeShared(ctx context.Context) error {
 		}
 		return !slices.Contains(e.key.Status.SharedBucketIDs, id)
 	})
-	err := cmp.Or(e.revoke(ctx, obsolete), e.endValidity(ctx))
+	err := cmp.Or(evict(ctx, e), e.revoke(ctx, obsolete), e.endValidity(ctx))
 	if e.key.Status.ManagedCreateBucket && (!e.key.Spec.Permissions.CreateBucket ||
+		resource.ReasonOf(checkCreateBucket(ctx, e)) != "" ||
 		isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, e.key.Spec.ClusterRef))) {
 		err = cmp.Or(err, e.revokeCreateBucket(ctx))
 	}
@@ -84,7 +85,7 @@ func (e editor) sharedBuckets(ctx context.Context, journal []v1beta1.BucketAcces
 		if managers, _ := e.ListBuckets(ctx, managed.WithBucketID(entry.BucketID)); len(managers) > 0 {
 			isOwn = managers[0].Namespace == e.key.Namespace
 		}
-		if e.isTenant() && !isOwn {
+		if e.IsTenant() && !isOwn {
 			ids = append(ids, entry.BucketID)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const rotationCause = "spec.rotation.revision changed"
@@ -18,7 +19,7 @@ const rotationCause = "spec.rotation.revision changed"
 // Preview returns what applying the GarageKey would take back or discard. list returns the keys in Garage. If it fails,
 // as it does before the cluster exists, a new GarageKey is predicted to create a key.
 func Preview(
-	key *v1beta1.GarageKey, identity owner.Identity, list func() ([]adminapi.Key, error),
+	key *v1beta1.GarageKey, identity owner.Identity, list func() ([]adminapi.Key, error), site owner.Site,
 ) (steps preview.Steps) {
 	if key.Status.AccessKeyID == "" {
 		all, err := list()
@@ -28,6 +29,9 @@ func Preview(
 		own := withIdentity(all, identity, key.Spec)
 		id := marker.Current(own, "")
 		if i := slices.IndexFunc(own, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
+			if cluster := marker.OfKey(own[i]).Cluster; !site.Admits(cluster) {
+				return preview.Only(preview.Blocked, wait.Describe(site.Refusal("key "+id, cluster)))
+			}
 			key = key.DeepCopy()
 			key.Status.AccessKeyID, key.Status.RotationRevision = id, marker.OfKey(own[i]).Revision
 			steps.Add(preview.Adopt, "an earlier GarageKey with this name left key "+id, key.Name)

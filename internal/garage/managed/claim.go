@@ -17,17 +17,36 @@ func (s *Session) Identity() owner.Identity { return s.OwnerID.Of(s.kind, s.obje
 // Holder returns the object's holder in a marker.
 func (s *Session) Holder() string { return marker.Holder(s.object) }
 
-// Verdict compares the object with the marker of a bucket or key. identity is a digest, and statusHolder is the holder
-// in the object's status.
-func (s *Session) Verdict(identity, holder, statusHolder string) owner.Verdict {
-	return owner.Claim{
-		Identity: s.Identity().Digest(), Holder: s.Holder(), MarkedIdentity: identity, MarkedHolder: holder,
-		HasHeld: statusHolder == s.Holder(), Reclaim: consent.Value(s.object, owner.AnnotationReclaim),
-	}.Verdict()
+// IsTenant reports whether the object is outside the GarageCluster's namespace, which has access to the admin token.
+func (s *Session) IsTenant() bool { return s.object.GetNamespace() != s.Target.Cluster.Namespace }
+
+// CheckSite returns a Problem if a bucket or key, such as "key GK1", must stay with the Kubernetes cluster that its
+// marker names.
+func (s *Session) CheckSite(what string, marked owner.Cluster) error {
+	if site := s.Target.Site(s.ClusterID); !site.Admits(marked) {
+		return resource.Blocked(site.Refusal(what, marked))
+	}
+	return nil
 }
 
-// CheckVerdict returns a Problem if another resource holds what the object's status names, such as "key GK1".
-func (s *Session) CheckVerdict(verdict owner.Verdict, what, holder string) error {
+// Verdict compares the object with the marker of a bucket or key, and returns a Problem if another resource holds that.
+// identity is a digest, and statusHolder is the holder in the object's status.
+func (s *Session) Verdict(
+	what, identity, holder string, cluster owner.Cluster, statusHolder string,
+) (owner.Verdict, error) {
+	elsewhere := s.CheckSite(what, cluster)
+	verdict := owner.Claim{
+		Identity: s.Identity().Digest(), Holder: s.Holder(), MarkedIdentity: identity, MarkedHolder: holder,
+		HasHeld: statusHolder == s.Holder(), Reclaim: consent.Value(s.object, owner.AnnotationReclaim),
+		IsElsewhere: elsewhere != nil,
+	}.Verdict()
+	if verdict == owner.Elsewhere {
+		return verdict, elsewhere
+	}
+	return verdict, s.checkVerdict(verdict, what, holder)
+}
+
+func (s *Session) checkVerdict(verdict owner.Verdict, what, holder string) error {
 	if verdict == owner.Displaced {
 		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity().DisplacedCause(what)).
 			With(owner.Reclaim(s.object, holder).Remedy("To take it back, run"))

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -72,6 +73,7 @@ var eventRules = events.Rules{
 		v1beta1.ReasonLifecycleUnsupported, v1beta1.ReasonKeyConflict, v1beta1.ReasonKeyExpired, v1beta1.ReasonTokenInUse,
 		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced, v1beta1.ReasonEndpointUnverified,
 		v1beta1.ReasonCORSUnsupported, v1beta1.ReasonHostnameConflict, v1beta2.ReasonExposureFailed,
+		v1beta1.ReasonGrantLimitExceeded, owner.ReasonHeldByOtherCluster,
 	},
 }
 

@@ -4,10 +4,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"math/big"
 	"regexp"
 	"slices"
 	"strconv"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -28,18 +30,21 @@ var settings = []string{SettingLifecycle, SettingQuotas, SettingWebsite, Setting
 type Bucket struct {
 	// Identity is an owner.Identity.Digest.
 	Identity, Holder string
+	// Cluster is the holder's Kubernetes cluster.
+	Cluster owner.Cluster
 	// Serial orders the markers of a bucket, which has two while one replaces the other. It also makes each alias
 	// unique, because CreateBucket refuses a local alias that was ever used.
 	Serial int64
 
-	installation, alias string
-	settings            int64
+	installation, namespace, alias string
+	settings                       int64
 }
 
 // NewBucket returns the marker of a resource that manages the given global alias and settings.
 func NewBucket(identity owner.Identity, holder, alias string, managed []string) Bucket {
 	marked := Bucket{
 		installation: short(identity.ID.String()), Identity: identity.Digest(), Holder: holder, alias: short(alias),
+		namespace: namespaceDigest(identity),
 	}
 	for i, setting := range settings {
 		if slices.Contains(managed, setting) {
@@ -54,25 +59,49 @@ func short(text string) string {
 	return hex.EncodeToString(sum[:3])
 }
 
-// String returns the local alias.
-func (b Bucket) String() string {
-	return fmt.Sprintf("%s%s-%s-%s%07s%x",
-		b.installation, b.Identity, b.Holder, b.alias, strconv.FormatInt(b.Serial, 36), b.settings)
+func namespaceDigest(identity owner.Identity) string {
+	return owner.Identity{ID: identity.ID, Namespace: identity.Namespace}.Digest()[:10]
 }
 
-var bucketPattern = regexp.MustCompile(
-	`^([0-9a-f]{6})([0-9a-f]{32})-([0-9a-f]{8})-([0-9a-f]{6})([0-9a-z]{7})([0-9a-f])$`)
+// String returns the local alias: 80 hexadecimal digits, written as 62 digits in base 36.
+func (b Bucket) String() string {
+	var packed big.Int
+	packed.SetString(fmt.Sprintf("%06s%032s%08s%06s%09x%x%08s%010s",
+		b.installation, b.Identity, b.Holder, b.alias, b.Serial, b.settings, b.Cluster, b.namespace), 16)
+	return fmt.Sprintf("%062s", packed.Text(36))
+}
+
+var (
+	bucketPattern = regexp.MustCompile(`^(\w{6})(\w{32})(\w{8})(\w{6})(\w{9})(\w)(?:0{8}|(\w{8}))(\w{10})$`)
+	// earlierPattern matches a marker without a cluster and a namespace, whose serial is in base 36.
+	earlierPattern = regexp.MustCompile(
+		`^([0-9a-f]{6})([0-9a-f]{32})-([0-9a-f]{8})-([0-9a-f]{6})([0-9a-z]{7})([0-9a-f])()()$`)
+)
+
+// parseBucket returns the zero value if the alias is not a marker.
+func parseBucket(alias string) Bucket {
+	parts, base := earlierPattern.FindStringSubmatch(alias), 36
+	if len(alias) == 62 && parts == nil {
+		if packed, valid := new(big.Int).SetString(alias, 36); valid {
+			parts, base = bucketPattern.FindStringSubmatch(fmt.Sprintf("%080x", packed)), 16
+		}
+	}
+	if parts == nil {
+		return Bucket{}
+	}
+	marked := Bucket{
+		installation: parts[1], Identity: parts[2], Holder: parts[3], alias: parts[4],
+		Cluster: owner.Cluster(parts[7]), namespace: parts[8],
+	}
+	marked.Serial, _ = strconv.ParseInt(parts[5], base, 64) // both have only digits
+	marked.settings, _ = strconv.ParseInt(parts[6], 16, 64)
+	return marked
+}
 
 // OfBucket returns the bucket's latest marker, which is zero if it has none.
 func OfBucket(bucket adminapi.Bucket) (latest Bucket) {
 	for _, alias := range bucket.Markers {
-		parts := bucketPattern.FindStringSubmatch(alias.Local)
-		if parts == nil {
-			continue
-		}
-		marked := Bucket{installation: parts[1], Identity: parts[2], Holder: parts[3], alias: parts[4]}
-		marked.Serial, _ = strconv.ParseInt(parts[5], 36, 64) // the pattern admits only digits
-		marked.settings, _ = strconv.ParseInt(parts[6], 16, 64)
+		marked := parseBucket(alias.Local)
 		if marked.Serial > latest.Serial || marked.Serial == latest.Serial && marked.Holder > latest.Holder {
 			latest = marked
 		}
@@ -92,6 +121,16 @@ func Listed(buckets []adminapi.Bucket, id string) (markers []adminapi.Alias, fou
 
 // IsFrom reports whether the installation with the given owner ID wrote the marker.
 func (b Bucket) IsFrom(id owner.ID) bool { return b.installation == short(id.String()) }
+
+// SharesNamespace reports whether the marker is from the installation and the namespace of the identity.
+func (b Bucket) SharesNamespace(identity owner.Identity) bool {
+	return b.namespace == namespaceDigest(identity)
+}
+
+// Names reports whether this incarnation of a GarageBucket is the holder. Its status proves nothing.
+func (b Bucket) Names(id owner.ID, bucket *v1beta1.GarageBucket) bool {
+	return b.Holder == Holder(bucket) && b.Identity == id.Of(v1beta1.KindGarageBucket, bucket).Digest()
+}
 
 // Settings returns the settings that the resource manages, sorted.
 func (b Bucket) Settings() (managed []string) {

@@ -27,6 +27,8 @@ func Holder(resource metav1.Object) string { return fmt.Sprintf("%.8s", resource
 type Key struct {
 	Identity owner.Identity
 	Holder   string
+	// Cluster is the holder's Kubernetes cluster.
+	Cluster owner.Cluster
 	// Local is true if the key was issued through a Garage cluster that only this installation runs.
 	Local bool
 	// Retained is true if the key stays valid without its GarageKey. Imported is true if the user chose its credentials.
@@ -54,6 +56,7 @@ func (k Key) Name(label string) string {
 	}
 	values := map[string]string{
 		"grants": string(k.Grants), "revision": url.QueryEscape(k.Revision), "previous": k.Previous,
+		"cluster": string(k.Cluster),
 	}
 	if !k.Expiration.IsZero() {
 		values["expiry"] = strconv.FormatInt(k.Expiration.Unix(), 10)
@@ -95,6 +98,7 @@ func SplitKey(name string) (label string, marked Key) {
 		_, *isSet = values[name]
 	}
 	marked.Grants, marked.Previous = Grants(values["grants"]), values["previous"]
+	marked.Cluster = owner.ParseCluster(values["cluster"])
 	marked.Revision, _ = url.QueryUnescape(values["revision"])
 	if seconds, err := strconv.ParseInt(values["expiry"], 10, 64); err == nil {
 		marked.Expiration = time.Unix(seconds, 0).UTC()

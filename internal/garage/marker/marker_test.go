@@ -23,7 +23,7 @@ func TestSpecCannotForgeKeyMarker(t *testing.T) {
 	forged := marker.Key{Identity: alice, Holder: "11111111", Retained: true}.Name("x")
 	for _, text := range []string{"app", forged, forged[:len(forged)-1], "a retained", "] [holdfast "} {
 		want := marker.Key{
-			Identity: eve, Holder: "22222222", Local: true, CreateBucket: true, Grants: "1a2b3c4d:rw:mine",
+			Identity: eve, Holder: "22222222", Cluster: "0a1b2c3d", Local: true, CreateBucket: true, Grants: "1a2b3c4d:rw:mine",
 			Revision: text, Previous: "GK1", Disabled: true, Expiration: time.Unix(99, 0).UTC(),
 		}
 		if label, got := marker.SplitKey(want.Name(text)); label != text || got != want {
@@ -84,5 +84,26 @@ func TestLatestBucketMarkerCounts(t *testing.T) {
 	}
 	if id := marker.FindBucket([]adminapi.Bucket{bucket}, eve, "photos"); id != "" {
 		t.Errorf("a replaced marker found bucket %s", id)
+	}
+}
+
+func TestBucketMarkerFormats(t *testing.T) {
+	parse := func(alias string) marker.Bucket {
+		return marker.OfBucket(adminapi.Bucket{Markers: []adminapi.Alias{{Local: alias}}})
+	}
+	for i := range 1000 {
+		identity := owner.Identity{ID: owner.ID(fmt.Sprint(i)), Namespace: "alice"}
+		want := marker.NewBucket(identity, "ffffffff", "photos", []string{marker.SettingCORS})
+		want.Cluster, want.Serial = "0000000f", 1<<36-1
+		if got := parse(want.String()); got != want || !got.SharesNamespace(identity) || got.SharesNamespace(alice) {
+			t.Fatalf("got %#v, want %#v", got, want)
+		}
+	}
+	earlier := parse("37a8ee" + alice.Digest() + "-1a2b3c4d-abcdef00000102")
+	if earlier.Identity != alice.Digest() || earlier.Serial != 36 || earlier.Cluster != "" || !earlier.IsFrom("") {
+		t.Errorf("got %#v", earlier)
+	}
+	if got := parse(strings.Repeat("z", 62)); got != (marker.Bucket{}) {
+		t.Errorf("got %#v", got)
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/orphan"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
@@ -46,12 +47,16 @@ func SetupResources(
 	ctx context.Context, mgr ctrlmanager.Manager, options controller.Options, clusters *garagecontroller.Reconciler,
 	driftPeriod time.Duration, watchNamespaces ...string,
 ) error {
+	cluster, err := owner.ReadCluster(ctx, clusters.Live)
+	if err != nil {
+		return err
+	}
 	env := managed.Env{
 		IsNamespaced: len(watchNamespaces) > 0,
 		Env: resource.Env{
 			Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
 			Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
-			FailureReason: v1beta1.ReasonReconcileFailed, OwnerID: clusters.OwnerID,
+			FailureReason: v1beta1.ReasonReconcileFailed, OwnerID: clusters.OwnerID, ClusterID: cluster,
 		},
 		Services: managed.Services{
 			Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),

@@ -176,7 +176,7 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 	}
 	s.pending, s.since = nil, since
 	for _, key := range all {
-		if marker.OfKey(key).Identity.ID != s.OwnerID.Of("", s.target.Cluster).ID {
+		if !s.isOwn(key) {
 			continue
 		}
 		action := s.decide(ctx, s.Client, key)
@@ -252,7 +252,7 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 		s.Events.Warning(cluster, nil, "KeyOrphaned", "Revoke", describe+". Unless another Kubernetes cluster with owner "+
 			"ID "+identity.ID.String()+" uses it, revoke it with: garage key set --expires-in 0s "+key.ID)
 	case policy.OrphanDisable:
-		if err := s.disable(ctx, key); err != nil {
+		if err := garagekey.Disable(ctx, s.garage.Client, s.Inventory, key); err != nil {
 			return err
 		}
 		s.Events.Warning(cluster, nil, "KeyDisabled", "Revoke",
@@ -273,14 +273,10 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 	return nil
 }
 
-func (s *sweep) disable(ctx context.Context, key adminapi.Key) error {
-	label, marked := marker.SplitKey(key.Name)
-	if !marked.Disabled {
-		marked.Disabled, marked.Expiration = true, key.Expiration
-	}
-	_, err := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Name: marked.Name(label), Expiration: policy.LongAgo})
-	s.Inventory.NoteMarked(marked.Identity, err)
-	return adminapi.IgnoreTooLarge(err)
+// isOwn reports whether the key is from this installation, in this Kubernetes cluster or one that it replaces.
+func (s *sweep) isOwn(key adminapi.Key) bool {
+	marked := marker.OfKey(key)
+	return marked.Identity.ID == s.OwnerID.Of("", s.target.Cluster).ID && s.target.Site(s.ClusterID).Admits(marked.Cluster)
 }
 
 func (s *sweep) forget(ctx context.Context, key adminapi.Key) (failed error) {

@@ -22,6 +22,8 @@ type Claim struct {
 	HasHeld bool
 	// Reclaim is the value of AnnotationReclaim on the resource.
 	Reclaim string
+	// IsElsewhere is true if the marker names a Kubernetes cluster that the resource's Site does not admit.
+	IsElsewhere bool
 }
 
 // A Verdict is what a resource may do with a server object.
@@ -40,6 +42,8 @@ const (
 	Displaced
 	// Foreign objects carry another identity, or only another holder. The kind's adoption rules apply.
 	Foreign
+	// Elsewhere objects belong to another Kubernetes cluster. The resource neither uses, changes nor deletes them.
+	Elsewhere
 )
 
 // Verdict decides the claim. Each incarnation takes an object at most once on its own, so two copies cannot take it in
@@ -50,10 +54,12 @@ func (c Claim) Verdict() Verdict {
 		return Unmarked
 	case c.MarkedHolder == c.Holder:
 		return Held
+	case c.MarkedIdentity == c.Identity && c.HasHeld && c.MarkedHolder != "" && c.Reclaim != c.MarkedHolder:
+		return Displaced
+	case c.IsElsewhere:
+		return Elsewhere
 	case c.MarkedIdentity != c.Identity:
 		return Foreign
-	case c.HasHeld && c.MarkedHolder != "" && c.Reclaim != c.MarkedHolder:
-		return Displaced
 	}
 	return Reclaimable
 }

@@ -37,6 +37,23 @@ func Admitted(ctx context.Context, reader client.Reader, from Referrer, to Refer
 	return false, nil
 }
 
+// Limits returns the limits of the grants that let from reference to. All of them apply.
+func Limits(
+	ctx context.Context, reader client.Reader, from Referrer, to Referent,
+) (limits []natsv1beta1.ReferenceGrantLimits, _ error) {
+	if from.Namespace == to.Namespace {
+		return nil, nil
+	}
+	var grants natsv1beta1.NatsReferenceGrantList
+	err := reader.List(ctx, &grants, client.InNamespace(to.Namespace))
+	for _, grant := range grants.Items {
+		if admits(grant.Spec, from, to) {
+			limits = append(limits, grant.Spec.Limits)
+		}
+	}
+	return limits, err
+}
+
 func admits(grant natsv1beta1.NatsReferenceGrantSpec, from Referrer, to Referent) bool {
 	for _, f := range grant.From {
 		if (f != natsv1beta1.ReferenceGrantFrom{Group: from.Group, Kind: from.Kind, Namespace: from.Namespace}) {

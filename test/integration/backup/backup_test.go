@@ -312,6 +312,7 @@ func (f *fixture) checkTenant() {
 	f.create(tenant, restore, "everything", "scheduleName: garage") // into the cluster that the schedule names
 	f.await(tenant, restore, "everything", v1alpha1.ReasonCompleted)
 
+	f.checkForgedBucketID()
 	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "withdrawn", "scheduleName: both") })
 	f.delete(f.home, "NatsReferenceGrant", "tenant")
 	f.expectRevoked(work)

@@ -191,7 +191,7 @@ func checkRBAC(t *testing.T, c chart) {
 			found := c.rendered(t, "default", values)
 			_, narrow := values["watchNamespaces"]
 			granted := map[string][]rbacv1.PolicyRule{} // by namespace
-			for _, role := range all[*rbacv1.ClusterRole](t, found) {
+			for _, role := range controllerRoles(t, found) {
 				granted[""] = append(granted[""], role.Rules...)
 			}
 			for _, role := range all[*rbacv1.Role](t, found) {
@@ -261,7 +261,7 @@ func checkBindings(t *testing.T, found objects) {
 	for _, role := range all[*rbacv1.Role](t, found) {
 		roles["Role "+role.Namespace+"/"+role.Name]++
 	}
-	for _, role := range all[*rbacv1.ClusterRole](t, found) {
+	for _, role := range controllerRoles(t, found) {
 		roles["ClusterRole /"+role.Name]++
 	}
 	if diff := cmp.Diff(roles, bound); diff != "" {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -29,7 +28,7 @@ func TestRookChartRunsPodsOnlyInRooksNamespace(t *testing.T) {
 	g, found := gomega.NewWithT(t), rookChart.rendered(t, "default", map[string]any{})
 	checkBindings(t, found)
 	g.Expect(args(t, found)).To(gomega.ContainElement("--watch-namespaces=rook-ceph"))
-	for _, role := range all[*rbacv1.ClusterRole](t, found) {
+	for _, role := range controllerRoles(t, found) {
 		for _, rule := range role.Rules {
 			g.Expect(rule.Resources).To(gomega.HaveEach(gomega.BeElementOf("nodes", "tokenreviews", "subjectaccessreviews")))
 		}

@@ -105,14 +105,33 @@ func Start(tb testing.TB) *Env {
 	if !stoppable {
 		tb.Fatal("TestMain must call env.Main, which stops the API server")
 	}
-	once.Do(func() { shared, errShared = start() })
+	once.Do(func() {
+		if wrapperDir, errShared = os.MkdirTemp("", "holdfast-assets-"); errShared == nil {
+			shared, errShared = start(wrapperDir)
+		}
+	})
 	if errShared != nil {
 		tb.Fatal(errShared)
 	}
 	return shared
 }
 
-func start() (*Env, error) {
+// StartAnother starts a second API server, which stands for another Kubernetes cluster, until the test ends.
+func StartAnother(tb testing.TB) *Env {
+	tb.Helper()
+	e, err := start(tb.TempDir())
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() {
+		if err := e.plane.Stop(); err != nil {
+			tb.Error(err)
+		}
+	})
+	return e
+}
+
+func start(wrappers string) (*Env, error) {
 	assets := os.Getenv(assetsVariable)
 	if assets == "" {
 		return nil, errors.New(assetsVariable + " must name a directory with kube-apiserver and etcd. Run the tests " +
@@ -133,11 +152,8 @@ func start() (*Env, error) {
 	}
 	e.plane.ControlPlane.Etcd = &envtest.Etcd{}
 	api := e.plane.ControlPlane.GetAPIServer()
-	if wrapperDir, err = os.MkdirTemp("", "holdfast-assets-"); err != nil {
-		return nil, err
-	}
 	for name, path := range map[string]*string{"kube-apiserver": &api.Path, "etcd": &e.plane.ControlPlane.Etcd.Path} {
-		if *path, err = writeWrapper(assets, name); err != nil {
+		if *path, err = writeWrapper(wrappers, assets, name); err != nil {
 			return nil, err
 		}
 	}
@@ -184,7 +200,7 @@ func NewScheme() *runtime.Scheme {
 
 // writeWrapper writes a script that runs the binary and, if setpriv is available, kills it when this process exits. A
 // test that times out runs no cleanup.
-func writeWrapper(assets, name string) (string, error) {
+func writeWrapper(dir, assets, name string) (string, error) {
 	program, err := filepath.Abs(filepath.Join(assets, name))
 	if err != nil {
 		return "", err
@@ -196,7 +212,7 @@ func writeWrapper(assets, name string) (string, error) {
 	if setpriv, err := exec.LookPath("setpriv"); err == nil {
 		run += " " + setpriv + " --pdeathsig KILL"
 	}
-	wrapper := filepath.Join(wrapperDir, name)
+	wrapper := filepath.Join(dir, name)
 	return wrapper, os.WriteFile(wrapper, []byte("#!/bin/sh\n"+run+" '"+program+"' \"$@\"\n"), 0o755)
 }
 

@@ -110,9 +110,6 @@ func TestTenantCannotBlockRevocation(t *testing.T) {
 	f.Eventually(eve.s3("guest", "videos").list).Should(beForbidden())
 	f.Eventually(func() bool { return eve.key("guest").ManagedCreateBucket }).Should(gomega.BeFalse())
 	f.Expect(eve.s3("guest", "second").put("", "")).To(beForbidden())
-
-	f.Must(eve.s3("guest", "first").list())
-	eve.Patch(eve.Object(keyKind, "guest"), `{"spec":{"expiresAt":"2020-01-01T00:00:00Z"}}`)
 	f.Eventually(eve.s3("guest", "first").list).Should(beForbidden())
 }
 

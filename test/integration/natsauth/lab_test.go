@@ -68,7 +68,8 @@ type lab struct {
 func newLab(tb testing.TB, namespaces, servers int, roles ...client.Object) *lab {
 	tb.Helper()
 	d := &deployment{env: env.Start(tb), logFile: filepath.Join(tb.TempDir(), "log")}
-	rules, _ := env.ControllerRules(tb, "holdfast-nats", "auth")
+	rules, clusterWide := env.ControllerRules(tb, "holdfast-nats", "auth")
+	roles = append(roles, &rbacv1.ClusterRole{Rules: clusterWide})
 	for i := range namespaces {
 		d.namespaces = append(d.namespaces, d.env.Namespace(tb))
 		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.namespaces[i]}, Rules: rules})

@@ -272,11 +272,12 @@ func (s site) connectAs(user string) {
 // userWith returns a Kubernetes user with the named RBAC rules of the chart.
 func (s site) userWith(names ...string) *rest.Config {
 	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace}}
+	everywhere := &rbacv1.ClusterRole{}
 	for _, name := range names {
-		rules, _ := env.ControllerRules(s.TB, "holdfast-nats", name)
-		role.Rules = append(role.Rules, rules...)
+		rules, clusterWide := env.ControllerRules(s.TB, "holdfast-nats", name)
+		role.Rules, everywhere.Rules = append(role.Rules, rules...), append(everywhere.Rules, clusterWide...)
 	}
-	return s.Env.UserWithRole(s.TB, role)
+	return s.Env.UserWithRole(s.TB, role, everywhere)
 }
 
 func (s site) startClusterController() {

@@ -258,6 +258,24 @@ func TestBalancersStartNoMoveThatLeavesTheCluster(t *testing.T) {
 	f.Eventually(f.located(f.js, "large")).Should(gomega.Equal("east-1 messages=1"))
 }
 
+func (f *supercluster) retag(server *realnats.Server, tags ...string) {
+	server.Config["server_tags"] = append(tags, server.Name)
+	f.Must(cmp.Or(server.Stop(), server.Write(server.Config), server.Start()))
+}
+
+func TestSystemBalancerMovesNoReplicaWithoutATagOfItsCluster(t *testing.T) {
+	tier.FullOnly(t)
+	f, _ := crowdEast(t)
+	f.retag(f.servers[2])
+	system := f.create("SystemBalancer", "system", onSystem+"interval: 1s, moves: {leader: false, placement: true}")
+	f.Eventually(f.field).WithArguments(system, "waits").Should(gomega.WithTransform(
+		func(waits any) string { return fmt.Sprint(waits) }, gomega.ContainSubstring("no tag sets this cluster apart")))
+	f.awaitRequests("STATSZ", 5)
+	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
+	f.retag(f.servers[2], "site:east")
+	f.Eventually(f.located(f.js, "large")).Should(gomega.MatchRegexp("east-[12] messages=1"))
+}
+
 func TestBalancerCancelsAMoveThatLeavesTheCluster(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -268,10 +286,10 @@ func TestBalancerCancelsAMoveThatLeavesTheCluster(t *testing.T) {
 func checkMoveIsCancelled(t *testing.T, loseReply bool) {
 	t.Helper()
 	f, fill := crowdEast(t)
-	// Without a tag that sets east apart, the request cannot rule out west.
-	server := f.servers[2]
-	server.Config["server_tags"] = []string{server.Name}
-	f.Must(cmp.Or(server.Stop(), server.Write(server.Config), server.Start()))
+	// West has east's tag. freezeWestOnMove hides that, as if it had got the tag after the balancer's check.
+	for _, server := range f.servers[3:] {
+		f.retag(server, "site:west", "site:east")
+	}
 	thaw := f.freezeWestOnMove(loseReply, fill)
 	system := f.create("SystemBalancer", "system", onSystem+"interval: 1s, moves: {placement: true}")
 	f.Eventually(f.events).Should(gomega.ContainElement("system MoveCancelled"))

@@ -79,8 +79,8 @@ func newFixture(tb testing.TB, namespaces int) *fixture {
 	}
 	f := &fixture{Fixture: env.NewFixture(tb, wait)}
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
-	rules, _ := env.ControllerRules(tb, "holdfast-nats", "jetstream")
-	var roles []client.Object
+	rules, clusterWide := env.ControllerRules(tb, "holdfast-nats", "jetstream")
+	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}}
 	f.watched = []string{f.Namespace}
 	for range namespaces - 1 {
 		f.watched = append(f.watched, f.Env.Namespace(tb))

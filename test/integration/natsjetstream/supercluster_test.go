@@ -3,6 +3,7 @@
 package natsjetstream
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -233,7 +234,8 @@ func (f *supercluster) freezeWestOnMove(loseReply bool, before ...func()) (thaw 
 	freeze := sync.OnceFunc(func() { signal((*realnats.Server).Freeze) })
 	f.inject(func(_ context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
 		if !strings.Contains(subject, moveRequest) {
-			return send()
+			reply, err := send()
+			return bytes.ReplaceAll(reply, []byte(`"site:west","site:east"`), []byte(`"site:west"`)), err
 		}
 		for _, do := range before {
 			do()

@@ -125,6 +125,11 @@ type Holder struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	DisplacedBy string `json:"displacedBy,omitempty"`
+	// cluster is the Kubernetes cluster of that object, while taking the account from there needs consent.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=8
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // Distribution is the last observed state of an account JWT on the servers.
@@ -176,6 +181,11 @@ type Revocation struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=56
 	Issuers []string `json:"issuers,omitempty"`
+	// tenant is the namespace whose share of the revocation list the entry uses.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Tenant string `json:"tenant,omitempty"`
 }
 
 // AccountReference names a NatsAccount or a NatsSystemAccount.

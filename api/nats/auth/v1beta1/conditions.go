@@ -44,6 +44,10 @@ const (
 	ReasonPublicKeyInUse = "PublicKeyInUse"
 	// ReasonDisplaced means that a copy of the account, or another installation, has it on the servers.
 	ReasonDisplaced = "Displaced"
+	// ReasonGrantLimitExceeded means that the spec asks for more than a NatsReferenceGrant allows.
+	ReasonGrantLimitExceeded = "GrantLimitExceeded"
+	// ReasonRevocationShareUsed means that a namespace has used up its share of the account's revocation list.
+	ReasonRevocationShareUsed = "RevocationShareUsed"
 	// ReasonTooManyAccounts means that a namespace has used up its share of the NatsOperator's accounts.
 	ReasonTooManyAccounts = "TooManyAccounts"
 	// ReasonLimitsExceedServer means that a standalone server cannot reserve the account's JetStream storage limits.

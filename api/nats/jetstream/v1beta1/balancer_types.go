@@ -266,7 +266,8 @@ const (
 
 // Capabilities reports which moves a NatsSystemBalancer can make.
 type Capabilities struct {
-	// placement is true if placement moves are enabled. They need no export from the accounts.
+	// placement is true if placement moves are enabled and cannot leave the NATS cluster. They need no export from the
+	// accounts.
 	// +required
 	Placement *bool `json:"placement,omitempty"`
 	// leader is Full if every account with streams has the jetstream-stepdown export. It is unset while leader moves are

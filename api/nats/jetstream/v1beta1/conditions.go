@@ -21,6 +21,8 @@ const (
 	MetadataIdentity = "jetstream.nats.mikluko.io/identity"
 	// MetadataFields is the metadata key on the server object that lists the fields that the resource has set.
 	MetadataFields = "jetstream.nats.mikluko.io/fields"
+	// MetadataCluster is the metadata key on the server object that identifies the owner's Kubernetes cluster.
+	MetadataCluster = "jetstream.nats.mikluko.io/kubernetes-cluster"
 	// MetadataReclaimed is the metadata key on the server object that is set if an earlier resource with the same
 	// identity owned it.
 	MetadataReclaimed = "jetstream.nats.mikluko.io/reclaimed"

@@ -1,6 +1,9 @@
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
 
 // NatsReferenceGrant allows objects in other namespaces to reference objects in the grant's namespace. Controllers
 // check it every time they resolve a reference.
@@ -28,6 +31,7 @@ type NatsReferenceGrantList struct {
 }
 
 // NatsReferenceGrantSpec allows every entry in from to reference every entry in to.
+// +kubebuilder:validation:XValidation:rule="!has(self.limits) || self.from.exists(f, f.kind == 'NatsAccount' || f.kind == 'NatsUser')",message="limits apply only to NatsAccounts and NatsUsers"
 type NatsReferenceGrantSpec struct {
 	// from lists the kinds and namespaces that can make references. Mutable.
 	// +required
@@ -41,6 +45,33 @@ type NatsReferenceGrantSpec struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
 	To []ReferenceGrantTo `json:"to,omitempty"`
+	// limits bounds what each namespace in from takes from each NatsOperator or account in to. If several grants set a
+	// limit, the lowest applies. Lowering a limit deletes nothing. Mutable.
+	// +optional
+	Limits ReferenceGrantLimits `json:"limits,omitzero"`
+}
+
+// ReferenceGrantLimits bounds one tenant.
+// +kubebuilder:validation:MinProperties=1
+type ReferenceGrantLimits struct {
+	// maxUsers is the number of NatsUsers in an account.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	MaxUsers *int64 `json:"maxUsers,omitempty"`
+	// maxAccounts is the number of NatsAccounts of a NatsOperator, including deleted ones that may still have streams.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	MaxAccounts *int64 `json:"maxAccounts,omitempty"`
+	// accountConnections is the default and the highest limits.connections of each NatsAccount.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	AccountConnections *int32 `json:"accountConnections,omitempty"`
+	// accountMemoryStorage is the default and the highest memoryStorage of each NatsAccount. Tiers get equal parts.
+	// +optional
+	AccountMemoryStorage *resource.Quantity `json:"accountMemoryStorage,omitempty"`
+	// accountDiskStorage is the default and the highest diskStorage of each NatsAccount. Tiers get equal parts.
+	// +optional
+	AccountDiskStorage *resource.Quantity `json:"accountDiskStorage,omitempty"`
 }
 
 // ReferenceGrantFrom selects all referring objects of one kind in one namespace.

@@ -103,7 +103,7 @@ func inOrder(steps ...func() error) error {
 }
 
 func (s *Source) handOver(ctx context.Context) error {
-	var steps []func() error
+	steps := []func() error{func() error { return createGrants(ctx, s.Client, s.tenantGrants()) }}
 	add := func(saved *object, change func(*object)) {
 		steps = append(steps, func() error { return s.edit(ctx, saved, change) })
 	}
@@ -300,6 +300,9 @@ func (s *Source) restoreObjects(ctx context.Context) error {
 			steps = append(steps, func() error { return s.setStatus(ctx, saved, saved.Object["status"]) })
 		}
 		steps = append(steps, func() error { return s.restoreObject(ctx, saved) })
+	}
+	for _, grant := range s.tenantGrants() {
+		steps = append(steps, func() error { return client.IgnoreNotFound(s.Client.Delete(ctx, grant)) })
 	}
 	return inOrder(steps...)
 }

@@ -40,6 +40,10 @@ type State struct {
 	Archived []v1beta1.Revocation
 	// OwnerID is the installation.
 	OwnerID owner.ID
+	// Site decides whether the account may be taken from another Kubernetes cluster.
+	Site owner.Site
+	// IsBlind is true if the servers could not be read, and may have revocations that no other source has.
+	IsBlind bool
 	// MaxSize is the size of the largest JWT that can be stored and pushed, in bytes.
 	MaxSize int
 	// observed is true if the servers replied.
@@ -49,7 +53,7 @@ type State struct {
 // SetJWT makes token the account's JWT. An empty token removes everything that describes one, except the revocations.
 func (s *State) SetJWT(token string) {
 	if token != s.JWT || s.Current == nil {
-		s.JWT, s.Current = token, claims.DecodeAccount(token, s.Status.PublicKey)
+		s.JWT, s.Current = token, claims.DecodeOwn(token, s.Status.PublicKey)
 	}
 	signed := ptr.Deref(s.Current, jwt.AccountClaims{})
 	s.Status.JWTHash, s.Status.SigningKeys = digest.Of(token), claims.SigningKeys(&signed)
@@ -185,14 +189,31 @@ func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (k
 
 // Sign returns the current JWT if it is up to date, and otherwise one that is strictly newer than every known JWT.
 // Servers order JWTs by their second of issue. Signing at most once per second also batches revocations.
-// Unless mayExtend is true, a new JWT has at most the lifetime of the current one.
+// Unless mayExtend is true, a new JWT has at most the lifetime of the current one. See also IsBlind and
+// claims.Provisional.
 func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool, now time.Time) (string, error) {
+	reusable, wasProvisional := s.JWT, claims.IsProvisional(s.JWT)
+	// Once this object has issued an ordinary JWT, its later ones must replace that.
+	provisional := s.IsBlind && (wasProvisional || claims.MarkerOf(s.Current).Holder != s.uid())
+	if wasProvisional && !provisional {
+		reusable = ""
+	}
+	token, err := s.signNewest(wanted, signer, reusable, mayExtend, now)
+	if err != nil || !provisional || token == s.JWT {
+		return token, err
+	}
+	return claims.Provisional(*wanted, token, signer)
+}
+
+func (s *State) signNewest(
+	wanted *jwt.AccountClaims, signer keys.Key, reusable string, mayExtend bool, now time.Time,
+) (string, error) {
 	current := ptr.Deref(s.Current, jwt.AccountClaims{})
 	ttl, err := lifetime(s.Spec.JWTTTL, current.ClaimsData, mayExtend)
 	if err != nil {
 		return "", err
 	}
-	reusable, newest := s.JWT, current.IssuedAt
+	newest := current.IssuedAt
 	for _, other := range s.Others {
 		if other.IssuedAt >= newest {
 			reusable, newest = "", other.IssuedAt

@@ -1,6 +1,9 @@
 package account
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/nats-io/jwt/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -16,7 +19,9 @@ import (
 func (s *State) uid() string { return string(s.Object.GetUID()) }
 
 func (s *State) marker() claims.Marker {
-	return claims.Marker{ID: s.OwnerID.String(), Namespace: s.Object.GetNamespace(), Holder: s.uid()}
+	return claims.Marker{
+		ID: s.OwnerID.String(), Namespace: s.Object.GetNamespace(), Holder: s.uid(), Cluster: s.Site.Cluster,
+	}
 }
 
 // foreignJWT returns the servers' newest JWT that the controller signed for another object, or nil.
@@ -28,6 +33,27 @@ func (s *State) foreignJWT() (newest *jwt.AccountClaims) {
 		}
 	}
 	return newest
+}
+
+// OtherCluster returns the Kubernetes cluster of the other object that has the account, as far as it is known.
+func (s *State) OtherCluster() owner.Cluster {
+	return cmp.Or(claims.MarkerOf(s.foreignJWT()).Cluster, owner.ParseCluster(s.Status.Holder.Cluster))
+}
+
+// CheckNamespace returns a problem if the servers have a tenant's account only for another namespace. The key in its
+// status is then no proof that the tenant may change or remove the account.
+func (s *State) CheckNamespace() error {
+	own, marked := s.Object.GetNamespace(), claims.MarkerOf(s.foreignJWT()).Namespace
+	isOwn := func(stored *jwt.AccountClaims) bool { return claims.MarkerOf(stored).Namespace == own }
+	if own == s.Operator().Namespace || slices.ContainsFunc(s.OnServers, isOwn) || marked == "" {
+		return nil
+	}
+	return keyOfOther(s.foreignJWT().Subject, marked)
+}
+
+func keyOfOther(key, namespace string) error {
+	return resource.Waiting(v1beta1.ReasonPublicKeyInUse, "The key %s belongs to an account of namespace %s.", key,
+		namespace).With(wait.Do("Use another key, or supply its identity seed"))
 }
 
 // WasSignedBefore reports whether a server has a JWT from an earlier incarnation of the account.
@@ -51,8 +77,7 @@ func (s *State) CheckTenant(key, recorded string) error {
 	}
 	for _, namespace := range []string{recorded, claims.MarkerOf(s.foreignJWT()).Namespace} {
 		if namespace != "" && namespace != own {
-			return resource.Waiting(v1beta1.ReasonPublicKeyInUse, "The key %s belongs to an account of namespace %s.", key,
-				namespace).With(wait.Do("Use another key, or supply its identity seed"))
+			return keyOfOther(key, namespace)
 		}
 	}
 	return nil
@@ -71,6 +96,8 @@ func (s *State) CheckHolder() error {
 	switch reclaim := owner.Reclaim(s.Object, holder.DisplacedBy); {
 	case !s.IsDisplaced():
 		return nil
+	case holder.Cluster != "" && s.Site.Via != nil:
+		return resource.Blocked(s.Site.Refusal("this account", s.OtherCluster()))
 	case holder.Since == nil:
 		return resource.Stalled(v1beta1.ReasonDisplaced,
 			"An installation with another owner ID manages this account on the servers, so this one changes and deletes "+
@@ -85,15 +112,18 @@ func (s *State) decideHolder(reclaim string) {
 	holder, foreign := &s.Status.Holder, s.foreignJWT()
 	marked := claims.MarkerOf(foreign)
 	// A server that was away can have a JWT from before this object took the account.
-	if holder.DisplacedBy = ""; marked.Holder == "" || holder.Since != nil && foreign.IssuedAt <= holder.Since.Unix() {
+	holder.DisplacedBy, holder.Cluster = "", ""
+	if marked.Holder == "" || holder.Since != nil && foreign.IssuedAt <= holder.Since.Unix() {
 		return
 	}
 	marked.Holder = msgfmt.Truncate(marked.Holder, 64)
 	verdict := owner.Claim{
 		Identity: s.OwnerID.String(), Holder: s.uid(), MarkedIdentity: marked.ID, MarkedHolder: marked.Holder,
-		HasHeld: holder.Since != nil, Reclaim: reclaim,
+		HasHeld: holder.Since != nil, Reclaim: reclaim, IsElsewhere: !s.Site.Admits(marked.Cluster),
 	}.Verdict()
-	if verdict == owner.Reclaimable || reclaim == marked.Holder {
+	if verdict == owner.Elsewhere {
+		holder.Cluster = string(marked.Cluster)
+	} else if verdict == owner.Reclaimable || reclaim == marked.Holder {
 		*holder = v1beta1.Holder{}
 		return
 	}

@@ -5,20 +5,25 @@ import (
 	"strings"
 
 	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 const (
 	// managedTag distinguishes the controller's account JWTs from those that it adopts.
 	managedTag = "managed-by:holdfast"
-	// markerTag is followed by ID/NAMESPACE/HOLDER.
+	// markerTag is followed by ID/NAMESPACE/HOLDER/CLUSTER. Earlier markers have no cluster.
 	markerTag = "holdfast-owner:"
 )
 
 // IsManaged reports whether the controller signed an account JWT.
 func IsManaged(account *jwt.AccountClaims) bool { return account.Tags.Contains(managedTag) }
 
-// A Marker names the installation, namespace and object UID that an account JWT was signed for.
-type Marker struct{ ID, Namespace, Holder string }
+// A Marker names the installation, namespace, object UID and Kubernetes cluster that an account JWT was signed for.
+type Marker struct {
+	ID, Namespace, Holder string
+	Cluster               owner.Cluster
+}
 
 // MarkerOf returns the marker of an account, which may be nil, or the zero value.
 func MarkerOf(account *jwt.AccountClaims) Marker {
@@ -27,8 +32,8 @@ func MarkerOf(account *jwt.AccountClaims) Marker {
 	}
 	for _, tag := range account.Tags {
 		text, found := strings.CutPrefix(tag, markerTag)
-		if parts := strings.Split(text, "/"); found && len(parts) == 3 {
-			return Marker{ID: parts[0], Namespace: parts[1], Holder: parts[2]}
+		if parts := strings.Split(text+"/", "/"); found && len(parts) > 3 {
+			return Marker{ID: parts[0], Namespace: parts[1], Holder: parts[2], Cluster: owner.ParseCluster(parts[3])}
 		}
 	}
 	return Marker{}
@@ -47,6 +52,6 @@ func IsTaken(account, own string, stored []string) bool {
 func (m Marker) Set(account *jwt.AccountClaims) {
 	isMarker := func(tag string) bool { return strings.HasPrefix(tag, markerTag) }
 	if account.Tags = slices.DeleteFunc(slices.Clone(account.Tags), isMarker); m != (Marker{}) {
-		account.Tags = append(account.Tags, markerTag+m.ID+"/"+m.Namespace+"/"+m.Holder)
+		account.Tags = append(account.Tags, markerTag+m.ID+"/"+m.Namespace+"/"+m.Holder+"/"+string(m.Cluster))
 	}
 }

@@ -49,7 +49,7 @@ type accountRun struct {
 
 func (r *shared) startAccount(s *resource.Session, object client.Object) resource.Handler {
 	a := &accountRun{shared: r, Session: s, State: account.State{Account: refs.View(object), OwnerID: s.OwnerID}}
-	a.Current = claims.DecodeAccount(a.JWT, a.Status.PublicKey)
+	a.Current, a.Site.Cluster = claims.DecodeOwn(a.JWT, a.Status.PublicKey), s.ClusterID
 	return resource.Handler{
 		Sync: func(ctx context.Context) error { return a.sync(ctx, false) }, Finalize: a.finalize, Explain: report.Explain(s),
 		Report: func(*resource.Problem) { r.expiry.Set(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires) },
@@ -83,8 +83,12 @@ func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
 	condition := a.Condition(v1beta1.ConditionDistributed)
 	missing := gateDistributed.If(condition.Status == metav1.ConditionFalse, condition.Message)
 	if !a.LacksSystemConnection() {
-		return missing.With(wait.Do("Check that every server is running and trusts the NatsOperator"),
+		missing = missing.With(wait.Do("Check that every server is running and trusts the NatsOperator"),
 			resource.Inspect("Check the system connection", natsv1beta1.KindNatsConnection, a.systemConnection))
+		if a.IsSystem && claims.IsProvisional(a.JWT) {
+			return missing.With(a.book.Overwrite())
+		}
+		return missing
 	}
 	var trusts natsv1beta1.NatsAccountTrustList
 	_ = a.Client.List(ctx, &trusts, refs.To(a.ID())) // the wait stands if this fails
@@ -113,7 +117,7 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 				refs.ConfirmDenial(ctx, a.Live, user, a.ID()) == nil
 		}
 		ended := denied[user.Namespace] || !a.AllowsRoleOf(user)
-		a.Requests = append(a.Requests, revocation.Due(user, ended, recorded, a.Clock.Now())...)
+		a.Requests = append(a.Requests, a.book.Attribute(user, revocation.Due(user, ended, recorded, a.Clock.Now()))...)
 	}
 	a.book.ReviewUsers(&a.State, a.users.Items, denied)
 	return nil
@@ -135,7 +139,7 @@ func (a *accountRun) resolveOperator(ctx context.Context) error {
 		return resource.Blocked(gateReferenced.Closedf("%s uses %s.", id, refs.SystemAccountOf(&a.operator)))
 	}
 	a.Account = a.In(&a.operator)
-	a.Current = claims.DecodeAccount(a.JWT, cmp.Or(a.Status.PublicKey, a.operator.Status.SystemAccount.PublicKey))
+	a.Current = claims.DecodeOwn(a.JWT, cmp.Or(a.Status.PublicKey, a.operator.Status.SystemAccount.PublicKey))
 	return refs.Authorize(ctx, a.Client, &a.operator, a.ID())
 }
 
@@ -146,7 +150,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	if key == "" {
 		return invalid
 	}
-	if err := a.claimKey(ctx, key); err != nil {
+	if err := a.claimKey(ctx, key, set.Identity.Pair != nil); err != nil {
 		return err
 	}
 	imports, err := a.resolveImports(ctx, true)
@@ -182,7 +186,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 }
 
 // claimKey records the account's public key, unless another account of the NATS operator has it.
-func (a *accountRun) claimKey(ctx context.Context, key string) error {
+func (a *accountRun) claimKey(ctx context.Context, key string, hasSeed bool) error {
 	if a.IsSystem {
 		if a.Status.PublicKey = key; a.operator.Status.SystemAccount.PublicKey != key {
 			return refs.NotSigned(a.Operator())
@@ -191,7 +195,11 @@ func (a *accountRun) claimKey(ctx context.Context, key string) error {
 	}
 	unobserved := a.observe(ctx, key)
 	defer lock(a.claiming, key)()
-	if err := cmp.Or(a.checkKey(ctx, key), a.book.Admit(ctx, &a.State, &a.operator, key)); resource.ReasonOf(err) != "" {
+	err := cmp.Or(a.checkKey(ctx, key), a.book.Admit(ctx, &a.State, &a.operator, key))
+	if !hasSeed {
+		err = cmp.Or(err, a.CheckNamespace())
+	}
+	if resource.ReasonOf(err) != "" {
 		a.Status.PublicKey = ""
 		a.clearJWT()
 		return err

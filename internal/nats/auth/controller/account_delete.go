@@ -106,7 +106,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 
 // isDisplaced requires the NatsOperator to be loaded.
 func (a *accountRun) isDisplaced(ctx context.Context) bool {
-	return resource.ReasonOf(a.checkHolder(ctx)) == v1beta1.ReasonDisplaced
+	return resource.ReasonOf(a.checkHolder(ctx)) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
 }
 
 // isConnected reports whether a system connection exists, working or not.

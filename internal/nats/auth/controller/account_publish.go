@@ -23,6 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/tenancy"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 )
 
 // restrict renews and distributes the current JWT, with the pending revocations and without the roles and imports that
@@ -42,7 +44,7 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 	if disable {
 		wanted = claims.Disabled(a.Status.PublicKey, a.Current)
 	}
-	if err := a.checkHolder(ctx); err != nil {
+	if err := a.checkHolder(ctx); cmp.Or(err, a.CheckNamespace()) != nil { // applySpec decides about the latter
 		return err
 	}
 	hash, urgent := a.Status.JWTHash, disable || a.RemovesAccess(wanted)
@@ -73,7 +75,8 @@ func (a *accountRun) isLatest(ctx context.Context, hash string) bool {
 //
 //nolint:gocyclo // the order of these steps is what keeps a recovery safe, so they stay in one place
 func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (retained, err error) {
-	if err := a.checkHolder(ctx); err != nil {
+	limits, err := tenancy.Limits(ctx, a.Client, a.Object, a.Operator())
+	if err := cmp.Or(err, a.checkHolder(ctx)); err != nil {
 		return nil, err
 	}
 	recovering, complete := a.IsRecovering(), a.link.Stored.Complete
@@ -86,9 +89,10 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	if a.link.IsConfigured() || a.Status.Distribution != nil {
 		retained = a.RetainJetStream(wanted, a.listStreams(ctx), a.Clock.Now())
 	}
+	capped := tenancy.Cap(wanted, limits)
 	release, exceeded := a.capacity.Reserve(ctx, &a.State, wanted, a.link.Err == nil && (complete || !recovering))
 	defer release()
-	retained = cmp.Or(retained, exceeded)
+	retained = cmp.Or(retained, exceeded, capped)
 	token, err := a.sign(ctx, wanted, true)
 	if err != nil {
 		return nil, err
@@ -114,7 +118,13 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 // checkHolder returns a problem unless this object may change the account on the servers.
 func (a *accountRun) checkHolder(ctx context.Context) error {
 	unobserved := a.observe(ctx, a.Status.PublicKey)
+	site, unknown := connect.Site(ctx, a.Client, a.Live, a.systemConnection, a.Site, a.OtherCluster())
+	a.Site = site
 	err := a.CheckHolder()
+	report.RetryIf(a.Session, a.Status.Holder.Cluster != "") // the consent is on an object that is not watched
+	if unknown != nil && a.IsDisplaced() {
+		return unknown
+	}
 	if err == nil && a.WasDisabled() { // a copy that lacks this account would disable it again
 		err = a.link.CheckHolder(ctx, a.operator.Status.SystemAccount)
 	}
@@ -156,12 +166,17 @@ func (a *accountRun) hold(err error) error {
 	return err
 }
 
+func (a *accountRun) isBlind() bool {
+	return (a.link.Err != nil || a.IsRecovering() && !a.link.Stored.Complete) && a.book.MayLackRevocations()
+}
+
 // sign returns the JWT for wanted and the revocations from every source, which it also records.
 func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) (string, error) {
 	signer, err := a.ChooseSigner(a.link.Signers, a.link.Accepted, a.operator.Status.SigningKeys)
 	if report.RetryIf(a.Session, signer.Retiring); err != nil {
 		return "", a.hold(err)
 	}
+	a.IsBlind = a.isBlind()
 	revocations, lost := a.Complete(wanted, a.Clock.Now())
 	token, err := a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 	if errors.Is(err, claims.ErrSameSecond) && a.signed {

@@ -117,9 +117,13 @@ func Cached() map[client.Object]cache.ByObject {
 
 // Setup adds the auth controller to the manager. workers applies to each kind.
 func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Options, options Options) error {
+	cluster, err := owner.ReadCluster(ctx, mgr.GetAPIReader())
+	if err != nil {
+		return err
+	}
 	env := resource.Env{
-		OwnerID: options.OwnerID,
-		Client:  mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{},
+		OwnerID: options.OwnerID, ClusterID: cluster,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{},
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
 		Metrics:      metrics.New(options.Registry, "nats_operator"),
 		ResyncPeriod: options.ResyncPeriod, RetryPeriod: cmp.Or(options.RetryPeriod, defaultRetryPeriod),

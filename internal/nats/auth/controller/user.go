@@ -13,9 +13,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/tenancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/user"
 )
 
@@ -134,7 +136,7 @@ func (u *userRun) setAccount(ctx context.Context, object client.Object) (err err
 func (u *userRun) selectKey(
 	ctx context.Context, creds keys.Credentials, signers keys.Signers,
 ) (_ keys.Credentials, err error) {
-	if err := u.CheckRestored(creds); err != nil {
+	if err := cmp.Or(u.CheckRestored(creds), u.admit(ctx, creds.Key.Public)); err != nil {
 		return creds, err
 	}
 	if u.RevokeChanged(creds); u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
@@ -146,7 +148,23 @@ func (u *userRun) selectKey(
 	if resource.ReasonOf(err) != "" && u.User.Status.PublicKey == creds.Key.Public {
 		u.Record("", "", "") // deleting this user must not revoke the key
 	}
-	return creds, err
+	return creds, cmp.Or(err, u.admit(ctx, creds.Key.Public))
+}
+
+// admit returns a problem if the key is new to the account, and the user's namespace has no room for another.
+func (u *userRun) admit(ctx context.Context, key string) error {
+	if tenancy.Of(u.User) == "" || key == "" || key == u.User.Status.PublicKey || u.Issued.IsOf(key, u.User) {
+		return nil
+	}
+	var users v1beta1.NatsUserList
+	limits, err := tenancy.Limits(ctx, u.Client, u.User, u.accountID)
+	if err := cmp.Or(err, u.Client.List(ctx, &users, refs.To(u.accountID), client.UnsafeDisableDeepCopy)); err != nil {
+		return err
+	}
+	return tenancy.Usage{
+		Users: users.Items, Revocations: u.Account.Status.Revocations, Recorded: len(u.Issued.Keys),
+		Capacity: revocation.SafeCapacity(u.Claims, u.maxSize(ctx)),
+	}.AdmitUser(u.User, limits)
 }
 
 // issue signs the user. The finalizer is added before any credentials exist.
@@ -234,7 +252,8 @@ func (u *userRun) checkKey(ctx context.Context, key string) error {
 	var holders v1beta1.NatsUserList
 	err := u.Client.List(ctx, &holders, options...)
 	for i := range holders.Items {
-		if holder := &holders.Items[i]; refs.AccountTarget(holder, holder.Spec.AccountRef) == u.accountID {
+		if holder := &holders.Items[i]; refs.AccountTarget(holder, holder.Spec.AccountRef) == u.accountID &&
+			record.MayName(u.Issued.Keys, key, holder) {
 			err = cmp.Or(err, refs.CheckHolder(key, holder, u.User, u.User.Status.PublicKey == key))
 		}
 	}

@@ -115,6 +115,9 @@ func (u *userRun) revokeAll(ctx context.Context) error {
 		creds = keys.Credentials{}
 	}
 	denial := refs.Authorize(ctx, u.Client, u.User, u.accountID)
+	if denial == nil && u.Claims != nil { // a key that was never issued also takes room in the revocation list
+		denial = cmp.Or(u.admit(ctx, creds.Key.Public), u.admit(ctx, u.User.Spec.PublicKey))
+	}
 	u.RevokeAll(creds, denial == nil)
 	return errors.Join(resource.IgnoreProblem(unread), resource.IgnoreProblem(denial))
 }

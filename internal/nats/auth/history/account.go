@@ -9,14 +9,17 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/tenancy"
 )
 
 // maxWitnesses is the number of users whose Secrets are searched for an account's earlier identity.
@@ -54,6 +57,29 @@ func (k *Keeper) Archive(
 // HasUser reports whether the record has a key of the user.
 func (b *Book) HasUser(user *v1beta1.NatsUser) bool {
 	return len(b.next.KeysOf(record.UserOwner(user))) > 0
+}
+
+// Attribute returns those of a user's requests that can be for its own keys, and charges them to its tenant.
+func (b *Book) Attribute(user *v1beta1.NatsUser, requests []revocation.Request) (own []revocation.Request) {
+	for _, request := range requests {
+		if request.Tenant = tenancy.Of(user); record.MayName(b.next.Keys, request.PublicKey, user) {
+			own = append(own, request)
+		}
+	}
+	return own
+}
+
+// MayLackRevocations reports whether the servers can have revocations that the record lacks, unless the user has
+// accepted that.
+func (b *Book) MayLackRevocations() bool {
+	return b.unread != nil || !b.isNew && !b.stored.Exists() || b.isReturning && b.stored.IsCopy ||
+		b.next.Gap.Holder != "" && !b.acknowledgement().Given()
+}
+
+// Overwrite returns the remedy of replacing a JWT on the servers that keeps the controller from connecting.
+func (b *Book) Overwrite() wait.Remedy {
+	return b.acknowledgement().Remedy("If the servers reject the restored keys, run this and then restart them").
+		Discarding(loss.Whole("the unrecorded revocations of account", b.object.GetName()))
 }
 
 // ReviewUsers adds the recorded revocations to the state, and requests those of the keys that lost their users.
@@ -154,6 +180,9 @@ func (b *Book) Admit(ctx context.Context, s *account.State, operator *v1beta1.Na
 		return err
 	}
 	siblings, err := refs.ListAccounts(ctx, b.session.Client, refs.To(s.Operator()))
+	if err == nil && (!recorded || entry.Removal != nil) {
+		err = tenancy.AdmitAccount(ctx, b.session.Client, s.Account, key, siblings, operator.Status.DeletedAccounts)
+	}
 	return cmp.Or(err, s.CheckQuota(key, siblings, operator.Status.DeletedAccounts))
 }
 

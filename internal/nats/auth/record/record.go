@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
@@ -128,6 +129,11 @@ func (e Entry) Namespace() string {
 	return namespace
 }
 
+// IsOf reports whether the key is recorded for the user.
+func (r Record) IsOf(key string, user client.Object) bool {
+	return r.Keys[key].Owner == UserOwner(user)
+}
+
 // KeysOf returns the sorted keys that are recorded for an owner.
 func (r Record) KeysOf(owner string) (found []string) {
 	for key, entry := range r.Keys {
@@ -224,7 +230,7 @@ func decode(content []byte) (r Record, ok bool) {
 func validRevocations(list []v1beta1.Revocation) []v1beta1.Revocation {
 	list = slices.DeleteFunc(list, func(entry v1beta1.Revocation) bool {
 		return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) || entry.At.IsZero() ||
-			len(entry.Issuers) > maxIssuers ||
+			len(entry.Issuers) > maxIssuers || len(entry.Tenant) > validation.DNS1123LabelMaxLength ||
 			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
 	})
 	return list[:min(len(list), revocation.Limit)]

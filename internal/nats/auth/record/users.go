@@ -42,6 +42,13 @@ func MayKeep(spec v1beta1.NatsUserSpec, key string, creds keys.Credentials) bool
 	return spec.Role == "" && spec.JWTTTL == "" && creds.Token != "" && creds.Key.Public == key
 }
 
+// MayName reports whether a key in a user's status can be that user's. A tenant may be able to write its status.
+func MayName(recorded map[string]Entry, key string, user *v1beta1.NatsUser) bool {
+	entry, found := recorded[key]
+	return user.Spec.AccountRef.NamespaceFrom(user.Namespace) == user.Namespace ||
+		key != jwt.All && (!found || entry.Owner == UserOwner(user))
+}
+
 func (u Users) isDenied(user *v1beta1.NatsUser) bool {
 	return u.Denied[user.Namespace] || !u.Account.AllowsRoleOf(user)
 }
@@ -108,7 +115,7 @@ func (r *Review) addUsers(previous map[string]Entry, users Users, now int64) map
 		if !users.isDenied(user) || user.Status.PublicKey != "" || !user.DeletionTimestamp.IsZero() {
 			byOwner[owner] = user
 		}
-		if key == "" {
+		if key == "" || !MayName(previous, key, user) {
 			continue
 		}
 		entry, access := previous[key], Access(user.Spec)

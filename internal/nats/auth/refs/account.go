@@ -95,7 +95,7 @@ func (a Account) LacksSystemConnection() bool {
 func (a Account) IsDisplaced() bool {
 	holder := a.Status.Holder
 	return holder.DisplacedBy != "" && holder.UID == string(a.Object.GetUID()) &&
-		!owner.Reclaim(a.Object, holder.DisplacedBy).Given()
+		(holder.Cluster != "" || !owner.Reclaim(a.Object, holder.DisplacedBy).Given())
 }
 
 // IsInEffect reports whether the status describes JWT, and the controller has no server left to send it to.

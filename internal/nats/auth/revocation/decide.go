@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // Account is the observed state of a user's account. The zero value blocks every revocation.
@@ -91,6 +92,6 @@ func covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
 func IsRejection(reason string) bool {
 	return slices.Contains([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonReferenceNotFound, v1beta1.ReasonNotReferenced,
-		v1beta1.ReasonPublicKeyInUse, v1beta1.ReasonDisplaced,
+		v1beta1.ReasonPublicKeyInUse, v1beta1.ReasonDisplaced, owner.ReasonHeldByOtherCluster,
 	}, reason)
 }

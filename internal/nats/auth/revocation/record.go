@@ -19,6 +19,8 @@ type Request struct {
 	v1beta1.RevokedKey
 	// External is true if the client supplied the key, which may therefore have JWTs that were issued elsewhere.
 	External bool
+	// Tenant is the namespace whose share of the list the revocation uses, if any.
+	Tenant string
 }
 
 // Sources are the inputs of an account's revocation list.
@@ -40,14 +42,14 @@ type Sources struct {
 func Merge(in Sources) []v1beta1.Revocation {
 	merged := record{}
 	for _, entry := range in.Recorded {
-		merged.add(entry.RevokedKey, entry.Issuers)
+		merged.add(entry.RevokedKey, entry.Issuers, entry.Tenant)
 	}
 	for _, token := range in.JWTs {
 		issuers := in.issuers(claims.SigningKeys(token), true)
 		for key, at := range token.Revocations {
 			// A JWT has no ExpiredBy. One that repeats a recorded revocation must not make it permanent.
 			if existing, exists := merged[key]; !exists || at > existing.At.Unix() {
-				merged.add(v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)}, issuers)
+				merged.add(v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)}, issuers, "")
 			}
 		}
 	}
@@ -55,7 +57,7 @@ func Merge(in Sources) []v1beta1.Revocation {
 		in.prune(merged)
 	}
 	for _, request := range in.Requests {
-		merged.add(request.RevokedKey, in.issuers(in.SigningKeys, request.External))
+		merged.add(request.RevokedKey, in.issuers(in.SigningKeys, request.External), request.Tenant)
 	}
 	merged.dropCovered()
 	return slices.SortedFunc(maps.Values(merged), func(a, b v1beta1.Revocation) int {
@@ -88,8 +90,9 @@ func (in Sources) prune(merged record) {
 type record map[string]v1beta1.Revocation
 
 // add records a revocation unless an existing one covers it. Empty issuers mean that any key may be an issuer.
-func (r record) add(key v1beta1.RevokedKey, issuers []string) {
+func (r record) add(key v1beta1.RevokedKey, issuers []string, tenant string) {
 	existing, exists := r[key.PublicKey]
+	existing.Tenant = cmp.Or(existing.Tenant, tenant)
 	if exists {
 		key.ExpiredBy = later(key.ExpiredBy, existing.ExpiredBy)
 	}
@@ -101,7 +104,7 @@ func (r record) add(key v1beta1.RevokedKey, issuers []string) {
 	if len(issuers) > 0 {
 		issuers = sets.List(sets.New(issuers...).Insert(existing.Issuers...))
 	}
-	r[key.PublicKey] = v1beta1.Revocation{RevokedKey: key, Issuers: issuers}
+	r[key.PublicKey] = v1beta1.Revocation{RevokedKey: key, Issuers: issuers, Tenant: existing.Tenant}
 }
 
 // dropCovered removes the entries that a revocation of all users covers. That revocation takes over their issuers, so

@@ -23,6 +23,8 @@ const (
 	signedSize, recordedSize, issuerSize = 94, 114, 59
 	// expirySize is the size of expiredBy.
 	expirySize = 35
+	// tenantSize is the largest size of tenant.
+	tenantSize = 75
 )
 
 // Capacity returns the number of revocations that fit into a JWT of at most size bytes, next to the other claims.
@@ -32,6 +34,12 @@ func Capacity(account *jwt.AccountClaims, size int) int {
 	return min(Limit, (min(size, MaxJWT)-claims.Size(&bare))/signedSize)
 }
 
+// SafeCapacity is like Capacity, but also leaves room in the status for entries of the largest size.
+func SafeCapacity(account *jwt.AccountClaims, size int) int {
+	largest := recordedSize + issuerSize*(len(account.SigningKeys)+1) + expirySize + tenantSize
+	return min(Capacity(account, size), maxRecord/largest)
+}
+
 // Fits reports whether the revocations can be stored in a status, and in a JWT with the given capacity.
 func Fits(revocations []v1beta1.Revocation, capacity int) bool {
 	size := 0
@@ -39,6 +47,9 @@ func Fits(revocations []v1beta1.Revocation, capacity int) bool {
 		size += recordedSize + issuerSize*len(entry.Issuers)
 		if entry.ExpiredBy != nil {
 			size += expirySize
+		}
+		if entry.Tenant != "" {
+			size += tenantSize
 		}
 	}
 	return len(revocations) <= capacity && size <= maxRecord

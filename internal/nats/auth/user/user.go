@@ -283,6 +283,14 @@ func (s *State) isRevoked(key string, issued int64) bool {
 		})
 }
 
+// mayLockOut reports whether a JWT is the controller's own, restored while the servers' revocations are unknown.
+// It needs a newer one to read them. KeepsKey replaces the key if they include it.
+func (s *State) mayLockOut(issued int64) bool {
+	created := s.User.CreationTimestamp.Unix()
+	return s.User.Spec.Preset == v1beta1.PresetAuthController && issued < created && created <= s.Now.Unix() &&
+		claims.IsProvisional(s.Account.JWT)
+}
+
 // Sign returns a JWT for the key in creds, which is the JWT in creds if that is still correct, and its signer.
 func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers keys.Signers) (string, keys.Key, error) {
 	if s.isRevoked(wanted.Subject, s.Now.Unix()) {
@@ -291,7 +299,7 @@ func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers key
 			With(wait.Do("Check the clocks")).After(time.Second)
 	}
 	header := claims.Header(creds.Token)
-	if s.isRevoked(wanted.Subject, header.IssuedAt) {
+	if s.isRevoked(wanted.Subject, header.IssuedAt) || s.mayLockOut(header.IssuedAt) {
 		creds.Token = ""
 	}
 	listed, signer, err := s.chooseSigner(signers, header.Issuer)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // A Marker is what the controller records in the metadata of a server object. It is stored with the data, so it
@@ -14,6 +15,8 @@ type Marker struct {
 
 	// Identity is the owner.Identity of the resource. It is empty if a client has removed it.
 	Identity string
+	// Cluster is the resource's Kubernetes cluster.
+	Cluster owner.Cluster
 	// Fields names the fields that the resource has set, so that it can reset one that is removed from its spec.
 	Fields []string
 	// Reclaimed is true if an earlier resource with the same identity owned the object.
@@ -26,6 +29,7 @@ func (c Config) Owner() Marker {
 	marker := Marker{
 		Ownership: v1beta1.Ownership{UID: metadata.Text(v1beta1.MetadataOwner), Origin: v1beta1.OriginAdopted},
 		Identity:  metadata.Text(v1beta1.MetadataIdentity),
+		Cluster:   owner.ParseCluster(metadata.Text(v1beta1.MetadataCluster)),
 		Fields:    strings.Fields(metadata.Text(v1beta1.MetadataFields)),
 		Reclaimed: metadata.Text(v1beta1.MetadataReclaimed) != "",
 	}
@@ -41,6 +45,7 @@ func (c Config) OwnedBy(marker Marker) Config {
 	keys := object{
 		v1beta1.MetadataOwner: marker.UID, v1beta1.MetadataOrigin: string(marker.Origin),
 		v1beta1.MetadataIdentity: marker.Identity, v1beta1.MetadataFields: strings.Join(marker.Fields, " "),
+		v1beta1.MetadataCluster: string(marker.Cluster),
 	}
 	if marker.Reclaimed {
 		keys[v1beta1.MetadataReclaimed] = "true"

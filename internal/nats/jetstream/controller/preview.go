@@ -26,7 +26,7 @@ import (
 // Preview returns what reconciling a stream, consumer or bucket would do. It only reads, so it cannot report whether
 // the server accepts the configuration.
 func Preview(
-	ctx context.Context, c client.Client, pool *connect.Pool, id owner.ID, object client.Object,
+	ctx context.Context, c client.Client, pool *connect.Pool, id owner.ID, site owner.Site, object client.Object,
 ) preview.Steps {
 	object = object.DeepCopyObject().(client.Object)
 	s := &session{
@@ -36,7 +36,7 @@ func Preview(
 		},
 		Resource: managed.View(object), key: client.ObjectKeyFromObject(object),
 	}
-	s.identity = id.Of(s.Kind(), object)
+	s.identity, s.site = id.Of(s.Kind(), object), site
 	s.Recall()
 	steps, err := s.preview(ctx)
 	switch resource.ReasonOf(err) {

@@ -83,10 +83,12 @@ type session struct {
 
 	key      client.ObjectKey
 	identity owner.Identity
+	site     owner.Site
 	memo     memo
-	// conn and api are set by connect.
-	conn *nats.Conn
-	api  jsapi.Client
+	// connection, conn and api are set by connect.
+	connection client.ObjectKey
+	conn       *nats.Conn
+	api        jsapi.Client
 	// seen is the latest state of the server object, whichever resource owns it.
 	seen observation
 	// drift describes the drift that this reconcile corrected.
@@ -102,7 +104,7 @@ type session struct {
 // start returns the handler for one reconcile of a resource.
 func (r *reconciler) start(loop *resource.Session, object client.Object) resource.Handler {
 	s := &session{reconciler: r, Session: loop, Resource: managed.View(object), key: client.ObjectKeyFromObject(object)}
-	s.identity = loop.OwnerID.Of(r.kind.Name, object)
+	s.identity, s.site.Cluster = loop.OwnerID.Of(r.kind.Name, object), loop.ClusterID
 	s.Recall()
 	stored, _ := r.memos.Load(s.key)
 	if m, _ := stored.(memo); m.uid == s.UID() && m.generation == object.GetGeneration() {

@@ -40,7 +40,7 @@ func (s *session) connect(ctx context.Context) error {
 		return resource.Stalled(v1beta1.ReasonRejected, "The %v.", err).
 			With(wait.Do("Recreate the resource with a valid name"))
 	}
-	s.api.Stream = stream
+	s.api.Stream, s.connection = stream, client.ObjectKey{Namespace: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name}
 	if s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef); err != nil {
 		return err
 	}

@@ -82,9 +82,13 @@ type Controller struct {
 
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
 func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options controller.Options) error {
+	cluster, err := owner.ReadCluster(ctx, mgr.GetAPIReader())
+	if err != nil {
+		return err
+	}
 	c.env = resource.Env{
-		OwnerID: c.OwnerID,
-		Client:  mgr.GetClient(), Live: mgr.GetAPIReader(), Metrics: c.Metrics, Clock: clock.RealClock{},
+		OwnerID: c.OwnerID, ClusterID: cluster,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Metrics: c.Metrics, Clock: clock.RealClock{},
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
 		ResyncPeriod: c.ResyncPeriod, RetryPeriod: recheckInterval,
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
@@ -53,7 +54,7 @@ func eventRules(previous, next []metav1.Condition) events.Rules {
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
 		v1beta1.ReasonSyncFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard, v1beta1.ReasonDisplaced,
 		v1beta1.ReasonConflict, v1beta1.ReasonValuesKept, v1beta1.ReasonOriginUnreachable, v1beta1.ReasonNoLeader,
-		v1beta1.ReasonUnsupportedByServer,
+		v1beta1.ReasonUnsupportedByServer, owner.ReasonHeldByOtherCluster,
 	}, terminalReasons...)}
 }
 

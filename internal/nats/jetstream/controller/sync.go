@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/compat"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
@@ -127,6 +128,9 @@ func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
 		s.seen, s.memo.immutable = observe(state.Current), s.Spec.ImmutableFields(state.Current.Config)
 		state.UpToDate = s.seen.digest == s.memo.digest
 		state.OwnerExists, err = s.ownerExists(ctx, s.seen)
+	}
+	if err == nil {
+		state.Site, err = connect.Site(ctx, s.access.Client, s.access.Live, s.connection, s.site, s.seen.marker.Cluster)
 	}
 	return state, err
 }

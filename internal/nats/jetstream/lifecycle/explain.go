@@ -26,6 +26,8 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 	case v1beta1.ReasonDisplaced:
 		return resource.Stalled(v1beta1.ReasonDisplaced, "%s", s.Identity.DisplacedCause(s.Title())).
 			With(owner.Reclaim(s.Object, printable(cmp.Or(in.holder(), in.UID))).Remedy("To take it back, run"))
+	case owner.ReasonHeldByOtherCluster:
+		return resource.Blocked(s.Site.Refusal(s.Title(), s.Current.Config.Owner().Cluster))
 	case v1beta1.ReasonNotFound:
 		return resource.Waiting(v1beta1.ReasonNotFound, "The %s does not exist.", s.Title()).
 			With(wait.Do("Create it with a NATS client, or declare its whole configuration and set spec.adoptionPolicy to " +

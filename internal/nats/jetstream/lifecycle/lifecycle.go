@@ -46,6 +46,8 @@ type Object struct {
 	OwnerExists bool
 	// Identity is the identity in the ownership marker, if any.
 	Identity string
+	// IsElsewhere is true if the marker names a Kubernetes cluster from which the resource may not take the object.
+	IsElsewhere bool
 	// Emptied is the result of Contents.IsEmptied.
 	Emptied bool
 	// WrongLayout is true if the resource is a bucket and the stream is not.
@@ -87,12 +89,19 @@ func Decide(in Input) Plan {
 	if verdict == owner.Displaced {
 		return Plan{Reason: v1beta1.ReasonDisplaced}
 	}
+	if verdict == owner.Elsewhere {
+		return Plan{Reason: owner.ReasonHeldByOtherCluster}
+	}
 	if in.suspectsLoss() {
 		return Plan{Reason: v1beta1.ReasonDataLossSuspected}
 	}
 	if in.Object == nil {
 		return decideMissing(in)
 	}
+	return decideExisting(in, verdict)
+}
+
+func decideExisting(in Input, verdict owner.Verdict) Plan {
 	if !in.isMarked() && !in.lostMarker() {
 		if reason := refuseAdoption(in); reason != "" {
 			return Plan{Reason: reason}
@@ -121,7 +130,7 @@ func (in Input) verdict() owner.Verdict {
 	}
 	return owner.Claim{
 		Identity: in.Identity.String(), Holder: in.UID, MarkedIdentity: in.Object.Identity, MarkedHolder: in.Object.Owner,
-		HasHeld: in.wasOwner(), Reclaim: in.Reclaim,
+		HasHeld: in.wasOwner(), Reclaim: in.Reclaim, IsElsewhere: in.Object.IsElsewhere,
 	}.Verdict()
 }
 

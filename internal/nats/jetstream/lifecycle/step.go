@@ -28,6 +28,7 @@ type State struct {
 	managed.Resource
 
 	Identity owner.Identity
+	Site     owner.Site
 	// Current is nil if the object does not exist. Parent is a consumer's stream, if it was read.
 	Current, Parent *jsapi.Info
 	// Origins has the streams that Current replicates, if they were read. See discard.StreamUpdate.
@@ -88,7 +89,7 @@ func (s State) Next() (next Step, err error) {
 	}
 	next.Desired = config.Merge(s.Spec.Defaults(), next.Declared).OwnedBy(config.Marker{
 		Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginCreated},
-		Identity:  s.Identity.String(), Fields: s.SetByUser(next.Declared),
+		Identity:  s.Identity.String(), Cluster: s.Site.Cluster, Fields: s.SetByUser(next.Declared),
 	})
 	return next, err
 }
@@ -107,7 +108,7 @@ func (s State) input(declared config.Config) (Input, error) {
 			Created: s.Current.CreatedAt(), Owner: current.Owner().UID, OwnerExists: s.OwnerExists,
 			WrongLayout: !s.Spec.Fits(current), ImmutableChange: len(config.ImmutableChanges(current, desired)) > 0,
 			Identity: current.Owner().Identity, Emptied: ContentsOf(s.Current).IsEmptied(s.Status.Server),
-			Differs: len(differences) > 0,
+			Differs: len(differences) > 0, IsElsewhere: !s.Site.Admits(current.Owner().Cluster),
 			Harmful: slices.ContainsFunc(differences, func(f string) bool { return !discard.IsHarmless(current, desired, f) }),
 		}
 	} else if created, err := time.Parse(time.RFC3339, string(s.Status.Server.Created)); err == nil &&

@@ -62,7 +62,7 @@ func (s State) marker(next Step) (marker config.Marker, adopts bool) {
 	default:
 		marker, adopts = config.Marker{Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}}, true
 	}
-	marker.Identity = s.Identity.String()
+	marker.Identity, marker.Cluster = s.Identity.String(), s.Site.Cluster
 	return marker, adopts
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
@@ -20,6 +21,9 @@ const (
 	// maxLeaderReason is the length limit of status.capabilities.leaderReason.
 	maxLeaderReason = 1024
 )
+
+// gateConfined waits for server tags that keep a placement move in its NATS cluster.
+var gateConfined = wait.Gate{Name: "MovesConfined", Patience: wait.Brief}
 
 // systemScope is the scope of a NatsSystemBalancer.
 type systemScope struct {
@@ -65,7 +69,16 @@ func (s *systemScope) assess(ctx context.Context, snapshot *survey.Snapshot, oth
 		g.Pool = g.Account + "/" + accounts[g.Account].matching(g.Owner)[0]
 	}
 	state.Capabilities = s.probeCapabilities(ctx, slices.Sorted(maps.Keys(accounts)))
+	if *state.Capabilities.Placement {
+		if err := s.system().CheckConfined(ctx, snapshot); err != nil {
+			state.Capabilities.Placement = new(false)
+			s.AddWaits(balance.Waits(gateConfined.Closedf("Placement moves could leave the NATS cluster, because %v.", err).
+				With(wait.Do("Give all of its servers a tag that no other server has, with spec.serverTags of a NatsCluster"),
+					wait.EditSpec("Otherwise, set spec.moves.placement to false")))...)
+		}
+	}
 	for _, g := range snapshot.Groups {
+		g.FixedReplicas = g.FixedReplicas || !*state.Capabilities.Placement
 		g.FixedLeader = g.FixedLeader || s.exports[g.Account].IsZero()
 	}
 	return ""

@@ -28,6 +28,8 @@ type Snapshot struct {
 	Account string
 	Servers []placement.Server
 	Groups  []*placement.Group
+	// Remote names the online members of the meta group that the snapshot does not cover.
+	Remote []string
 	// Missing explains why the snapshot is incomplete.
 	Missing []string
 	// Unsettled explains why the servers are not Settled, and describes the groups whose members are changing.

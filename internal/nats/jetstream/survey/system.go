@@ -63,6 +63,29 @@ func (s System) Supercluster(ctx context.Context) (*Snapshot, error) {
 	}), nil
 }
 
+// CheckConfined returns an error unless the common tags of a snapshot's servers rule out every remote server. Nothing
+// else keeps a move in its NATS cluster: the meta leader applies its own limits, and then tries the other clusters.
+func (s System) CheckConfined(ctx context.Context, snapshot *Snapshot) error {
+	if len(snapshot.Remote) == 0 {
+		return nil
+	}
+	client, _, err := sysapi.Over(ctx, s.Send, s.ServerID)
+	if err != nil {
+		return err
+	}
+	remote, tags := distinct(snapshot.Remote), placement.CommonTags(snapshot.Servers)
+	return forEach(ctx, len(remote), func(i int) error {
+		reply, err := client.Describe(ctx, remote[i])
+		if err != nil {
+			return fmt.Errorf("the tags of %s are unknown: %w", remote[i], err)
+		}
+		if (placement.Server{Tags: reply.Server.Tags}).Matches(tags) {
+			return fmt.Errorf("no tag sets this cluster apart from %s", remote[i])
+		}
+		return nil
+	})
+}
+
 // CheckLoaded returns an error unless the servers of a NATS cluster have loaded every stream that is assigned to them.
 // JSZ omits the streams of an account that a server cannot resolve or has disabled, and only HEALTHZ reports them.
 func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, cluster string) error {
@@ -143,7 +166,13 @@ func (r *recorder) snapshot(
 		s.Missing = append(s.Missing, problem)
 	}
 	var targets []settled.Target
-	for _, member := range slices.DeleteFunc(members, func(p monitorapi.Peer) bool { return !selected(p.Name) }) {
+	for _, member := range members {
+		if !selected(member.Name) {
+			if !member.Offline {
+				s.Remote = append(s.Remote, member.Name)
+			}
+			continue
+		}
 		targets = append(targets, settled.Target{Name: member.Name, At: member.Name})
 		if member.Offline {
 			s.Missing = append(s.Missing, member.Name+" is offline")

@@ -1,0 +1,50 @@
+package garageoperator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+)
+
+// maxGrantTargets is the length limit of a grant's spec.to.
+const maxGrantTargets = 256
+
+// tenantGrants returns the grants with which tenants keep their buckets and keys. Those have no markers yet, and the
+// operator does not accept a tenant's status as proof.
+func (s *Source) tenantGrants() (grants []*v1beta1.GarageReferenceGrant) {
+	type group struct{ owner, tenant, kind string }
+	targets := map[group][]v1beta1.GrantTo{}
+	for _, saved := range s.objects.of(v1beta1.KindGarageBucket, v1beta1.KindGarageKey) {
+		g := group{text(saved, "spec", "clusterRef", "namespace"), saved.GetNamespace(), saved.GetKind()}
+		id := cmp.Or(text(saved, "status", "bucketId"), text(saved, "status", "accessKeyId"))
+		if id != "" && g.owner != "" && g.owner != g.tenant {
+			targets[g] = append(targets[g], v1beta1.GrantTo{Kind: g.kind, Name: id})
+		}
+	}
+	for g, all := range targets {
+		for to := range slices.Chunk(all, maxGrantTargets) {
+			grants = append(grants, &v1beta1.GarageReferenceGrant{
+				ObjectMeta: metav1.ObjectMeta{Namespace: g.owner, Name: "takeover-" + g.tenant + "-" + digest.Of(to)[:8]},
+				Spec: v1beta1.GarageReferenceGrantSpec{
+					From: []v1beta1.GrantFrom{{Kind: g.kind, Namespace: g.tenant}},
+					To:   to,
+				},
+			})
+		}
+	}
+	return grants
+}
+
+func createGrants(ctx context.Context, api client.Writer, grants []*v1beta1.GarageReferenceGrant) (err error) {
+	for _, grant := range grants {
+		err = cmp.Or(err, client.IgnoreAlreadyExists(api.Create(ctx, grant, takeover.FieldOwner)))
+	}
+	return err
+}

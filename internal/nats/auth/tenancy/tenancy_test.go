@@ -1,0 +1,51 @@
+package tenancy_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/tenancy"
+)
+
+func TestTenantsLeaveRoomInTheRevocationList(t *testing.T) {
+	usage, shares := tenancy.Usage{Capacity: 64}, make([]int, 8)
+	for i := range shares {
+		var user v1beta1.NatsUser
+		user.Namespace, user.Spec.AccountRef.Namespace, user.Status.PublicKey = fmt.Sprint(i), "owner", "U"
+		for ; shares[i] < 100 && usage.AdmitUser(&user, nil) == nil; shares[i]++ {
+			if shares[i]%2 == 0 {
+				usage.Users, usage.Recorded = append(usage.Users, user), usage.Recorded+1
+			} else {
+				usage.Revocations = append(usage.Revocations, v1beta1.Revocation{Tenant: user.Namespace})
+			}
+		}
+	}
+	if got := fmt.Sprint(shares); got != "[24 12 6 3 2 1 0 0]" {
+		t.Errorf("got the shares %s", got)
+	}
+}
+
+func TestCapDividesStorageAndKeepsJetStream(t *testing.T) {
+	limits := []natsv1beta1.ReferenceGrantLimits{
+		{AccountDiskStorage: new(resource.MustParse("1000")), AccountMemoryStorage: new(resource.MustParse("0"))},
+		{AccountDiskStorage: new(resource.MustParse("100"))},
+	}
+	for asked, want := range map[int64]int64{-1: 50, 0: 0, 50: 50, 51: 50} {
+		tiers := jwt.JetStreamTieredLimits{"R1": {DiskStorage: asked, MemoryStorage: -1}, "R3": {}}
+		account := jwt.NewAccountClaims("A")
+		account.Limits.JetStreamTieredLimits = tiers
+		err := tenancy.Cap(account, limits)
+		got := account.Limits.JetStreamTieredLimits["R1"]
+		if got.DiskStorage != want || got.MemoryStorage != 1 || (err != nil) != (asked > want) {
+			t.Errorf("asking for %d: got %+v, %v", asked, got, err)
+		}
+		if tiers["R1"].DiskStorage != asked {
+			t.Error("the previous claims were modified")
+		}
+	}
+}

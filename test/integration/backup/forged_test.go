@@ -1,0 +1,31 @@
+//go:build integration
+
+package backup
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+)
+
+// checkForgedBucketID uses a GarageBucket without a grant, whose status the operator does not correct.
+func (f *fixture) checkForgedBucketID() {
+	tenant, cluster := f.tenant()
+	f.create(tenant, "GarageBucket", "victim", "%s", cluster)
+	f.await(tenant, "GarageBucket", "victim", "True")
+	var bucket garagev1beta1.GarageBucket
+	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Namespace: tenant, Name: "victim"}, &bucket))
+	forger := f.Env.Namespace(f.TB)
+	f.create(f.home, "GarageReferenceGrant", forger, "from: [{kind: GarageKey, namespace: %s}]", forger)
+	f.create(forger, "GarageBucket", "victim", "%s", cluster)
+	bucket.Namespace = forger
+	f.Must(f.Client.Status().Patch(f.Context(), &bucket,
+		client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"status":{"bucketId":%q}}`, bucket.Status.BucketID))))
+	f.create(forger, schedule, "forged", f.destination(forger)+", sources: {garage: [{%s}]}", cluster)
+	f.create(forger, backup, "forged", "scheduleName: forged")
+	f.await(forger, backup, "forged", v1alpha1.ReasonSourceNotReady)
+}

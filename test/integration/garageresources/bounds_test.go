@@ -1,0 +1,149 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const clusterGrant = allTenants + ", to: [{kind: GarageCluster}], "
+
+func (f *fixture) forge(kind, name, format string, args ...any) {
+	f.Helper()
+	patch := mergePatch(`{"status":{` + fmt.Sprintf(format, args...) + `}}`)
+	f.Must(f.Client.Status().Patch(f.Context(), f.Object(kind, name), patch))
+}
+
+func TestForgedStatusGrantsNothing(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const denied = v1beta1.ReasonReferenceNotPermitted
+	f := startHandle(t, 2)
+	alice, eve := f.tenant(1), f.tenant(2)
+	f.apply(grantKind, "tenants", clusterGrant)
+	alice.ready(bucketKind, "photos", "")
+	alice.ready(keyKind, "app", "bucketPermissions: [{globalAlias: photos, read: true, write: true}]")
+	victim := alice.s3("app", "photos")
+	legacy, err := realgarage.NewBucket(t.Context(), f.server, "legacy")
+	f.Must(err)
+	eve.ready(bucketKind, "mine", "deletionPolicy: Delete, keyPermissions: [{keyRef: {name: listed}, read: true}]")
+	own, keys := eve.bucket("mine").BucketID, map[string]string{
+		"ref": "bucketPermissions: [{bucketRef: {name: mine}, read: true}]", "all": "allBuckets: {read: true}", "listed": "",
+	}
+	for name, spec := range keys {
+		eve.ready(keyKind, name, "%s", spec)
+	}
+
+	// Without its grant, the GarageBucket is not reconciled, so the forgery stays.
+	f.apply(grantKind, "tenants", "from: [{kind: GarageKey, namespaceSelector: {}}], to: [{kind: GarageCluster}]")
+	eve.await(bucketKind, "mine", denied)
+	eve.forge(bucketKind, "mine", `"bucketId":%q`, alice.bucket("photos").BucketID)
+	eve.apply(keyKind, "alias", "bucketPermissions: [{globalAlias: photos, read: true}]")
+	for _, name := range []string{"ref", "all", "listed", "alias"} {
+		f.Expect(eve.await(keyKind, name, v1beta1.ReasonBucketNotReady)).To(gomega.ContainSubstring("does not hold"))
+	}
+	f.Expect(f.observed("photos").Keys).To(gomega.ConsistOf(gomega.HaveField("ID", victim.AccessKey)))
+	f.apply(grantKind, "tenants", clusterGrant)
+	f.Eventually(func() string { return eve.bucket("mine").BucketID }).Should(gomega.Equal(own))
+
+	eve.forge(bucketKind, "mine", `"bucketId":%q`, f.observed("legacy").ID)
+	eve.await(bucketKind, "mine", denied)
+	eve.Delete(bucketKind, "mine")
+	f.Eventually(func() v1beta1.ResourcePhase { return eve.bucket("mine").Phase }).
+		Should(gomega.Equal(v1beta1.PhaseDeleting))
+	f.Expect(f.observed("legacy")).To(gomega.And(
+		gomega.HaveField("Markers", gomega.BeEmpty()), gomega.HaveField("Keys", gomega.HaveLen(1))))
+
+	for i, target := range []struct{ id, reason string }{
+		{victim.AccessKey, v1beta1.ReasonDisplaced}, {legacy.AccessKey, denied},
+	} {
+		name := fmt.Sprint("thief", i)
+		eve.ready(keyKind, name, "")
+		secret := eve.secret(name)
+		for _, replaced := range []string{`null`, `"2020-01-01T00:00:00Z"`} {
+			eve.forge(keyKind, name, `"previousKey":{"accessKeyId":%q,"replacedAt":%s}`, target.id, replaced)
+			f.Eventually(func() *v1beta1.PreviousKey { return eve.key(name).PreviousKey }).Should(gomega.BeNil())
+		}
+		f.Expect(f.garageKey(secret["access-key-id"]).Buckets).To(gomega.BeEmpty())
+		eve.forge(keyKind, name, `"accessKeyId":%q`, target.id)
+		eve.await(keyKind, name, target.reason)
+		eve.apply(keyKind, name, `name: %q, expiresAt: "2020-01-01T00:00:00Z"`, f.garageKey(target.id).Name)
+		eve.await(keyKind, name, denied)
+		f.Expect(eve.secret(name)).To(gomega.Equal(secret))
+	}
+	f.Must(errors.Join(victim.write(), s3Client{legacy, f}.write()))
+}
+
+func TestWithdrawnClusterGrantEndsAccessAndKeepsData(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const spec = readWrite + "permissions: {createBucket: true}, "
+	f := startHandle(t, 2)
+	alice, _ := f.startTenants()
+	alice.ready(keyKind, "app", spec)
+	old := alice.s3("app", "photos")
+	alice.ready(keyKind, "app", spec+"rotation: {revision: next}")
+	app, created := alice.s3("app", "photos"), alice.s3("app", "created")
+	f.Must(errors.Join(old.write(), created.put("", ""), created.write()))
+
+	f.Delete(grantKind, "tenants")
+	alice.await(keyKind, "app", v1beta1.ReasonReferenceNotPermitted)
+	f.Eventually(func() []error { return []error{old.list(), app.list(), created.list()} }).
+		Should(gomega.HaveEach(beForbidden()))
+	f.Eventually(func() []adminapi.BucketKey { return f.observed("photos").Keys }).Should(gomega.BeEmpty())
+
+	f.apply(grantKind, "tenants", clusterGrant)
+	alice.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	f.Expect(app.List(t.Context(), f.server)).To(gomega.HaveLen(1))
+	f.Expect(created.List(t.Context(), f.server)).To(gomega.HaveLen(1))
+}
+
+func TestGrantLimitsATenant(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const exceeded = v1beta1.ReasonGrantLimitExceeded
+	f := startHandle(t, 2)
+	alice, eve := f.startTenants()
+	alice.ready(keyKind, "app", readWrite+"permissions: {createBucket: true}")
+	app, quota := alice.s3("app", "photos"), func() *int64 { return f.observed("photos").Quotas.MaxSize }
+	f.apply(grantKind, "limits", clusterGrant+"limits: {maxBuckets: 2, maxKeys: 1, bucketQuotas: {maxSize: 5}}")
+	alice.await(keyKind, "app", exceeded)
+	f.Eventually(func() bool { return alice.key("app").ManagedCreateBucket }).Should(gomega.BeFalse())
+	f.Eventually(quota).Should(gomega.Equal(new(int64(5))))
+	alice.apply(bucketKind, "photos", "quotas: {maxSize: 1Gi}")
+	alice.await(bucketKind, "photos", exceeded)
+	f.Expect([]error{app.put("large", "123456"), alice.s3("app", "own").put("", "")}).To(gomega.HaveEach(beForbidden()))
+	alice.ready(bucketKind, "photos", "")
+
+	alice.ready(keyKind, "app", readWrite+"rotation: {revision: next}")
+	alice.apply(keyKind, "second", "")
+	alice.await(keyKind, "second", exceeded)
+	alice.ready(bucketKind, "retained", "")
+	alice.deleteAndWait(bucketKind, "retained")
+	alice.apply(bucketKind, "third", "")
+	alice.await(bucketKind, "third", exceeded)
+	alice.ready(bucketKind, "retained", "")
+	for i := range 4 {
+		eve.apply(bucketKind, fmt.Sprint("racing", i), "")
+	}
+	f.Eventually(func() (reasons []string) {
+		for i := range 4 {
+			reasons = append(reasons, eve.Condition(bucketKind, fmt.Sprint("racing", i), v1beta1.ConditionReady).Reason)
+		}
+		return reasons
+	}).Should(gomega.ConsistOf(exceeded, exceeded, v1beta1.ReasonBucketReady, v1beta1.ReasonBucketReady))
+
+	f.Delete(grantKind, "limits")
+	alice.await(bucketKind, "third", v1beta1.ReasonBucketReady)
+	alice.await(keyKind, "second", v1beta1.ReasonKeyReady)
+	f.Eventually(quota).Should(gomega.BeNil())
+}
