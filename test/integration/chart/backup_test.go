@@ -15,7 +15,6 @@ var backupChart = chart{name: "holdfast-backup", program: "backup-controller", v
 
 func TestBackupChartIsAcceptedAndPassesTheAgentImage(t *testing.T) {
 	g, e := gomega.NewWithT(t), env.Start(t)
-	backupChart := backupChart
 	found := backupChart.rendered(t, e.Namespace(t), map[string]any{
 		"watchNamespaces": []any{e.Namespace(t)}, "crds": map[string]any{"install": false},
 		"agent": map[string]any{"image": map[string]any{"repository": "registry.example.com/agent", "tag": "1"}},

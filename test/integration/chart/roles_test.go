@@ -25,7 +25,11 @@ func controllerRoles(t *testing.T, found objects) []*rbacv1.ClusterRole {
 func TestViewAndEditRolesCoverEveryKindButNoStatus(t *testing.T) {
 	g, covered := gomega.NewWithT(t), map[bool][]string{}
 	for _, c := range []chart{natsChart(), garageChart(), backupChart, rookChart} {
-		for _, role := range all[*rbacv1.ClusterRole](t, c.rendered(t, "default", map[string]any{})) {
+		values := map[string]any{}
+		if c.name == backupChart.name {
+			values["agent"] = map[string]any{"image": map[string]any{"repository": "registry.example.com/agent"}}
+		}
+		for _, role := range all[*rbacv1.ClusterRole](t, c.rendered(t, "default", values)) {
 			if !isForPeople(role) {
 				continue
 			}
