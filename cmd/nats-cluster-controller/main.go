@@ -10,9 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/http"
 	"os"
-	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -56,8 +54,7 @@ func run(ctx context.Context, args []string) error {
 		reconciler := &clustercontroller.Reconciler{
 			Client: mgr.GetClient(),
 			Live:   mgr.GetAPIReader(),
-			// Connect to Pod IPs directly, ignoring any proxy in the environment.
-			Monitor:    &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}}},
+			Monitor: &monitorapi.Client{},
 			System:     observe.Pooled(pool),
 			Disconnect: pool.Forget,
 			Events:     events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},

@@ -53,7 +53,7 @@ func generateCommand(ctx context.Context, r *repo, args []string) error {
 	if err := r.run(ctx, ".", generator, "object", "crd", "paths=./api/...", "output:crd:dir="+crdFolder); err != nil {
 		return err
 	}
-	return errors.Join(r.narrowQuantities(), r.dropForeignDescriptions(), r.copyToCharts(), r.generateAPIReference(ctx),
+	return errors.Join(r.narrowSchemas(), r.dropForeignDescriptions(), r.copyToCharts(), r.generateAPIReference(ctx),
 		r.run(ctx, ".", "go", "run", "./test/support/gatecatalog/cmd"))
 }
 
@@ -64,8 +64,50 @@ const (
 	goodExponent = `([eE](\+|-)?[0-9]{1,3})`
 )
 
-// narrowQuantities makes the CRDs reject quantities that cannot be parsed.
-func (r *repo) narrowQuantities() error {
+// timePattern leaves out what the format date-time accepts and metav1.Time rejects, such as a lowercase T.
+const timePattern = `^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`
+
+// missingBounds returns the keywords that limit a schema to the values that its Go type decodes. line is one keyword
+// of the schema, and has reports whether it has another.
+func missingBounds(line string, has func(keyword string) bool) []string {
+	var bounds []string
+	switch intOrString := line == "x-kubernetes-int-or-string: true"; {
+	case line == "format: date-time":
+		bounds = []string{"pattern: " + timePattern}
+	case intOrString && has("pattern"): // a quantity, which takes quadratic time to parse
+		bounds = []string{"maxLength: 64"}
+	case intOrString, line == "format: int32": // older API servers ignore this format
+		bounds = []string{"maximum: 2147483647", "minimum: -2147483648"}
+	}
+	return slices.DeleteFunc(bounds, func(bound string) bool { return has(bound[:strings.Index(bound, ":")]) })
+}
+
+// withBounds adds missingBounds to every schema of a CRD. Markers cannot do that for embedded Kubernetes types.
+func withBounds(crd string) string {
+	var out strings.Builder
+	lines := slices.Collect(strings.Lines(crd))
+	for i, line := range lines {
+		out.WriteString(line)
+		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
+		has := func(keyword string) bool {
+			for _, step := range []int{-1, 1} {
+				for j := i; j >= 0 && j < len(lines) && (lines[j] == "\n" || strings.HasPrefix(lines[j], indent)); j += step {
+					if strings.HasPrefix(lines[j], indent+keyword+":") {
+						return true
+					}
+				}
+			}
+			return false
+		}
+		for _, bound := range missingBounds(strings.TrimSpace(line), has) {
+			out.WriteString(indent + bound + "\n")
+		}
+	}
+	return out.String()
+}
+
+// narrowSchemas makes the CRDs reject values that cannot be decoded.
+func (r *repo) narrowSchemas() error {
 	files, err := filepath.Glob(r.path(crdFolder, "*.yaml"))
 	if err != nil {
 		return err
@@ -77,9 +119,9 @@ func (r *repo) narrowQuantities() error {
 		}
 		narrow := strings.ReplaceAll(string(content), anyExponent, goodExponent)
 		if strings.Contains(narrow, "numkMGTPE") && !strings.Contains(narrow, goodExponent) {
-			return fmt.Errorf("%s: controller-gen's quantity pattern changed: update narrowQuantities", file)
+			return fmt.Errorf("%s: controller-gen's quantity pattern changed: update narrowSchemas", file)
 		}
-		if err := os.WriteFile(file, []byte(narrow), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(withBounds(narrow)), 0o644); err != nil {
 			return err
 		}
 	}

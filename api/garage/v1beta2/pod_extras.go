@@ -1,12 +1,15 @@
 package v1beta2
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	strictjson "sigs.k8s.io/json"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // PodExtras adds containers and volumes to a Garage Pod. On a GarageNode, each list that is set replaces the
@@ -121,7 +124,7 @@ func nameOfExtra(data []byte) string {
 func resolveExtra[T any](extra json.Marshaler) (T, error) {
 	var resolved T
 	data, err := extra.MarshalJSON()
-	if err != nil {
+	if err := cmp.Or(err, common.CheckQuantities(data)); err != nil {
 		return resolved, err
 	}
 	violations, err := strictjson.UnmarshalStrict(data, &resolved)

@@ -154,7 +154,7 @@ func (r *restore) contents(ctx context.Context) (task.Result, []route, error) {
 	if err := r.Live.Get(ctx, client.ObjectKey{Namespace: r.object.Namespace, Name: r.Name("run")}, &secret); err != nil {
 		return task.Result{}, nil, err
 	}
-	found, err := task.Decode[task.Result](secret.Data[jobs.TaskKey])
+	found, err := task.Decode[task.Result](ctx, secret.Data[jobs.TaskKey])
 	if err != nil {
 		return found, nil, fmt.Errorf("reading Secret %s: %w", secret.Name, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -26,18 +27,20 @@ type revoker struct {
 	pool *connect.Pool
 }
 
-// An orphan is a copy of a deleted object.
+// An orphan is a copy of a deleted object, with one of its credentials.
 type orphan struct {
 	object client.Object
 	status *v1alpha1.OperationStatus
+	// source is the namespace of the credential's source.
+	source string
 }
 
 func (r revoker) setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	deletions := handler.TypedFuncs[client.Object, orphan]{DeleteFunc: enqueueOrphan}
-	return builder.TypedControllerManagedBy[orphan](mgr).Named("backup-credentials").
-		WithOptions(controller.TypedOptions[orphan]{
-			SkipNameValidation: options.SkipNameValidation, MaxConcurrentReconciles: options.MaxConcurrentReconciles,
-		}).
+	_, workers := fair.New(controller.TypedOptions[orphan]{
+		SkipNameValidation: options.SkipNameValidation, MaxConcurrentReconciles: options.MaxConcurrentReconciles,
+	}, func(o orphan) fair.Lane { return fair.Lane{Group: o.source, Tenant: o.object.GetNamespace()} })
+	return builder.TypedControllerManagedBy[orphan](mgr).Named("backup-credentials").WithOptions(workers).
 		Watches(&v1alpha1.HoldfastBackup{}, deletions).Watches(&v1alpha1.HoldfastRestore{}, deletions).Complete(r)
 }
 
@@ -45,14 +48,16 @@ func enqueueOrphan(_ context.Context, deleted event.DeleteEvent, queue workqueue
 	var o orphan
 	switch object := deleted.Object.DeepCopyObject().(type) {
 	case *v1alpha1.HoldfastBackup:
-		o = orphan{object, &object.Status.OperationStatus}
+		o = orphan{object: object, status: &object.Status.OperationStatus}
 	case *v1alpha1.HoldfastRestore:
-		o = orphan{object, &object.Status.OperationStatus}
+		o = orphan{object: object, status: &object.Status.OperationStatus}
 	default:
 		return
 	}
-	if len(o.status.Credentials) > 0 {
-		queue.Add(o)
+	for _, credential := range o.status.Credentials {
+		status := *o.status
+		status.Credentials = []v1alpha1.Credential{credential}
+		queue.Add(orphan{o.object, &status, credential.Source.Namespace})
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -27,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -193,21 +195,41 @@ func (a Access) Recheck(ctx context.Context) error {
 	return nil
 }
 
-// Revoke revokes the credentials of all Jobs but the named one. It returns a problem while any remain.
+// revokeTimeout leaves time to record the other revocations when one source hangs.
+const revokeTimeout = 20 * time.Second
+
+func (a Access) revoke(ctx context.Context, credential v1alpha1.Credential) error {
+	ctx, lease := budget.OpenFor(ctx, credential.Source.Namespace)
+	defer lease.Release()
+	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
+	defer cancel()
+	switch credential.Type {
+	case v1alpha1.TemporaryKey:
+		return a.revokeKey(ctx, credential)
+	case v1alpha1.TemporaryUser:
+		return a.revokeUser(ctx, credential)
+	case v1alpha1.ConnectionLogin: // it was only copied to the Job's Secret
+	}
+	return nil
+}
+
+// Revoke revokes the credentials of all Jobs but the named one, concurrently. It returns a problem while any remain.
 func (a Access) Revoke(ctx context.Context, except string) error {
+	results := map[v1alpha1.Credential]*error{}
+	var all sync.WaitGroup
+	for _, credential := range a.Status.Credentials {
+		if result := new(error); credential.Job != except {
+			results[credential] = result
+			all.Go(func() { *result = a.revoke(ctx, credential) })
+		}
+	}
+	all.Wait()
 	var failures []error
 	a.Status.Credentials = slices.DeleteFunc(a.Status.Credentials, func(credential v1alpha1.Credential) bool {
 		if credential.Job == except {
 			return false
 		}
-		var err error
-		switch credential.Type {
-		case v1alpha1.TemporaryKey:
-			err = a.revokeKey(ctx, credential)
-		case v1alpha1.TemporaryUser:
-			err = a.revokeUser(ctx, credential)
-		case v1alpha1.ConnectionLogin: // it was only copied to the Job's Secret
-		}
+		err := *results[credential]
 		if err != nil && credential.ExpiresAt != nil && a.Clock.Now().After(credential.ExpiresAt.Time) {
 			a.Events.Warning(a.Owner, nil, "CredentialExpired", "Revoke",
 				"Could not delete "+credential.ID+", which has expired: "+err.Error())

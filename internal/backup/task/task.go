@@ -10,6 +10,7 @@ package task
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 // An Operation is what one Job does.
@@ -230,11 +233,11 @@ func Encode[T Task | Result](value T) ([]byte, error) {
 	return encoded.Bytes(), err
 }
 
-// Decode is the inverse of Encode.
-func Decode[T Task | Result](encoded []byte) (value T, err error) {
+// Decode is the inverse of Encode. It charges the context's lease.
+func Decode[T Task | Result](ctx context.Context, encoded []byte) (value T, err error) {
 	decompressor, err := gzip.NewReader(bytes.NewReader(encoded))
 	if err == nil {
-		err = json.NewDecoder(io.LimitReader(decompressor, maxDecoded)).Decode(&value)
+		err = json.NewDecoder(budget.Reader(ctx, io.LimitReader(decompressor, maxDecoded))).Decode(&value)
 	}
 	return value, err
 }
@@ -245,5 +248,5 @@ func Load(file string) (Task, error) {
 	if err != nil {
 		return Task{}, err
 	}
-	return Decode[Task](encoded)
+	return Decode[Task](context.Background(), encoded)
 }

@@ -217,7 +217,7 @@ func (c *Client) UpdateBucket(ctx context.Context, id string, update BucketUpdat
 
 // DeleteBucket deletes a bucket, or returns ErrBucketNotEmpty. A missing bucket is not an error.
 func (c *Client) DeleteBucket(ctx context.Context, id string) error {
-	_, err := c.exchange(ctx, writeCall("DeleteBucket", url.Values{"id": {id}}), nil)
+	err := c.send(ctx, writeCall("DeleteBucket", url.Values{"id": {id}}))
 	return IgnoreNotFound(err)
 }
 

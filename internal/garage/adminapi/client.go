@@ -7,13 +7,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 const (
@@ -32,6 +33,10 @@ const (
 	dialTimeout = 3 * time.Second
 	// maxReply limits the size of a response in bytes. It is enough for 20,000 block errors.
 	maxReply = 10 << 20
+	// itemBytes is the memory for one item of a JSON list before it is validated.
+	itemBytes = 96
+	// requestBytes estimates the buffers and stacks of one request.
+	requestBytes = 48 << 10
 )
 
 // call is one endpoint of the Admin API.
@@ -60,7 +65,10 @@ func (op call) uncertainClass() Class {
 
 // direct ignores proxy environment variables. Keep-alives are disabled because open connections delay Garage's shutdown
 // by 10 s, and because the address may belong to another process by the next call.
-var direct = &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext}
+var direct = &http.Transport{
+DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: budget.MaxHeaderBytes,
+DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+}
 
 // Client calls the Admin API of one Garage cluster member. It is safe for concurrent use, and formatting it never
 // reveals the token.
@@ -114,10 +122,12 @@ func Through(member *Client, node NodeID) *Client {
 	return &other
 }
 
-// invoke sends a request and decodes the response with read.
+// invoke sends a request and decodes the response with read. The result stays charged to the context's lease.
 func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(*object) T) (T, error) {
 	var value, none T
-	reply, err := c.exchange(ctx, op, body)
+	leased, lease := budget.Open(ctx)
+	defer lease.Release()
+	reply, err := c.exchange(leased, lease, op, body)
 	if err != nil {
 		return none, err
 	}
@@ -127,7 +137,11 @@ func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(
 			return known, nil
 		}
 	}
-	if err := decode(reply, func(o *object) { o.shared = shared; value = read(o) }); err != nil {
+	err = decode(reply, func(o *object) { o.shared = shared; value = read(o) })
+	if err := budget.Keep(ctx, budget.SizeOf(&value)-shared.takeSavings()); err != nil {
+		return none, c.transportError(op, err)
+	}
+	if err != nil {
 		return none, c.fail(op, NotUnderstood, err.Error())
 	}
 	if op.uniform {
@@ -136,21 +150,25 @@ func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(
 	return value, nil
 }
 
-// exchange sends one request and returns the body of a reply with status 200.
-func (c *Client) exchange(ctx context.Context, op call, body any) ([]byte, error) {
+// send sends a request whose reply has no content.
+func (c *Client) send(ctx context.Context, op call) error {
+	ctx, lease := budget.Open(ctx)
+	defer lease.Release()
+	_, err := c.exchange(ctx, lease, op, nil)
+	return err
+}
+
+// exchange sends one request and returns the body of a reply with status 200. It charges the lease for decoding it.
+func (c *Client) exchange(ctx context.Context, lease *budget.Lease, op call, body any) ([]byte, error) {
 	if err := ctx.Err(); err != nil { // before anything is sent
 		e := c.fail(op, Unavailable, err.Error())
 		e.cause = err
 		return nil, e
 	}
-	timeout := op.timeout
-	if c.timeout != 0 {
-		timeout = c.timeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, op.timeout))
 	defer cancel()
 	request, err := c.request(ctx, op, body)
-	if err != nil {
+	if err := cmp.Or(err, lease.Add(requestBytes)); err != nil {
 		return nil, c.fail(op, Unavailable, err.Error())
 	}
 	response, err := c.http.Do(request)
@@ -158,7 +176,10 @@ func (c *Client) exchange(ctx context.Context, op call, body any) ([]byte, error
 		return nil, c.transportError(op, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	reply, err := io.ReadAll(io.LimitReader(response.Body, int64(c.bound)+1))
+	reply, err := lease.ReadAll(response.Body, c.bound+1)
+	if err == nil && len(reply) <= c.bound {
+		err = lease.Add(budget.DecodingCost(reply, itemBytes))
+	}
 	switch {
 	case len(reply) > c.bound:
 		e := c.fail(op, NotUnderstood, fmt.Sprintf("the reply is larger than %d bytes", c.bound))
@@ -208,32 +229,26 @@ type Answer[T any] struct {
 // invokeNode sends a per-node call. The response must have exactly one success or error entry, keyed by node ID. A call
 // without a result succeeds with null, so only the presence of the entry matters.
 func invokeNode[T any](ctx context.Context, c *Client, op call, body any, read func(*object) T) (Answer[T], error) {
-	reply, err := invoke(ctx, c, op, body, func(o *object) (both struct {
-		success map[string]json.RawMessage
-		failed  map[string]string
-	}) {
-		both.success = required[map[string]json.RawMessage](o, "success")
-		both.failed = required[map[string]string](o, "error")
-		if n := len(both.success) + len(both.failed); n != 1 {
+	var refusal error
+	answer, err := invoke(ctx, c, op, body, func(o *object) (answer Answer[T]) {
+		success, failed := required[map[string]json.RawMessage](o, "success"), required[map[string]string](o, "error")
+		if n := len(success) + len(failed); n != 1 {
 			o.errorf("got results for %d nodes, want 1", n)
+			return answer
 		}
-		return both
+		for _, text := range failed {
+			refusal = c.nodeError(op, text)
+		}
+		for id, value := range success {
+			var err error
+			if answer.Node, err = ParseNodeID(id); err == nil {
+				err = decodeValue(value, answer.Node, func(o *object) { answer.Value = read(o) })
+			}
+			if err != nil {
+				o.errorf("%w", err)
+			}
+		}
+		return answer
 	})
-	if err != nil {
-		return Answer[T]{}, err
-	}
-	for _, text := range reply.failed {
-		return Answer[T]{}, c.nodeError(op, text)
-	}
-	var answer Answer[T]
-	for id, value := range reply.success {
-		answer.Node, err = ParseNodeID(id)
-		if err == nil {
-			err = decodeValue(value, answer.Node, func(o *object) { answer.Value = read(o) })
-		}
-	}
-	if err != nil {
-		return Answer[T]{}, c.fail(op, NotUnderstood, err.Error())
-	}
-	return answer, nil
+	return answer, cmp.Or(err, refusal)
 }

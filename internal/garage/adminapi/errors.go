@@ -104,6 +104,7 @@ const maxMessage = 500
 
 // fail creates an Error. All call errors must be created here, so that secrets are always redacted.
 func (c *Client) fail(op call, class Class, message string) *Error {
+	message = message[:min(len(message), 16*maxMessage+2*len(c.token()))] // the steps below multiply its size
 	message = hide(hide(message, c.token(), "[token]"), op.secret, "[secret key]")
 	message = strings.Join(strings.Fields(strings.ToValidUTF8(message, "?")), " ")
 	if len(message) > maxMessage {
@@ -158,7 +159,7 @@ func (c *Client) status(op call, status int, body []byte) *Error {
 		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d without a Garage error body", status))
 	}
 	e := c.apiError(op, status, parsed.Code, parsed.Message)
-	e.region = parsed.Region
+	e.region = strings.Clone(parsed.Region[:min(len(parsed.Region), maxMessage)]) // it is cached
 	return e
 }
 

@@ -109,6 +109,6 @@ func (c *Client) UpdateKey(ctx context.Context, id string, update KeyUpdate) (Ke
 
 // DeleteKey deletes a key with its permissions and local aliases. A missing key is not an error.
 func (c *Client) DeleteKey(ctx context.Context, id string) error {
-	_, err := c.exchange(ctx, writeCall("DeleteKey", url.Values{"id": {id}}), nil)
+	err := c.send(ctx, writeCall("DeleteKey", url.Values{"id": {id}}))
 	return IgnoreNotFound(err)
 }

@@ -3,6 +3,9 @@ package adminapi
 import (
 	"context"
 	"sync"
+	"sync/atomic"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 type sharedKey struct{}
@@ -18,6 +21,8 @@ func WithSharedEntries(ctx context.Context) context.Context {
 type sharedEntries struct {
 	mu     sync.Mutex
 	values map[entryKey]any
+	// savings is the memory that results share with earlier ones, less that of the keys.
+	savings atomic.Int64
 }
 
 // An entryKey has the name of a field or an endpoint, and its value.
@@ -37,7 +42,16 @@ func (s *sharedEntries) store(name string, text []byte, value any) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.values[entryKey{name, string(text)}] = value
+		s.savings.Add(-int64(len(text)))
 	}
+}
+
+// takeSavings returns the savings since the last call, in bytes.
+func (s *sharedEntries) takeSavings() int {
+	if s == nil {
+		return 0
+	}
+	return int(s.savings.Swap(0))
 }
 
 // shared returns read(o, field), or the result of an earlier call in the same context if the field had the same text.
@@ -45,10 +59,10 @@ func (s *sharedEntries) store(name string, text []byte, value any) {
 func shared[T any](o *object, field string, read func(*object, string) T) T {
 	text, _ := o.fields.get(field)
 	value, found := o.shared.load(field, text).(T)
-	if !found {
-		if value = read(o, field); *o.err == nil {
-			o.shared.store(field, text, value)
-		}
+	if found {
+		o.shared.savings.Add(int64(budget.SizeOf(value)))
+	} else if value = read(o, field); *o.err == nil {
+		o.shared.store(field, text, value)
 	}
 	return value
 }

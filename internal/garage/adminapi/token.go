@@ -22,6 +22,6 @@ func (c *Client) ListAdminTokens(ctx context.Context) ([]AdminToken, error) {
 
 // DeleteAdminToken revokes a stored token.
 func (c *Client) DeleteAdminToken(ctx context.Context, id string) error {
-	_, err := c.exchange(ctx, writeCall("DeleteAdminToken", url.Values{"id": {id}}), nil)
+	err := c.send(ctx, writeCall("DeleteAdminToken", url.Values{"id": {id}}))
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -59,6 +60,7 @@ type listing[T any] struct {
 	items             []T
 	err               error
 	started, finished time.Time
+	charge budget.Cached
 }
 
 // get returns a list that was requested after the given time. Callers that waited for a request share its failure.
@@ -68,11 +70,19 @@ func (l *listing[T]) get(ctx context.Context, after time.Time, list func(context
 	defer l.mu.Unlock()
 	isRecent := l.started.After(after) && arrived.Sub(l.started) < listingLifetime
 	if l.err == nil && !isRecent || l.err != nil && l.finished.Before(arrived) {
-		l.started = time.Now()
+		l.charge.Release()
+		l.items, l.started = nil, time.Now()
 		l.items, l.err = list(ctx)
 		l.finished = time.Now()
+		l.charge.Set(budget.Namespace(ctx), l.items, listingLifetime, l.drop)
 	}
 	return l.items, l.err
+}
+
+func (l *listing[T]) drop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.items, l.started = nil, time.Time{}
 }
 
 func (i *Inventory) member(garage connect.Connection) *memberState {

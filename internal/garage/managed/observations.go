@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 // Observations remembers what Garage last reported about each bucket or key. Garage hashes the admin token on every
@@ -41,7 +42,13 @@ type observation[V any] struct {
 	// stored is the time of the last Put, and confirmed is that or the time of a later Survey. used is the time of the
 	// last Put or Get.
 	stored, confirmed, used time.Time
+	// size is that of the value at the last Put, in bytes.
+	size int
+	charge budget.Cached
 }
+
+// smallValue is the size up to which an observation costs no more than its object, and is not charged.
+const smallValue = 8 << 10
 
 // Get returns the observation that was stored with the given version, if any. The caller must not modify it. If
 // surveyed is false, it ignores renewals, so that the caller queries Garage itself once in each drift period.
@@ -63,6 +70,10 @@ func (o *Observations[V]) Get(target connect.Target, id, version string, surveye
 // Put stores the response to a request that was sent after the given time. An empty version keeps the stored one. If
 // another response was stored in the meantime, either may be older, so neither is used.
 func (o *Observations[V]) Put(target connect.Target, id, version string, value V, requested time.Time) {
+	next := &observation[V]{size: budget.SizeOf(&value)}
+	if next.size > smallValue {
+		next.charge.Set(target.Cluster.Namespace, &value, 0, func() { o.Forget(target, id) })
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	key, now := keyOf(target), time.Now()
@@ -70,7 +81,8 @@ func (o *Observations[V]) Put(target connect.Target, id, version string, value V
 		o.clusters[key] = map[string]*observation[V]{}
 	}
 	old := cmp.Or(o.clusters[key][id], &observation[V]{})
-	next := &observation[V]{stored: now, confirmed: now, used: now}
+	old.charge.Release()
+	next.stored, next.confirmed, next.used = now, now, now
 	if old.stored.Before(requested) {
 		next.value, next.version = value, cmp.Or(version, old.version)
 	}

@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -21,8 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -80,22 +81,17 @@ var eventRules = events.Rules{
 // Complete registers the reconciler of a kind. The concurrency in options applies to each namespace with
 // GarageClusters, and separately to the deletions and revocations of each tenant.
 func Complete[T Object](b *builder.Builder, options controller.Options, env Env, kind Kind[T]) error {
-	turns := &lanes{width: max(options.MaxConcurrentReconciles, 1)}
+	var turns *fair.Queue[reconcile.Request]
 	if kind.Cluster != nil {
-		options.MaxConcurrentReconciles = turns.width * maxLanes
+		turns, options = fair.New(options, nil)
 	}
 	kind.EventRules = resource.Always(eventRules)
-	kind.Forget = func(name client.ObjectKey) { turns.leave(reconcile.Request{NamespacedName: name}, nil) }
 	kind.Start = func(loop *resource.Session, object T) resource.Handler {
-		if object.GetDeletionTimestamp() != nil && !controllerutil.ContainsFinalizer(object, kind.Finalizer) {
-			kind.Forget(client.ObjectKeyFromObject(object))
-		}
 		s := &Session{Session: loop, Services: env.Services, Started: time.Now(), kind: kind.Name, object: object}
 		return resource.Handler{
-			Sync: func(ctx context.Context) error { return kind.takeTurn(ctx, s, turns, "sync", kind.Sync) },
+			Sync: func(ctx context.Context) error { return kind.takeTurn(ctx, s, turns, kind.Sync) },
 			Finalize: func(ctx context.Context) error {
-				lane := object.GetNamespace() + "/deletion"
-				return kind.takeTurn(ctx, s, turns, lane, func(ctx context.Context, s *Session, object T) error {
+				return kind.takeTurn(ctx, s, turns, func(ctx context.Context, s *Session, object T) error {
 					if err := s.CheckCurrent(ctx); err != nil {
 						return err
 					}
@@ -106,33 +102,31 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 			Report:  func(problem *resource.Problem) { object.CommonStatus().Phase = phase(object, problem) },
 		}
 	}
-	return b.WithOptions(options).WatchesRawSource(turns).Complete(resource.NewReconciler(env.Env, kind.Kind))
+	return b.WithOptions(options).Complete(resource.NewReconciler(env.Env, kind.Kind))
 }
 
 // takeTurn runs the function if its lane has room. Otherwise the object only revokes access while it waits.
 func (k Kind[T]) takeTurn(
-	ctx context.Context, s *Session, turns *lanes, lane string, run func(context.Context, *Session, T) error,
+	ctx context.Context, s *Session, turns *fair.Queue[reconcile.Request], run func(context.Context, *Session, T) error,
 ) error {
 	object := s.object.(T)
 	if k.Cluster == nil {
 		return run(ctx, s, object)
 	}
-	var waiting []string
+	// The cluster's namespace is charged, so a tenant cannot use its own servers to delay a revocation on a shared one.
+	provider, tenant := Locate(object, k.Cluster(object)).Namespace, object.GetNamespace()
+	ctx, lease := budget.OpenFor(ctx, provider)
+	defer lease.Release()
 	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)}
-	defer func() { turns.leave(request, waiting) }()
-	enter := func(lane string) bool {
-		lane = Locate(object, k.Cluster(object)).Namespace + "/" + lane
-		admitted := turns.enter(lane, request)
-		if !admitted {
-			waiting = append(waiting, lane)
-		}
-		return admitted
+	lane, urgent := fair.Lane{Group: provider, Tenant: tenant}, provider+"/urgent"
+	if object.GetDeletionTimestamp() != nil {
+		lane = fair.Lane{Group: urgent, Name: tenant + "/deletion"}
 	}
-	if enter(lane) {
+	if turns.Enter(request, lane) {
 		return s.withFailover(func() error { return run(ctx, s, object) })
 	}
 	for i, revoke := range k.Revoke {
-		if !enter(fmt.Sprint(object.GetNamespace(), "/revocation/", i)) {
+		if !turns.Enter(request, fair.Lane{Group: urgent, Name: fmt.Sprint(tenant, "/revocation/", i)}) {
 			break
 		}
 		if err := cmp.Or(s.withFailover(func() error { return revoke(ctx, s, object) }), s.SaveStatus(ctx)); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 const (
@@ -66,6 +67,8 @@ func (s Survey[V]) Start(ctx context.Context) error {
 }
 
 func (s Survey[V]) run(ctx context.Context, key clusterKey, ids []string) error {
+	ctx, lease := budget.OpenFor(ctx, key.name.Namespace)
+	defer lease.Release()
 	target, err := connect.Resolve(ctx, s.Clusters, key.name)
 	if err != nil || keyOf(target) != key { // it was replaced, or now leads to another GarageCluster
 		return err
@@ -111,7 +114,7 @@ func (s Survey[V]) renew(key clusterKey, listed V, requested time.Time) {
 	defer s.Observations.mu.Unlock()
 	switch entry := s.Observations.clusters[key][s.ID(listed)]; {
 	case entry == nil || entry.version == "" || !entry.stored.Before(requested):
-	case s.Agrees(entry.value, listed):
+	case s.Agrees(entry.value, listed) && budget.SizeOf(&listed) <= max(entry.size*2, smallValue):
 		entry.value, entry.confirmed = listed, requested
 	default:
 		entry.version = ""
@@ -124,7 +127,12 @@ func (o *Observations[V]) inUse() map[clusterKey][]string {
 	defer o.mu.Unlock()
 	all := map[clusterKey][]string{}
 	for key, entries := range o.clusters {
-		maps.DeleteFunc(entries, func(_ string, entry *observation[V]) bool { return time.Since(entry.used) > o.lifetime })
+		for id, entry := range entries {
+			if time.Since(entry.used) > o.lifetime {
+				entry.charge.Release()
+				delete(entries, id)
+			}
+		}
 		if len(entries) == 0 {
 			delete(o.clusters, key)
 		} else if len(entries) >= minSurveyed {

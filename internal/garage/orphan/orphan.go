@@ -38,6 +38,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
@@ -73,11 +75,13 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		}
 	}}
 	gone := func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
-		r.clusters.Delete(request.NamespacedName)
+		if known, found := r.clusters.LoadAndDelete(request.NamespacedName); found {
+known.(*memory).charge.Release()
+}
 		r.requested.Delete(request.NamespacedName)
 		return reconcile.Result{}, nil
 	}
-	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(options).
+	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(fair.ByNamespace(options)).
 		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).Watches(&v1beta2.GarageCluster{}, aliases).
 		Complete(manager.ByName(env.Client, r, gone))
 }
@@ -100,6 +104,7 @@ type memory struct {
 	pending  []adminapi.Key
 	since    map[string]time.Time
 	reported map[string]bool
+	charge budget.Cached
 }
 
 // Reconcile revokes the orphans of one GarageCluster.
@@ -121,6 +126,8 @@ func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		return outcome.Result(outcome.Retry(settle-time.Since(at), "more objects may follow"))
 	}
 	r.requested.Delete(name)
+	// Losing the memory only starts the grace periods again.
+	defer s.charge.Set(name.Namespace, s.memory, 0, func() { r.clusters.Delete(name) })
 	if err := s.run(ctx, needsList); err != nil {
 		r.Pool.MarkFailed(s.garage)
 		r.requested.LoadOrStore(name, time.Now())

@@ -56,7 +56,11 @@ func convert(raw []byte, apiVersion string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return stored.MarshalJSON()
+		// No schema has checked the fields that came from annotations, and one undecodable object would stop the informer.
+		if raw, err = stored.MarshalJSON(); err != nil {
+			return nil, err
+		}
+		return raw, json.Unmarshal(raw, &v1beta2.GarageCluster{})
 	default:
 		return nil, fmt.Errorf("cannot convert %s to %s", from, apiVersion)
 	}

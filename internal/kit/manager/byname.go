@@ -6,6 +6,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 // ByName returns a reconciler that reads the requested object and passes it to r. If the object does not exist, it
@@ -15,6 +17,8 @@ func ByName[T any, P interface {
 	client.Object
 }](reader client.Reader, r reconcile.ObjectReconciler[P], gone reconcile.Func) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		ctx, lease := budget.OpenFor(ctx, request.Namespace)
+		defer lease.Release()
 		object := P(new(T))
 		err := reader.Get(ctx, request.NamespacedName, object)
 		switch {

@@ -71,7 +71,7 @@ type Options struct {
 	RenewDeadline time.Duration
 	// RetryPeriod is the interval between attempts to acquire or renew the Lease.
 	RetryPeriod time.Duration
-	// MaxConcurrentReconciles is the number of objects that each controller reconciles in parallel.
+	// MaxConcurrentReconciles is the number of objects that each controller reconciles in parallel in one lane.
 	MaxConcurrentReconciles int
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged object.
 	ResyncPeriod time.Duration
@@ -102,7 +102,8 @@ func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 	flags.DurationVar(&o.RetryPeriod, "leader-elect-retry-period", defaultRetryPeriod,
 		"interval between attempts to acquire or renew the Lease")
 	flags.IntVar(&o.MaxConcurrentReconciles, "max-concurrent-reconciles",
-		cmp.Or(o.MaxConcurrentReconciles, defaultMaxConcurrentReconciles), "number of objects to reconcile in parallel")
+		cmp.Or(o.MaxConcurrentReconciles, defaultMaxConcurrentReconciles),
+"number of objects of one kind and namespace to reconcile in parallel")
 	flags.DurationVar(&o.ResyncPeriod, "resync-period", cmp.Or(o.ResyncPeriod, defaultResyncPeriod),
 		"interval between reconciles of a healthy, unchanged object")
 	flags.Func("watch-namespaces", "comma-separated namespaces to watch (default: all)", func(list string) error {

@@ -32,6 +32,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -134,6 +135,8 @@ type reconciler[T client.Object] struct {
 
 // Reconcile syncs or finalizes one object and reports the result.
 func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	ctx, lease := budget.OpenFor(ctx, request.Namespace)
+	defer lease.Release()
 	object := r.kind.Object.DeepCopyObject().(T)
 	if err := r.env.Client.Get(ctx, request.NamespacedName, object); apierrors.IsNotFound(err) {
 		r.env.Metrics.Forget(r.kind.Name, request.NamespacedName)

@@ -18,15 +18,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/guard"
 )
 
 const (
 	// dialTimeout bounds the attempt to connect to one server, including TLS and authentication.
 	dialTimeout = 5 * time.Second
-	// redialAfter is the minimum time between a failed attempt and the next one.
+	// redialAfter is the minimum time between two attempts.
 	redialAfter = time.Second
 	// leafRedialAfter replaces redialAfter for a leaf node port, where each attempt logs errors on the hub.
 	leafRedialAfter = 10 * time.Minute
+	// rejectedRedialAfter replaces redialAfter for a server whose data was rejected. Its next connection counts only
+	// once it has lasted for the probation.
+	rejectedRedialAfter = 30 * time.Second
+	probation = time.Second
 	// pingInterval detects a frozen or partitioned server in about 15 seconds.
 	pingInterval = 5 * time.Second
 )
@@ -63,7 +68,7 @@ type entry struct {
 	conn     *nats.Conn    // the last established connection
 	dialing  chan struct{} // non-nil during an attempt, and closed when it ends
 	err      error
-	failedAt time.Time
+	dialedAt time.Time // the end of the last attempt
 }
 
 func (e *entry) describes(connection *natsv1beta1.NatsConnection) bool {
@@ -74,10 +79,15 @@ func (e *entry) isConnected() bool { return e.conn != nil && !e.conn.IsClosed() 
 
 func (e *entry) mayRedial() bool {
 	if resource.ReasonOf(e.err) == natsv1beta1.ReasonLeafnodePort {
-		return time.Since(e.failedAt) >= leafRedialAfter
+		return time.Since(e.dialedAt) >= leafRedialAfter
 	}
-	return time.Since(e.failedAt) >= redialAfter
+	if e.wasRejected() {
+		return time.Since(e.dialedAt) >= rejectedRedialAfter
+	}
+	return time.Since(e.dialedAt) >= redialAfter
 }
+
+func (e *entry) wasRejected() bool { return e.conn != nil && errors.Is(e.conn.LastError(), guard.ErrRejected) }
 
 // Current returns the established connection, the problem of the last attempt, or ErrConnecting. It does no I/O.
 func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, error) {
@@ -93,6 +103,9 @@ func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, erro
 		return state.conn, nil
 	case state.err != nil:
 		return nil, state.err
+	case state.wasRejected():
+		return nil, resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was closed: %v.",
+			state.conn.LastError()).With(wait.Do("Check that spec.servers lists NATS servers, and the controller's memory limit"))
 	}
 	return nil, ErrConnecting
 }
@@ -143,26 +156,29 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 	}
 	if err == nil && e.dialing == nil && !e.isConnected() && e.mayRedial() {
 		e.dialing = make(chan struct{})
-		go p.attempt(key, e, settings)
+		go p.attempt(key, e, settings, e.wasRejected())
 	}
 	return e.dialing, err
 }
 
-func (p *Pool) attempt(key types.NamespacedName, e *entry, settings Settings) {
+func (p *Pool) attempt(key types.NamespacedName, e *entry, settings Settings, onProbation bool) {
 	conn, err := p.dial(key, settings)
+	if err == nil && onProbation {
+<-time.After(probation)
+}
 	defer p.notify(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case err != nil:
-		e.err, e.failedAt = dialError(err, e.conn != nil), time.Now()
+		e.err = dialError(err, e.conn != nil)
 	case p.entries[key] != e:
-		conn.Close()
+		go conn.Close()
 	default:
 		e.conn, e.err = conn, nil
 	}
 	close(e.dialing)
-	e.dialing = nil
+	e.dialing, e.dialedAt = nil, time.Now()
 }
 
 func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, error) {
@@ -174,11 +190,8 @@ func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, er
 		nats.Name(fmt.Sprintf("nats-%s %s", p.Preset, key)),
 		nats.CustomInboxPrefix("_INBOX."+p.Preset),
 		nats.Timeout(dialTimeout),
-		nats.FlusherTimeout(dialTimeout),
 		nats.PingInterval(pingInterval),
-		nats.NoReconnect(),
 		nats.DontRandomize(), // keeps the error of a failed attempt stable
-		nats.IgnoreDiscoveredServers(),
 		nats.ClosedHandler(func(*nats.Conn) { p.notify(key) }),
 		// The default handler prints to standard error. Conn.LastError still returns these errors.
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
@@ -186,13 +199,12 @@ func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, er
 	var dialer nats.CustomDialer = &net.Dialer{Timeout: dialTimeout}
 	if p.Dialer != nil {
 		dialer = p.Dialer(key.Namespace)
-		options = append(options, nats.SetCustomDialer(dialer), nats.SkipHostLookup())
+		options = append(options, nats.SetCustomDialer(dialer))
 	}
-	urls := strings.Join(settings.Servers, ",")
-	conn, err := nats.Connect(urls, options...)
+	conn, err := guard.Connect(key.Namespace, settings.Servers, options...)
 	if err != nil && p.TryHeadless {
-		options = append(options, nats.SkipHostLookup(), nats.SetCustomDialer(headlessDialer(dialer.Dial)))
-		if unready, err := nats.Connect(urls, options...); err == nil {
+		options = append(options, nats.SetCustomDialer(headlessDialer(dialer.Dial)))
+		if unready, err := guard.Connect(key.Namespace, settings.Servers, options...); err == nil {
 			return unready, nil
 		}
 	}

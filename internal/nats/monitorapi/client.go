@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 const (
@@ -23,12 +25,18 @@ const (
 	requestTimeout = 2 * time.Second
 	// GroupsTimeout bounds the request for one /jsz page. A server with thousands of streams needs several seconds.
 	GroupsTimeout = 10 * time.Second
-	// idleTimeout keeps a connection open within one observation. By the next one the Pod's IP may have changed.
-	idleTimeout = 5 * time.Second
+	// idleTimeout keeps a connection open between two observations.
+	idleTimeout = time.Minute
+	maxIdle = 512
 )
 
-// direct ignores any proxy in the environment.
-var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: idleTimeout}}
+// direct ignores any proxy in the environment, and follows no redirects.
+var direct = &http.Client{
+	Transport: &http.Transport{
+		IdleConnTimeout: idleTimeout, MaxIdleConns: maxIdle, MaxResponseHeaderBytes: budget.MaxHeaderBytes,
+	},
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
 
 // Client queries nats-server monitoring ports over HTTP. The zero value is ready to use.
 type Client struct {

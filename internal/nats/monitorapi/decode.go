@@ -1,11 +1,15 @@
 package monitorapi
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 const (
@@ -14,12 +18,10 @@ const (
 	// elementBytes estimates the memory for one account, stream or consumer, excluding strings and peers. It includes
 	// the reports that package settled derives from it.
 	elementBytes = 384
-	// configBytes is the size of a StreamConfig without its strings.
-	configBytes = 128
-	// peerBytes is the size of a Peer without its name.
-	peerBytes = 24
-	// bufferFactor converts buffered JSON text to memory. It allows for buffer growth and for the decoded value.
-	bufferFactor = 16
+	// bufferFactor converts buffered JSON text to memory. It allows for buffer growth and for the decoded strings.
+	bufferFactor = 8
+	// itemBytes is charged for each comma in buffered text, which can add a struct to a list.
+	itemBytes = 256
 )
 
 // ErrTooLarge means that a reply exceeds 128 MiB.
@@ -32,28 +34,23 @@ type Fields map[string]any
 // time, so the reply text is never held in memory. held is the number of bytes that r itself holds, such as a
 // compressed message.
 //
-// Memory is charged to the context's lease; see WithLease. Decode returns ErrMemoryBudget or ErrTooLarge if the reply
-// exceeds a limit. After an error, the caller must discard target.
+// Memory is charged to the context's lease. Decode returns budget.ErrExhausted or ErrTooLarge if the reply exceeds a
+// limit. After an error, the caller must discard target.
 func Decode(ctx context.Context, r io.Reader, held int, target any) error {
-	return decode(ctx, r, int64(held), maxReply, target)
+	return decode(ctx, r, held, maxReply, target)
 }
 
-func decode(ctx context.Context, r io.Reader, held, limit int64, target any) error {
-	l, ok := ctx.Value(leaseKey{}).(*lease)
-	if !ok {
-		l = &lease{budget: processBudget}
-		defer l.release()
+func decode(ctx context.Context, r io.Reader, held int, limit int64, target any) error {
+	if err := budget.Keep(ctx, held); err != nil {
+		return err
 	}
-	if !l.add(held) {
-		return ErrMemoryBudget
-	}
-	d := &decoder{from: r, limit: limit, lease: l}
+	d := &decoder{from: r, limit: limit, expired: ctx.Err, charge: func(n int) error { return budget.Keep(ctx, n) }}
 	d.json = json.NewDecoder(d)
 	err := d.value(target)
-	l.add(-held - d.buffer)
 	if err != nil {
-		l.add(-d.retained)
+		held += d.retained
 	}
+	_ = d.charge(-held - d.buffer) // fails only if the lease has ended
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -65,31 +62,40 @@ type decoder struct {
 	json        *json.Decoder
 	from        io.Reader
 	read, limit int64
+	expired func() error
+// failed is set once text was dropped. json.Decoder.More ignores an error, and must not continue after the gap.
+failed error
 
-	lease    *lease
-	buffer   int64 // bytes charged for the read buffer, which never shrinks
-	retained int64 // bytes charged for the result
+	charge   func(bytes int) error
+	commas int // read since the current value began
+	buffer   int // bytes charged for the read buffer, which never shrinks
+	retained int // bytes charged for the result
 }
 
-// Read feeds d.json. It enforces the size limit and charges for the text that d.json has buffered.
+// Read feeds d.json. It enforces the limits on size and time, and charges for the text that d.json has buffered.
 func (d *decoder) Read(p []byte) (int, error) {
+	if d.failed != nil {
+return 0, d.failed
+}
 	if d.read >= d.limit {
 		return 0, ErrTooLarge
 	}
-	if buffer := (d.read - d.json.InputOffset()) * bufferFactor; buffer > d.buffer {
-		if !d.lease.add(buffer - d.buffer) {
-			return 0, ErrMemoryBudget
+	n, err := d.from.Read(p[:min(int64(len(p)), d.limit-d.read)])
+	d.read += int64(n)
+	d.commas += bytes.Count(p[:n], []byte(","))
+	if buffer := int(d.read-d.json.InputOffset())*bufferFactor + d.commas*itemBytes; buffer > d.buffer {
+		if d.failed = d.charge(buffer - d.buffer); d.failed != nil {
+			return 0, d.failed
 		}
 		d.buffer = buffer
 	}
-	n, err := d.from.Read(p[:min(int64(len(p)), d.limit-d.read)])
-	d.read += int64(n)
-	return n, err
+	return n, cmp.Or(err, d.expired())
 }
 
 // value decodes the next value into target and charges for it. The keys must match the JSON tags in types.go.
 func (d *decoder) value(target any) error {
 	var err error
+	d.commas = 0
 	switch t := target.(type) {
 	case nil:
 		err = d.json.Decode(&json.RawMessage{})
@@ -119,20 +125,19 @@ func (d *decoder) value(target any) error {
 	case *[]Consumer:
 		err = decodeArray(d, t)
 	default:
-		err = d.json.Decode(target)
+		if err = d.json.Decode(target); err == nil {
+			err = d.retain(budget.SizeOf(target))
+		}
 	}
-	if err != nil {
-		return err
-	}
-	return d.retain(int64(retainedBytes(target)))
+	return err
 }
 
-func (d *decoder) retain(bytes int64) error {
-	if bytes > 0 && !d.lease.add(bytes) {
-		return ErrMemoryBudget
+func (d *decoder) retain(size int) error {
+	err := d.charge(size)
+	if err == nil {
+		d.retained += size
 	}
-	d.retained += bytes
-	return nil
+	return err
 }
 
 func (d *decoder) object(fields Fields) error {
@@ -148,6 +153,9 @@ func (d *decoder) object(fields Fields) error {
 
 func decodeArray[T any](d *decoder, list *[]T) error {
 	return d.each('[', func() error {
+		if err := d.retain(elementBytes); err != nil {
+return err
+}
 		var zero T
 		*list = append(*list, zero)
 		return d.value(&(*list)[len(*list)-1])
@@ -170,68 +178,4 @@ func (d *decoder) each(open json.Delim, next func() error) error {
 	}
 	_, err = d.json.Token()
 	return err
-}
-
-// retainedBytes estimates the memory of a decoded value, excluding the parts that were decoded and charged separately.
-func retainedBytes(target any) int {
-	switch t := target.(type) {
-	case *string:
-		return len(*t)
-	case *Varz:
-		return t.bytes()
-	case **Meta:
-		return (*t).bytes()
-	case *Account:
-		return elementBytes
-	case *Stream:
-		return elementBytes + t.Config.bytes() + t.Cluster.bytes()
-	case *Consumer:
-		return elementBytes + len(t.Name) + t.Config.bytes() + t.Cluster.bytes()
-	}
-	return 0
-}
-
-func (v *Varz) bytes() int {
-	total := len(v.ID) + len(v.Name) + len(v.Version) + len(v.ConfigDigest)
-	for key, value := range v.Metadata {
-		total += elementBytes + len(key) + len(value)
-	}
-	return total
-}
-
-func (m *Meta) bytes() int {
-	if m == nil {
-		return 0
-	}
-	return (&Group{Leader: m.Leader, Replicas: m.Replicas}).bytes()
-}
-
-func (c *StreamConfig) bytes() int {
-	if c == nil {
-		return 0
-	}
-	total := configBytes + len(c.Name) + len(c.Storage) + len(c.Retention) + len(c.Placement.Cluster) +
-		len(c.Metadata.Owner)
-	for _, tag := range c.Placement.Tags {
-		total += peerBytes + len(tag)
-	}
-	return total
-}
-
-func (c *ConsumerConfig) bytes() int {
-	if c == nil {
-		return 0
-	}
-	return len(c.Durable)
-}
-
-func (g *Group) bytes() int {
-	if g == nil {
-		return 0
-	}
-	total := len(g.Name) + len(g.RaftGroup) + len(g.Leader)
-	for _, peer := range g.Replicas {
-		total += peerBytes + len(peer.Name)
-	}
-	return total
 }

@@ -2,7 +2,6 @@ package monitorapi
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 func TestDecodeMatchesUnmarshalOnRecordedReplies(t *testing.T) {
@@ -53,26 +54,29 @@ func TestDecodeRejectsIncompleteReplies(t *testing.T) {
 	}
 }
 
-func TestLeasesShareOneBudget(t *testing.T) {
-	const shared = 100 * elementBytes
-	b := &budget{allowance: 20 * elementBytes, free: shared}
-	first, second := &lease{budget: b}, &lease{budget: b}
-	expect := func(what string, l *lease, reply string, held int, want error) {
-		t.Helper()
-		ctx := context.WithValue(t.Context(), leaseKey{}, l)
-		if err := Decode(ctx, strings.NewReader(reply), held, &Jsz{}); !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", what, err, want)
+func TestDecodeStaysWithinTheBudget(t *testing.T) {
+	ctx, lease := budget.OpenFor(t.Context(), "tenant")
+	defer lease.Release()
+	for range 1 << 20 {
+		if lease.Add(1<<20) != nil {
+			break
 		}
 	}
-	expect("one huge value", first, `{"unused":"`+strings.Repeat("x", shared)+`"}`, 0, ErrMemoryBudget)
-	expect("huge compressed message", first, `{}`, 2*shared, ErrMemoryBudget)
-	expect("large reply", first, replyWithConsumers(115), 1, nil)
-	expect("second large reply", second, replyWithConsumers(90), 0, ErrMemoryBudget)
-	expect("reply within the allowance", second, replyWithConsumers(15), 0, nil)
-	first.release()
-	expect("second large reply after a release", second, replyWithConsumers(90), 0, nil)
-	second.release()
-	if b.free != shared {
-		t.Errorf("%d bytes are free after all releases, want %d", b.free, shared)
+	_ = lease.Add(-1 << 20) // between 1 and 2 MiB are free
+	for name, test := range map[string]struct {
+		reply string
+		held int
+	}{
+		"one huge value": {reply: `{"unused":"` + strings.Repeat("x", 1<<20) + `"}`},
+		"huge compressed message": {reply: `{}`, held: 4 << 20},
+		"many consumers": {reply: replyWithConsumers(10_000)},
+		"many empty peers": {reply: `{"meta_cluster":{"replicas":[` + strings.Repeat("{},", 20_000) + `{}]}}`},
+	} {
+		if err := Decode(ctx, strings.NewReader(test.reply), test.held, &Jsz{}); !errors.Is(err, budget.ErrExhausted) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+	if err := Decode(ctx, strings.NewReader(replyWithConsumers(1000)), 0, &Jsz{}); err != nil {
+		t.Errorf("the failed replies are still charged: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -44,8 +45,8 @@ func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bo
 
 // observeLeased is like Observe, but the result counts against the memory budget until the returned function is called.
 func (r reader) observeLeased(ctx context.Context, targets []Target) (Observation, func()) {
-	ctx, release := monitorapi.WithLease(ctx)
-	return r.observe(ctx, targets), release
+	ctx, lease := budget.Open(ctx)
+	return r.observe(ctx, targets), lease.Release
 }
 
 // reader holds the parameters of one observation.
@@ -94,9 +95,8 @@ func (r reader) observeServer(ctx context.Context, target Target) Server {
 	switch {
 	case errors.Is(err, monitorapi.ErrTooLarge):
 		server.Cause = "its JetStream report exceeds the controller's size limit"
-	case errors.Is(err, monitorapi.ErrMemoryBudget):
-		server.Cause = "its JetStream report does not fit in the controller's memory budget " +
-			"(with several large clusters, lower --max-concurrent-reconciles)"
+	case errors.Is(err, budget.ErrExhausted):
+		server.Cause = "its JetStream report does not fit in the controller's memory budget (raise its memory limit)"
 	case errors.As(err, &other):
 		server.Cause = fmt.Sprintf("a different server, %q, responds at its address", string(other))
 	}

@@ -5,12 +5,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/nats/guard"
 )
 
 // dialTimeout bounds one connection attempt, including TLS and authentication.
@@ -61,8 +63,6 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 		nats.SetCustomDialer(options.Dialer),
 		nats.PingInterval(pingInterval),
 		nats.MaxPingsOutstanding(pingsOut),
-		nats.NoReconnect(),
-		nats.IgnoreDiscoveredServers(),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			if errors.Is(err, nats.ErrPermissionViolation) {
 				violation := err.Error()
@@ -79,7 +79,7 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		conn, err := nats.Connect(strings.Join(options.URLs, ","), settings...)
+		conn, err := guard.Connect(budget.Namespace(ctx), options.URLs, settings...)
 		done <- result{conn, err}
 	}()
 	select {

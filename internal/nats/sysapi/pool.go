@@ -99,7 +99,7 @@ func (p *Pool) Forget(prefix string) {
 
 func (e *pooled) close() {
 	if e.client != nil {
-		e.client.Close()
+		go e.client.Close() // it flushes, and a server that does not read must not block the pool
 		e.client = nil
 	}
 }

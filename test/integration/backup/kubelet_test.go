@@ -87,7 +87,7 @@ func (k *kubelet) run(ctx context.Context, job *batchv1.Job) error {
 	if err := k.client.Get(ctx, name, &secret); err != nil {
 		return err
 	}
-	work, err := task.Decode[task.Task](secret.Data[jobs.TaskKey])
+	work, err := task.Decode[task.Task](context.Background(), secret.Data[jobs.TaskKey])
 	k.mu.Lock()
 	decided := run
 	if k.intercept != nil {

@@ -209,7 +209,7 @@ func TestOutageDoesNotBlockNamespaceDeletion(t *testing.T) {
 	f.Expect(f.stream("s")).NotTo(gomega.BeNil())
 }
 
-// TestSilentServerDelaysNoOtherConnection blocks 18 reconciles on nine connections. The controller has 16 workers.
+// TestSilentServerDelaysNoOtherConnection blocks 18 reconciles on nine connections. Each connection admits two.
 func TestSilentServerDelaysNoOtherConnection(t *testing.T) {
 	f := start(t)
 	silence, resume := context.WithCancel(t.Context())

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/shutdown"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
@@ -50,6 +51,7 @@ func labelled() []client.Object {
 // Setup registers the reconciler and its watches with the manager.
 func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	options.ReconciliationTimeout = cmp.Or(options.ReconciliationTimeout, reconcileTimeout)
+	_, options = fair.New(options, func(request reconcile.Request) fair.Lane { return laneOf(mgr.GetCache(), request) })
 	build := builder.ControllerManagedBy(mgr).
 		Named("garagecluster").
 		WithOptions(options).
@@ -74,6 +76,16 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 				builder.WithPredicates(manager.IgnoreStatusUpdates))
 	}
 	return build.Complete(r.ByName())
+}
+
+// laneOf separates the handles of a namespace from its clusters, whose rollouts and drains must not wait for them.
+func laneOf(cached client.Reader, request reconcile.Request) fair.Lane {
+	var cluster v1beta2.GarageCluster
+	err := cached.Get(context.Background(), request.NamespacedName, &cluster, client.UnsafeDisableDeepCopy)
+	if err == nil && cluster.IsHandle() {
+		return fair.Lane{Group: request.Namespace + "/handles"}
+	}
+	return fair.Lane{Group: request.Namespace}
 }
 
 // SetupShutdowns makes stopping Pods wait until their peers have disconnected.

@@ -7,7 +7,6 @@ package step
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"maps"
 	"slices"
@@ -180,8 +179,9 @@ func Reserve(ctx context.Context, d time.Duration) (context.Context, context.Can
 	return context.WithCancel(ctx)
 }
 
-// Locks is a fixed set of mutexes, selected by key. The zero value is ready to use.
-type Locks [256]sync.Mutex
+// Locks has a channel for each locked key, which is closed on unlocking. Keys never share a lock, because its holder
+// waits for servers. The zero value is ready to use.
+type Locks struct{ sync.Map }
 
 // LockLayout excludes the other writers of the snapshot's layout, and returns the function that admits them again.
 // Several GarageClusters can share a layout, such as a cluster and its edge gateways. Garage has no cluster ID, so the
@@ -204,7 +204,16 @@ func (e Env) LockLayout(snap observe.Snapshot) (unlock func()) {
 	if len(ids) > 0 {
 		key = slices.Min(ids)
 	}
-	mutex := &e.Writers[sha256.Sum256([]byte(key))[0]]
-	mutex.Lock()
-	return mutex.Unlock
+	unlocked := make(chan struct{})
+	for {
+		other, taken := e.Writers.LoadOrStore(key, unlocked)
+		if !taken {
+			break
+		}
+		<-other.(chan struct{})
+	}
+	return func() {
+		e.Writers.Delete(key)
+		close(unlocked)
+	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -36,7 +37,8 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 		byGrant := func(ctx context.Context, grant client.Object) []reconcile.Request {
 			return r.Requests(ctx, list, refs.NeedingGrantIn(grant.GetNamespace()))
 		}
-		return builder.ControllerManagedBy(mgr).WithOptions(workers).For(kind, builder.WithPredicates(filters...)).
+		return builder.ControllerManagedBy(mgr).WithOptions(fair.ByNamespace(workers)).
+For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
 	}
 	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(watch.HasEmptyStatus))

@@ -104,7 +104,7 @@ func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 // sizeLimit returns the data volume's size in a partial Pod spec, or nil. mergePod reports invalid specs.
 func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
 	var pod corev1.PodSpec
-	if patch == nil || json.Unmarshal(patch.Raw, &pod) != nil {
+	if raw, _, err := patchOf(patch); err != nil || json.Unmarshal(raw, &pod) != nil {
 		return nil
 	}
 	for _, volume := range pod.Volumes {

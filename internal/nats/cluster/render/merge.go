@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	kjson "sigs.k8s.io/json"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 const pathPodSpec = "spec.podTemplate.spec"
@@ -67,7 +70,7 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	plain, err := json.Marshal(withoutDirectives(fields))
-	if err != nil {
+	if err := cmp.Or(err, common.CheckQuantities(raw)); err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
 	}
 	if err := unmarshalStrict(plain, &corev1.PodSpec{}); err != nil {

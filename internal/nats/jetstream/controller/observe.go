@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -83,11 +84,13 @@ type listingKey struct {
 // get returns the listed state of an object, or the zero value if the list failed or does not contain it.
 func (l *listings) get(ctx context.Context, key listingKey, api jsapi.Client, name string) observation {
 	list, _ := l.shared.LoadOrStore(key, sync.OnceValue(func() map[string]observation {
-		defer time.AfterFunc(listingLifetime, func() { l.shared.Delete(key) })
+		ctx, lease := budget.Open(ctx)
 		found := map[string]observation{}
 		if err := api.List(ctx, func(name string, info *jsapi.Info) { found[name] = observe(info) }); err != nil {
 			log.FromContext(ctx).Info("Cannot list JetStream objects; reading them individually", "error", err.Error())
 		}
+		lease.Release()
+		new(budget.Cached).Set(budget.Namespace(ctx), found, listingLifetime, func() { l.shared.Delete(key) })
 		return found
 	}))
 	return list.(func() map[string]observation)()[name]

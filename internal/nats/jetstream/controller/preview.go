@@ -32,7 +32,7 @@ func Preview(
 	s := &session{
 		reconciler: &reconciler{
 			access: access.Connector{Client: unindexed{c}, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
-			kind:   managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind}, slots: newSlots(1, nil),
+			kind:   managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind},
 		},
 		Resource: managed.View(object), key: client.ObjectKeyFromObject(object),
 	}

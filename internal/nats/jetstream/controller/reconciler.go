@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -50,10 +51,8 @@ type reconciler struct {
 	lag      origins.Metrics
 
 	kind  managed.Kind
-	slots *slots
+	queue *fair.Queue[reconcile.Request]
 	memos sync.Map // client.ObjectKey to memo
-	// backoff is reset when a resource has synced or no longer exists.
-	backoff rateLimiter
 }
 
 // A memo records the last successful sync of a resource. It only saves requests, so losing it is harmless.
@@ -121,12 +120,10 @@ func (r *reconciler) start(loop *resource.Session, object client.Object) resourc
 func (r *reconciler) forget(key client.ObjectKey) {
 	r.memos.Delete(key)
 	r.lag.Set(r.kind.Name, key, nil)
-	r.backoff.Forget(reconcile.Request{NamespacedName: key})
 }
 
 // scheduleResync aligns resyncs to multiples of the period, so that the resources of a connection can share a list.
 func (s *session) scheduleResync() {
-	s.backoff.Forget(reconcile.Request{NamespacedName: s.key})
 	now, period := s.Clock.Now(), s.ResyncPeriod
 	if needsWatching(s.Resource) {
 		period = min(period, watchInterval)

@@ -5,9 +5,11 @@ import (
 	"context"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -26,7 +28,7 @@ var (
 	}
 )
 
-// connect resolves the resource's references, checks their grants, acquires a slot and sets s.api.
+// connect resolves the resource's references, checks their grants, waits for its turn and sets s.api.
 func (s *session) connect(ctx context.Context) error {
 	from := access.From(s.kind.Name, s.key.Namespace)
 	stream, ref, err := s.resolveStream(ctx, from)
@@ -44,7 +46,8 @@ func (s *session) connect(ctx context.Context) error {
 	if s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef); err != nil {
 		return err
 	}
-	if !s.slots.acquire(s.key, client.ObjectKey{Namespace: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name}) {
+	lane := fair.Lane{Group: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name, Tenant: s.key.Namespace}
+	if !s.queue.Enter(reconcile.Request{NamespacedName: s.key}, lane) {
 		return resource.Skip(0, "waiting for other reconciles on this connection")
 	}
 	return nil

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -41,12 +42,8 @@ import (
 // Owner is the controller's field manager, event source and NATS user preset.
 const Owner = managed.FieldManager
 
-const (
-	// index is the cache index of the keys that indexKeys returns.
-	index = "lookup"
-	// workersPerSlot sizes the worker pool of a kind, which all NatsConnections share.
-	workersPerSlot = 8
-)
+// index is the cache index of the keys that indexKeys returns.
+const index = "lookup"
 
 // ManagerOptions returns the manager settings that the controller needs, and its default resync period.
 func ManagerOptions() manager.Options {
@@ -110,21 +107,13 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 }
 
 func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k managed.Kind) error {
-	wake := &trigger{}
-	r := &reconciler{
-		access: c.access, listings: &c.listings, lag: c.lag, kind: k, backoff: manager.RateLimiter(),
-		slots: newSlots(options.MaxConcurrentReconciles, wake.enqueue),
-	}
+	r := &reconciler{access: c.access, listings: &c.listings, lag: c.lag, kind: k}
+	options.RateLimiter = manager.RateLimiter()
+	r.queue, options = fair.New(options, nil)
 	loop := resource.NewReconciler(c.env, resource.Kind[client.Object]{
 		Name: k.Name, Object: k.Object, Finalizer: v1beta1.Finalizer,
 		EventRules: eventRules, Start: r.start, Forget: r.forget,
 	})
-	inner := reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-		defer r.slots.release(request.NamespacedName)
-		return loop.Reconcile(ctx, request)
-	})
-	options.RateLimiter = manualReset{r.backoff}
-	options.MaxConcurrentReconciles *= workersPerSlot
 	// Deletion also changes the generation. The controller's own status and finalizer updates are ignored.
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
 		predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }})
@@ -132,18 +121,13 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 	build := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(options).
 		For(k.NewObject(), builder.WithPredicates(edited)).
 		Watches(&natsv1beta1.NatsConnection{}, dependents).
-		Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
-		WatchesRawSource(wake)
+		Watches(&natsv1beta1.NatsReferenceGrant{}, dependents)
 	for _, parent := range managed.Kinds {
 		if k.Name == v1beta1.KindNatsConsumer && parent.Name != k.Name {
 			build.Watches(parent.Object, dependents, builder.WithPredicates(predicate.Funcs{UpdateFunc: streamChanged}))
 		}
 	}
-	runner := &background{inner: inner, hasSlot: r.slots.has, wake: wake, jobs: map[reconcile.Request]*job{}}
-	if err := mgr.Add(runner); err != nil {
-		return err
-	}
-	return build.Complete(runner)
+	return build.Complete(loop)
 }
 
 // streamChanged reports whether a stream or bucket became usable or unusable, or was recreated.

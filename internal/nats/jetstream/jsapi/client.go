@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 )
 
@@ -236,7 +237,7 @@ func (t Transport) Request(ctx context.Context, subject string, body, out any) (
 	if data, err = t(ctx, subject, data); err != nil {
 		return err
 	}
-	if err := json.Unmarshal(data, out); err != nil {
+	if err := budget.Unmarshal(ctx, data, out); err != nil {
 		return fmt.Errorf("decode the reply to %s: %w", subject, err)
 	}
 	return nil

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -137,7 +138,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, o Options) error
 			kind.Finalizer = v1beta1.Finalizer
 		}
 		dependents := handler.EnqueueRequestsFromMapFunc(r.dependents)
-		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(options).
+		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(fair.ByNamespace(options)).
 			For(k.NewObject(), builder.WithPredicates(manager.IgnoreStatusUpdates)).
 			Watches(&natsv1beta1.NatsConnection{}, dependents).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).

@@ -26,26 +26,23 @@ func TestLayoutWritesTakeTheSharedLock(t *testing.T) {
 		Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{UID: "e"}}, Sites: []observe.Site{{View: view}},
 	}
 	env := step.Env{Writers: &step.Locks{}}
-	held := func() int {
-		for i := range env.Writers {
-			if !env.Writers[i].TryLock() {
-				return i
-			}
-			env.Writers[i].Unlock()
-		}
-		return -1
-	}
+	held := func() any {
+for key := range env.Writers.Range {
+return key
+}
+return nil
+}
 	unlock := env.LockLayout(edge)
 	shared := held()
 	unlock()
-	for kind, want := range map[Kind]int{Remove: shared, RestoreRole: shared, Withdraw: shared, Launch: -1} {
-		var got int
+	for kind, want := range map[Kind]any{Remove: shared, RestoreRole: shared, Withdraw: shared, Launch: nil} {
+		var got any
 		actor := &Actor{Now: time.Now, Reread: func(context.Context) (Input, observe.Nodes) {
 			got = held()
 			return Input{}, nil
 		}}
 		if _, _, err := actLocked(t.Context(), env, storage, actor, Action{Kind: kind}); err != nil || got != want {
-			t.Errorf("%s: holds lock %d, want %d: %v", kind, got, want, err)
+			t.Errorf("%s: holds lock %v, want %v: %v", kind, got, want, err)
 		}
 	}
 }
