@@ -47,7 +47,7 @@ controller:
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s
-  # Number of objects of each kind that are reconciled in parallel.
+  # Number of objects of each kind that are reconciled in parallel per namespace.
   maxConcurrentReconciles: 8
   # Time between checks of a schedule's sources and Secrets. At least 1s.
   resyncPeriod: 1m

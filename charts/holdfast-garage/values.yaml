@@ -65,8 +65,8 @@ operator:
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s
-  # Number of objects of each kind that are reconciled in parallel. For buckets and keys, the limit applies to each
-  # namespace with GarageClusters.
+  # Number of objects of each kind that are reconciled in parallel per namespace. Buckets and keys count for the
+  # namespace of their GarageCluster.
   maxConcurrentReconciles: 8
   # Time between reconciles of a GarageCluster in steady state. At least 1s.
   resyncPeriod: 1m

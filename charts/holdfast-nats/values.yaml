@@ -52,7 +52,7 @@ cluster:
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s
-  # Number of NatsClusters that are reconciled in parallel.
+  # Number of NatsClusters that are reconciled in parallel per namespace.
   maxConcurrentReconciles: 8
   # Time between reconciles of a NatsCluster in steady state. At least 1s.
   resyncPeriod: 1m
@@ -143,7 +143,7 @@ auth:
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s
-  # Number of resources of each kind that are reconciled in parallel.
+  # Number of resources of each kind that are reconciled in parallel per namespace.
   maxConcurrentReconciles: 8
   # Time between checks of each Secret and of the servers' account JWTs. At least 1s.
   resyncPeriod: 1m

@@ -52,9 +52,9 @@ func run(ctx context.Context, args []string) error {
 	defer pool.Close()
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		reconciler := &clustercontroller.Reconciler{
-			Client: mgr.GetClient(),
-			Live:   mgr.GetAPIReader(),
-			Monitor: &monitorapi.Client{},
+			Client:     mgr.GetClient(),
+			Live:       mgr.GetAPIReader(),
+			Monitor:    &monitorapi.Client{},
 			System:     observe.Pooled(pool),
 			Disconnect: pool.Forget,
 			Events:     events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},

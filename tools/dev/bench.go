@@ -75,6 +75,7 @@ var goals = map[string]float64{
 	"Buckets writes/min":                     0,
 	"Buckets calls/drift-period":             6, // as for Drift, with a fiftieth of the objects
 	"Buckets rss-MiB":                        60,
+	"HostileGarage revoked-s":                10,
 	"Drift calls/drift-period":               300,
 	"Kubelets/3 idle-s/node":                 25,
 	"Kubelets/3 idle/loaded":                 1.2,

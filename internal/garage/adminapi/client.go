@@ -66,8 +66,8 @@ func (op call) uncertainClass() Class {
 // direct ignores proxy environment variables. Keep-alives are disabled because open connections delay Garage's shutdown
 // by 10 s, and because the address may belong to another process by the next call.
 var direct = &http.Transport{
-DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: budget.MaxHeaderBytes,
-DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+	DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: budget.MaxHeaderBytes,
+	DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
 }
 
 // Client calls the Admin API of one Garage cluster member. It is safe for concurrent use, and formatting it never

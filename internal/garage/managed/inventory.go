@@ -60,7 +60,7 @@ type listing[T any] struct {
 	items             []T
 	err               error
 	started, finished time.Time
-	charge budget.Cached
+	charge            budget.Cached
 }
 
 // get returns a list that was requested after the given time. Callers that waited for a request share its failure.

@@ -43,7 +43,7 @@ type observation[V any] struct {
 	// last Put or Get.
 	stored, confirmed, used time.Time
 	// size is that of the value at the last Put, in bytes.
-	size int
+	size   int
 	charge budget.Cached
 }
 

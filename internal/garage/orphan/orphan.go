@@ -76,8 +76,8 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	}}
 	gone := func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
 		if known, found := r.clusters.LoadAndDelete(request.NamespacedName); found {
-known.(*memory).charge.Release()
-}
+			known.(*memory).charge.Release()
+		}
 		r.requested.Delete(request.NamespacedName)
 		return reconcile.Result{}, nil
 	}
@@ -104,7 +104,7 @@ type memory struct {
 	pending  []adminapi.Key
 	since    map[string]time.Time
 	reported map[string]bool
-	charge budget.Cached
+	charge   budget.Cached
 }
 
 // Reconcile revokes the orphans of one GarageCluster.

@@ -103,7 +103,7 @@ func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 		"interval between attempts to acquire or renew the Lease")
 	flags.IntVar(&o.MaxConcurrentReconciles, "max-concurrent-reconciles",
 		cmp.Or(o.MaxConcurrentReconciles, defaultMaxConcurrentReconciles),
-"number of objects of one kind and namespace to reconcile in parallel")
+		"number of objects of one kind and namespace to reconcile in parallel")
 	flags.DurationVar(&o.ResyncPeriod, "resync-period", cmp.Or(o.ResyncPeriod, defaultResyncPeriod),
 		"interval between reconciles of a healthy, unchanged object")
 	flags.Func("watch-namespaces", "comma-separated namespaces to watch (default: all)", func(list string) error {

@@ -31,7 +31,7 @@ const (
 	// rejectedRedialAfter replaces redialAfter for a server whose data was rejected. Its next connection counts only
 	// once it has lasted for the probation.
 	rejectedRedialAfter = 30 * time.Second
-	probation = time.Second
+	probation           = time.Second
 	// pingInterval detects a frozen or partitioned server in about 15 seconds.
 	pingInterval = 5 * time.Second
 )
@@ -87,7 +87,9 @@ func (e *entry) mayRedial() bool {
 	return time.Since(e.dialedAt) >= redialAfter
 }
 
-func (e *entry) wasRejected() bool { return e.conn != nil && errors.Is(e.conn.LastError(), guard.ErrRejected) }
+func (e *entry) wasRejected() bool {
+	return e.conn != nil && errors.Is(e.conn.LastError(), guard.ErrRejected)
+}
 
 // Current returns the established connection, the problem of the last attempt, or ErrConnecting. It does no I/O.
 func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, error) {
@@ -164,8 +166,8 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 func (p *Pool) attempt(key types.NamespacedName, e *entry, settings Settings, onProbation bool) {
 	conn, err := p.dial(key, settings)
 	if err == nil && onProbation {
-<-time.After(probation)
-}
+		<-time.After(probation)
+	}
 	defer p.notify(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()

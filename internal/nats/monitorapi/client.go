@@ -27,7 +27,7 @@ const (
 	GroupsTimeout = 10 * time.Second
 	// idleTimeout keeps a connection open between two observations.
 	idleTimeout = time.Minute
-	maxIdle = 512
+	maxIdle     = 512
 )
 
 // direct ignores any proxy in the environment, and follows no redirects.

@@ -62,12 +62,12 @@ type decoder struct {
 	json        *json.Decoder
 	from        io.Reader
 	read, limit int64
-	expired func() error
-// failed is set once text was dropped. json.Decoder.More ignores an error, and must not continue after the gap.
-failed error
+	expired     func() error
+	// failed is set once text was dropped. json.Decoder.More ignores an error, and must not continue after the gap.
+	failed error
 
 	charge   func(bytes int) error
-	commas int // read since the current value began
+	commas   int // read since the current value began
 	buffer   int // bytes charged for the read buffer, which never shrinks
 	retained int // bytes charged for the result
 }
@@ -75,8 +75,8 @@ failed error
 // Read feeds d.json. It enforces the limits on size and time, and charges for the text that d.json has buffered.
 func (d *decoder) Read(p []byte) (int, error) {
 	if d.failed != nil {
-return 0, d.failed
-}
+		return 0, d.failed
+	}
 	if d.read >= d.limit {
 		return 0, ErrTooLarge
 	}
@@ -154,8 +154,8 @@ func (d *decoder) object(fields Fields) error {
 func decodeArray[T any](d *decoder, list *[]T) error {
 	return d.each('[', func() error {
 		if err := d.retain(elementBytes); err != nil {
-return err
-}
+			return err
+		}
 		var zero T
 		*list = append(*list, zero)
 		return d.value(&(*list)[len(*list)-1])

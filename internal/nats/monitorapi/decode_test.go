@@ -65,12 +65,12 @@ func TestDecodeStaysWithinTheBudget(t *testing.T) {
 	_ = lease.Add(-1 << 20) // between 1 and 2 MiB are free
 	for name, test := range map[string]struct {
 		reply string
-		held int
+		held  int
 	}{
-		"one huge value": {reply: `{"unused":"` + strings.Repeat("x", 1<<20) + `"}`},
+		"one huge value":          {reply: `{"unused":"` + strings.Repeat("x", 1<<20) + `"}`},
 		"huge compressed message": {reply: `{}`, held: 4 << 20},
-		"many consumers": {reply: replyWithConsumers(10_000)},
-		"many empty peers": {reply: `{"meta_cluster":{"replicas":[` + strings.Repeat("{},", 20_000) + `{}]}}`},
+		"many consumers":          {reply: replyWithConsumers(10_000)},
+		"many empty peers":        {reply: `{"meta_cluster":{"replicas":[` + strings.Repeat("{},", 20_000) + `{}]}}`},
 	} {
 		if err := Decode(ctx, strings.NewReader(test.reply), test.held, &Jsz{}); !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("%s: got %v", name, err)

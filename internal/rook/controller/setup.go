@@ -23,7 +23,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
@@ -91,7 +90,7 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options, 
 		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: namespace}}}
 	})
 	options.ReconciliationTimeout = reconcileTimeout
-	return builder.ControllerManagedBy(mgr).Named("osd-replacement").WithOptions(fair.ByNamespace(options)).
+	return builder.ControllerManagedBy(mgr).Named("osd-replacement").WithOptions(options).
 		Watches(&appsv1.Deployment{}, byNamespace, builder.WithPredicates(predicate.Funcs{UpdateFunc: requestChanged})).
 		Watches(&corev1.ConfigMap{}, byNamespace).
 		Watches(&corev1.Node{}, byNamespace).

@@ -38,7 +38,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			return r.Requests(ctx, list, refs.NeedingGrantIn(grant.GetNamespace()))
 		}
 		return builder.ControllerManagedBy(mgr).WithOptions(fair.ByNamespace(workers)).
-For(kind, builder.WithPredicates(filters...)).
+			For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
 	}
 	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(watch.HasEmptyStatus))

@@ -48,7 +48,7 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 		return nil
 	})
 	return errors.Join(mgr.Add(closePool), builder.ControllerManagedBy(mgr).Named("natsconnection").
-WithOptions(fair.ByNamespace(options)).
+		WithOptions(fair.ByNamespace(options)).
 		For(&natsv1beta1.NatsConnection{}, builder.WithPredicates(manager.IgnoreStatusUpdates)).
 		WatchesRawSource(changed).
 		Complete(loop))

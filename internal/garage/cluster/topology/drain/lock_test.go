@@ -27,11 +27,11 @@ func TestLayoutWritesTakeTheSharedLock(t *testing.T) {
 	}
 	env := step.Env{Writers: &step.Locks{}}
 	held := func() any {
-for key := range env.Writers.Range {
-return key
-}
-return nil
-}
+		for key := range env.Writers.Range {
+			return key
+		}
+		return nil
+	}
 	unlock := env.LockLayout(edge)
 	shared := held()
 	unlock()

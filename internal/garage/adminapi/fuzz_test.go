@@ -1,0 +1,42 @@
+package adminapi
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+)
+
+// FuzzReplies passes each reply to the decoders of all calls.
+func FuzzReplies(f *testing.F) {
+	for _, s := range shapes {
+		f.Add(200, s.body)
+	}
+	f.Add(404, `{"code":"NoSuchBucket","message":"m","region":"r"}`)
+	f.Add(200, `{"accessKeyId":"a","name":"n","expired":false,"permissions":{"createBucket":false},"buckets":[{}]}`)
+	f.Add(200, `[{"id":"a","name":"n","created":"2026-01-01T00:00:00Z","globalAliases":[],"localAliases":[{}]}]`)
+	f.Fuzz(func(t *testing.T, status int, body string) {
+		ctx, c := WithSharedEntries(t.Context()), client(t, "http://member:3903", replying(status, body))
+		check := func(_ any, err error) {
+			if err != nil && len(err.Error()) > 2*maxMessage {
+				t.Errorf("the error has %d bytes", len(err.Error()))
+			}
+		}
+		for _, s := range shapes {
+			check(s.call(ctx, c))
+		}
+		check(c.GetBucket(ctx, "a"))
+		check(c.GetKey(ctx, "a"))
+		check(c.ListBuckets(ctx))
+		check(c.ListKeys(ctx))
+	})
+}
+
+// The error must not pass for a reply that is too large, which some callers accept.
+func TestAReplyOfTinyItemsIsNotDecoded(t *testing.T) {
+	c := client(t, "http://member:3903", replying(200, "["+strings.Repeat("0,", 5_000_000)+"0]"))
+	_, err := c.ListKeys(t.Context())
+	if IgnoreTooLarge(err) == nil || !strings.Contains(err.Error(), budget.ErrExhausted.Error()) {
+		t.Errorf("got %v", err)
+	}
+}

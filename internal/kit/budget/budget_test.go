@@ -1,0 +1,84 @@
+package budget
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// withBudget runs a test with a budget of the given size, all of which must be free afterwards.
+func withBudget(t *testing.T, size int, test func(*testing.T)) {
+	t.Helper()
+	defer func(original *pool) { process = original }(process)
+	process = &pool{free: size, accounts: map[string]*account{}}
+	synctest.Test(t, test)
+	if process.free != size || len(process.accounts) > 0 {
+		t.Errorf("%d of %d bytes are free, with %d accounts", process.free, size, len(process.accounts))
+	}
+}
+
+func take(t *testing.T, namespace string, size int, want error) context.Context {
+	t.Helper()
+	ctx, lease := OpenFor(t.Context(), namespace)
+	t.Cleanup(lease.Release)
+	if err := lease.Add(size); !errors.Is(err, want) {
+		t.Errorf("%d bytes for %s: got %v, want %v", size, namespace, err, want)
+	}
+	return ctx
+}
+
+func TestTheLargestNamespaceLosesItsMemory(t *testing.T) {
+	withBudget(t, 100, func(t *testing.T) {
+		modest, large := take(t, "modest", 30, nil), take(t, "greedy", 25, nil)
+		small, _, _ := take(t, "greedy", 15, nil), take(t, "greedy", 15, nil), take(t, "greedy", 15, nil)
+		take(t, "greedy", 26, ErrExhausted)
+		take(t, "new", 71, ErrExhausted)
+		if large.Err() != nil {
+			t.Error("a refused charge evicted a lease")
+		}
+		take(t, "new", 20, nil)
+		if modest.Err() != nil || small.Err() != nil || large.Err() == nil || Keep(large, 1) == nil {
+			t.Errorf("wrong eviction: %v, %v, %v", modest.Err(), small.Err(), large.Err())
+		}
+	})
+}
+
+func TestCachedValuesAreDropped(t *testing.T) {
+	withBudget(t, 100, func(t *testing.T) {
+		var charge Cached
+		dropped := make(chan string, 4)
+		set := func(name string, size int, lifetime time.Duration) {
+			charge.Set("cache", strings.Repeat("x", size), lifetime, func() { dropped <- name })
+			synctest.Wait()
+		}
+		set("replaced", 90, 0)
+		set("evicted", 90, 0)
+		take(t, "other", 20, nil)
+		set("too large", 90, 0)
+		set("expired", 10, time.Minute)
+		for _, want := range []string{"evicted", "too large", "expired"} {
+			if got := <-dropped; got != want {
+				t.Errorf("dropped %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestUnmarshalChargesForItemsAndResults(t *testing.T) {
+	withBudget(t, 100_000, func(t *testing.T) {
+		ctx, colons := take(t, "tenant", 0, nil), `"\"`+strings.Repeat(":", 40_000)+`"`
+		for i, test := range []struct {
+			text string
+			want error
+		}{
+			{"[" + strings.Repeat("0,", 200) + colons + "]", ErrExhausted}, {colons, nil}, {colons, ErrExhausted},
+		} {
+			if err := Unmarshal(ctx, []byte(test.text), new(any)); !errors.Is(err, test.want) {
+				t.Errorf("reply %d: got %v, want %v", i, err, test.want)
+			}
+		}
+	})
+}
