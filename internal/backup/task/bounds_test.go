@@ -19,6 +19,6 @@ func TestLongListsAreNotDecoded(t *testing.T) {
 	}
 	encoded, err := Encode(Result{Items: make([]Item, 60_000)})
 	g.Expect(err).NotTo(gomega.HaveOccurred())
-	_, err = Decode[Result](encoded)
+	_, err = Decode[Result](t.Context(), encoded)
 	g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("more than")))
 }

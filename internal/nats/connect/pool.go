@@ -106,8 +106,11 @@ func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, erro
 	case state.err != nil:
 		return nil, state.err
 	case state.wasRejected():
-		return nil, resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was closed: %v.",
-			state.conn.LastError()).With(wait.Do("Check that spec.servers lists NATS servers, and the controller's memory limit"))
+		return nil, resource.Waiting(
+			natsv1beta1.ReasonDisconnected,
+			"The connection was closed: %v.",
+			state.conn.LastError(),
+		).With(wait.Do("Check that spec.servers lists NATS servers, and the controller's memory limit"))
 	}
 	return nil, ErrConnecting
 }

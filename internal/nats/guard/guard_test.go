@@ -128,7 +128,10 @@ func FuzzServerData(f *testing.F) {
 		unused, _ := net.Pipe()
 		pause, resume := io.Pipe()
 		closed := make(chan struct{})
-		server := recording{unused, io.MultiReader(strings.NewReader(hostile.Info+"PONG\r\n"), pause, strings.NewReader(data))}
+		server := recording{
+			unused,
+			io.MultiReader(strings.NewReader(hostile.Info+"PONG\r\n"), pause, strings.NewReader(data)),
+		}
 		// The name counts as a request, so that messages are accepted.
 		c, err := Connect("", []string{"server"}, nats.SetCustomDialer(server), nats.Name("PUB "),
 			nats.ClosedHandler(func(*nats.Conn) { close(closed) }),

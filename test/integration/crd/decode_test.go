@@ -23,7 +23,8 @@ var boundaries = append(strings.Fields(`
 	0 1 -1 128 256 32768 65536 2147483647 2147483648 -2147483648 -2147483649 4294967296 9007199254740993
 	9223372036854775807 9223372036854775808 -9223372036854775808 -9223372036854775809 18446744073709551616
 	0.5 1.0 1.0000000001 0.9999999999999 1000000000.5 1e-320 1e10 1e18 1e19 1e308
-	"" "a" "\u0000" "1" "-1" "1." ".1" "+1" "1%" "1Ei" "99999999999999999Pi" "1e999" "1e-999" "1e1.5" "1e99999999999999999999"
+	"" "a" "\u0000" "1" "-1" "1." ".1" "+1" "1%" "1Ei" "99999999999999999Pi" "1e999" "1e-999"
+	"1e1.5" "1e99999999999999999999"
 	"1h" "1d" "9999999999h" "2030-01-01" "2030-01-01T00:00:00Z" "2030-01-01t00:00:00z" "2030-01-01T00:00:00"
 	"0000-01-01T00:00:00+23:59" "9999-12-31T23:59:59-23:59" "2030-02-30T00:00:00Z" "2030-01-01T24:00:00Z"
 	"2030-01-01T23:59:60Z" "2030-01-01T00:00:00+99:99" "2030-01-01T00:00:00x1Z" "2030-01-01T00:00:00ZT"
@@ -76,7 +77,13 @@ func TestAcceptedValuesDecode(t *testing.T) {
 	}
 }
 
-func expectDecodable(t env.Test, node apiextensions.JSONSchemaProps, values []any, nest func(any) any, of runtime.Object) {
+func expectDecodable(
+	t env.Test,
+	node apiextensions.JSONSchemaProps,
+	values []any,
+	nest func(any) any,
+	of runtime.Object,
+) {
 	if node.Type == "integer" {
 		node.Format = "" // older API servers ignore it
 	}
