@@ -18,6 +18,7 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
@@ -51,6 +52,7 @@ func run(ctx context.Context, args []string) error {
 	options.Scheme = runtime.NewScheme()
 	if err := errors.Join(
 		corev1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme),
+		clusterv1beta1.AddToScheme(options.Scheme),
 	); err != nil {
 		return err
 	}

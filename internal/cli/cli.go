@@ -103,7 +103,8 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: "inspect", Title: "Read-only Commands:"},
 		&cobra.Group{ID: "operate", Title: "Operations:"})
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
-		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.takeoverCommand(),
+		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.repairCommand(),
+		a.takeoverCommand(),
 		a.backupCommand(), a.backupsCommand(), a.restoreCommand(), a.versionCommand())
 	for _, command := range root.Commands() {
 		check := command.Args

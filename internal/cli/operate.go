@@ -75,6 +75,27 @@ with three replicas on three disks, needs --degraded.`,
 	return command
 }
 
+func (a *app) repairCommand() *cobra.Command {
+	var options operate.Options
+	command := a.operation(&cobra.Command{
+		Use:   "repair [CLUSTER/]MEMBER",
+		Args:  cobra.ExactArgs(1),
+		Short: "Rebuild the damaged data of a NATS server or Garage node",
+		Long: `Rebuild what the status reports as damaged from an intact replica, and follow the progress. The member keeps its
+volume and its other data. The damaged files are set aside until the result has been checked.`,
+		Example: `  kubectl holdfast repair demo-1
+  kubectl holdfast repair demo-1 --keep demo-0`,
+		ValidArgsFunction: a.complete(memberNames),
+	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
+		return operate.Repair(ctx, s, args[0], options)
+	})
+	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Cancel the repair")
+	command.Flags().StringSliceVar(&options.Keep, "keep", nil,
+		"If the status asks for a choice, the NATS server whose replicas are kept, or ID:SERVER for one stream")
+	command.MarkFlagsMutuallyExclusive("cancel", "keep")
+	return command
+}
+
 // operation completes a command that describes a request, asks for confirmation, submits it and follows it.
 func (a *app) operation(
 	command *cobra.Command, build func(context.Context, *kube.Session, []string) (*operate.Request, error),

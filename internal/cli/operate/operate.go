@@ -98,6 +98,8 @@ type Options struct {
 	Cancel, Lost bool
 	// Degraded permits replacing an OSD whose data has nowhere to go.
 	Degraded bool
+	// Keep names the NATS replicas that a repair keeps, as SERVER or ID:SERVER.
+	Keep []string
 }
 
 // findMember looks up [CLUSTER/]MEMBER.

@@ -35,6 +35,10 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 		c.Members = append(c.Members, member)
 	}
 	c.setNATSHealth(conditions, natsServers(cluster.Status))
+	if agree := condition(conditions, v1beta1.ConditionReplicasAgree); agree.Status == metav1.ConditionFalse &&
+		c.Health != Unavailable {
+		c.Health, c.Summary = Degraded, agree.Message
+	}
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
 		v1beta1.ConditionSettingsIgnored)

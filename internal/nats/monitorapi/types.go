@@ -88,8 +88,9 @@ type Healthz struct {
 type HealthError struct {
 	Error string `json:"error"`
 	// Account and Stream identify the stream that the check concerns, if any. Account is an Account.ID.
-	Account string `json:"account,omitempty"`
-	Stream  string `json:"stream,omitempty"`
+	Account  string `json:"account,omitempty"`
+	Stream   string `json:"stream,omitempty"`
+	Consumer string `json:"consumer,omitempty"`
 }
 
 // Meta is the meta group, which decides where streams and consumers are placed, as one server sees it.
@@ -98,7 +99,14 @@ type Meta struct {
 	Leader string `json:"leader,omitempty"`
 	// Replicas lists the other members, and this server too if it knows no leader. Only the leader's list reliably
 	// shows which members are current.
-	Replicas []Peer `json:"replicas,omitempty"`
+	Replicas []Peer  `json:"replicas,omitempty"`
+	Log      MetaLog `json:"snapshot,omitzero"`
+}
+
+// MetaLog has the time of a server's last snapshot of the meta group, and counts the log entries after it.
+type MetaLog struct {
+	Entries   uint64    `json:"pending_entries"`
+	Compacted time.Time `json:"last_time,omitzero"`
 }
 
 // Account is one account's streams on one server.
@@ -130,7 +138,11 @@ type Stream struct {
 
 // StreamState holds the message counters of a stream replica.
 type StreamState struct {
-	Messages uint64 `json:"messages"`
+	Messages  uint64    `json:"messages"`
+	Bytes     uint64    `json:"bytes,omitempty"`
+	FirstSeq  uint64    `json:"first_seq,omitempty"`
+	FirstTime time.Time `json:"first_ts,omitzero"`
+	LastTime  time.Time `json:"last_ts,omitzero"`
 	// LastSeq is the sequence number of the last message that the replica stored, or 0.
 	LastSeq   uint64 `json:"last_seq"`
 	Consumers int    `json:"consumer_count,omitempty"`
@@ -140,11 +152,12 @@ type StreamState struct {
 type StreamConfig struct {
 	Name string `json:"name,omitempty"`
 	// Storage is file or memory.
-	Storage      string `json:"storage,omitempty"`
-	Replicas     int    `json:"num_replicas"`
-	Retention    string `json:"retention"`
-	MaxBytes     int64  `json:"max_bytes,omitempty"`
-	MaxConsumers int    `json:"max_consumers,omitempty"`
+	Storage      string        `json:"storage,omitempty"`
+	Replicas     int           `json:"num_replicas"`
+	Retention    string        `json:"retention"`
+	MaxBytes     int64         `json:"max_bytes,omitempty"`
+	MaxAge       time.Duration `json:"max_age,omitempty"`
+	MaxConsumers int           `json:"max_consumers,omitempty"`
 	Placement    struct {
 		Cluster string   `json:"cluster,omitempty"`
 		Tags    []string `json:"tags,omitempty"`
@@ -160,6 +173,11 @@ type StreamConfig struct {
 type Consumer struct {
 	Name   string          `json:"name"`
 	Config *ConsumerConfig `json:"config,omitempty"`
+	// Delivered counts the deliveries, and has the stream sequence of the last one.
+	Delivered struct {
+		Count    uint64 `json:"consumer_seq"`
+		Sequence uint64 `json:"stream_seq"`
+	} `json:"delivered,omitzero"`
 	// Cluster is nil on a standalone server, and on a starting server that has not yet heard from the meta group.
 	Cluster *Group `json:"cluster,omitempty"`
 }

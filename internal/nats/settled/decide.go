@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // Verdict is the cluster health derived from an Observation.
@@ -45,6 +46,9 @@ type Verdict struct {
 	OutsideMeta []string
 	// Servers holds what each answering server reported, by name.
 	Servers map[string]ServerFacts
+	// Replicas has the comparison of every stream, and of each consumer that is not known to be healthy. It does not
+	// affect Settled.
+	Replicas map[Group]replicas.Group
 }
 
 // Unsettled describes an unhealthy Raft group.
@@ -55,6 +59,11 @@ type Unsettled struct {
 	Reason string
 	// Servers lists the offline or lagging members or, for a leaderless group, every server with a replica.
 	Servers []string
+}
+
+// IsPartOf reports whether the group has the title, or is a consumer of the stream with that title.
+func (u Unsettled) IsPartOf(title string) bool {
+	return u.Group == title || strings.HasPrefix(u.Group, kinds[2]+strings.TrimPrefix(title, kinds[1])+"/")
 }
 
 // severity orders the reasons of a group, worst first.
@@ -81,12 +90,13 @@ func Judge(o Observation) Verdict {
 			v.Down = append(v.Down, answer.name)
 		}
 	}
-	if !clustered {
+	groups := o.groups(answers)
+	if v.compare(groups); !clustered {
 		v.conclude(order, "the server answers and its JetStream is up")
 		return v
 	}
 	v.MetaPeers, v.MetaOffline = metaPeers(answers)
-	v.judgeGroups(order, answers, o.groups(answers))
+	v.judgeGroups(order, answers, groups)
 	v.conclude(order, "every Raft group has a leader and every member is current")
 	if v.FromFollowers {
 		v.Message += " (FromFollowers: the meta leader is in another cluster and could not be queried)"
@@ -285,14 +295,14 @@ type merged struct {
 // holder is a server with a replica of the group.
 type holder struct {
 	name string
-	last uint64 // the replica's Report.LastSeq
+	*Report
 }
 
 func merge(answers []answering) []merged {
 	var groups []merged
 	at := map[Group]int{}
 	for _, answer := range answers {
-		for _, report := range answer.Reports {
+		for r, report := range answer.Reports {
 			i, known := at[report.Group]
 			if !known {
 				i = len(groups)
@@ -300,7 +310,7 @@ func merge(answers []answering) []merged {
 				groups = append(groups, merged{Report: report})
 			}
 			group := &groups[i]
-			group.holders = append(group.holders, holder{answer.name, report.LastSeq})
+			group.holders = append(group.holders, holder{answer.name, &answer.Reports[r]})
 			if report.claimedBy(answer.name) {
 				group.Report, group.leader = report, answer.name
 				group.claims++
@@ -406,7 +416,7 @@ func (g merged) missesMessages(name string, answers []answering) bool {
 	}
 	for _, holder := range g.holders {
 		if holder.name == name {
-			return holder.last < g.LastSeq
+			return holder.LastSeq < g.LastSeq
 		}
 	}
 	return slices.ContainsFunc(answers, func(a answering) bool { return a.name == name })

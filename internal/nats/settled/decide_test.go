@@ -375,7 +375,9 @@ func TestJudge(t *testing.T) {
 					want.Servers[server.Name] = answer.ServerFacts
 				}
 			}
-			if diff := cmp.Diff(want, Judge(Observation{JetStream: !tc.noJetStream, Servers: tc.servers})); diff != "" {
+			got := Judge(Observation{JetStream: !tc.noJetStream, Servers: tc.servers})
+			got.Replicas = nil // tested in packages replicas and damage
+			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("-want +got\n%s", diff)
 			}
 		})

@@ -30,6 +30,8 @@ type Health struct {
 	// Unlisted explains why the server may store streams that it does not report, or is "". Such a server must never
 	// count as empty.
 	Unlisted string
+	// Groups has the failed check of each stream and consumer.
+	Groups map[Group]string
 }
 
 // NeedsRestart reports whether Problem names a stream that failed to load. A server does not retry that, even after it
@@ -69,6 +71,10 @@ func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Heal
 			h.Problem, h.WriteFailed = text, true
 		}
 		h.Problem = cmp.Or(h.Problem, text)
+		if h.Groups == nil {
+			h.Groups = map[Group]string{}
+		}
+		h.Groups[Group{Account: check.Account, Stream: check.Stream, Consumer: check.Consumer}] = check.Error
 		h.AccountMissing = h.AccountMissing || says("can not lookup account", "could not be resolved")
 		// Any other failure concerns an account or stream that is not loaded, or ends the checks before the streams.
 		if h.Unlisted == "" && !listed[Group{Account: check.Account, Stream: check.Stream}] {

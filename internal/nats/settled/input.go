@@ -3,9 +3,11 @@ package settled
 import (
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // Target is one server that should exist.
@@ -68,6 +70,8 @@ type ServerFacts struct {
 	Remotes int
 	// KnowsMetaLeader is true if the server names a leader of the meta group.
 	KnowsMetaLeader bool
+	// MetaLog describes the server's log of the meta group.
+	MetaLog monitorapi.MetaLog
 	// ConfigDigest identifies the configuration that the process has loaded.
 	ConfigDigest string
 	// Unreplicated and InMemory list the file and memory streams whose only replica is on this server, sorted by
@@ -105,11 +109,7 @@ type Store struct {
 }
 
 // Group identifies a Raft group. The zero value is the meta group, and an empty Consumer means the stream's group.
-type Group struct {
-	// Account is the account's unique ID.
-	Account          string
-	Stream, Consumer string
-}
+type Group = v1beta1.GroupReference
 
 // Report is one group as one of its members sees it.
 type Report struct {
@@ -130,6 +130,12 @@ type Report struct {
 	Empty bool
 	// Moving is true while the group changes its members.
 	Moving bool
+	// RaftGroup is the name of the Raft group of a stream or consumer, if Raft is true.
+	RaftGroup string
+	// Contents describes a stream replica, and is nil for other groups.
+	Contents *replicas.Contents
+	// Position is the stream sequence of a consumer's last delivery, or 0.
+	Position uint64
 }
 
 // Member is one member of a group in another member's list.

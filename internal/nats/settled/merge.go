@@ -12,7 +12,7 @@ import (
 func (o Observation) Merge(earlier Observation) Observation {
 	before, now := processes(earlier), processes(o)
 	same := func(server string) bool { return now[server].ID != "" && now[server].ID == before[server].ID }
-	led := leaderReports(earlier)
+	reported := reports(earlier)
 	both := o
 	both.Servers = slices.Clone(o.Servers)
 	if is, was := o.RemoteMeta, earlier.RemoteMeta; is != nil && was != nil && is.Leader == was.Leader {
@@ -26,8 +26,8 @@ func (o Observation) Merge(earlier Observation) Observation {
 		answer.Health = before[server.Name].Health // only the first observation runs the health checks
 		answer.Reports = slices.Clone(answer.Reports)
 		for r, report := range answer.Reports {
-			if was, is := led[membership{report.Group, server.Name}]; is && report.claimedBy(server.Name) {
-				answer.Reports[r] = report.merge(was, same)
+			if was := reported[membership{report.Group, server.Name}]; was != nil {
+				answer.Reports[r] = report.mergeOwn(*was, server.Name, same)
 			}
 		}
 		both.Servers[i].Answer = fact.Known(answer)
@@ -52,18 +52,27 @@ func processes(o Observation) map[string]ServerFacts {
 	return found
 }
 
-// leaderReports returns the report of each group's leader.
-func leaderReports(o Observation) map[membership]Report {
-	found := map[membership]Report{}
+// reports indexes the reports of all servers.
+func reports(o Observation) map[membership]*Report {
+	found := map[membership]*Report{}
 	for _, server := range o.Servers {
 		answer, _ := server.Answer.Get()
-		for _, report := range answer.Reports {
-			if report.claimedBy(server.Name) {
-				found[membership{report.Group, server.Name}] = report
-			}
+		for i, report := range answer.Reports {
+			found[membership{report.Group, server.Name}] = &answer.Reports[i]
 		}
 	}
 	return found
+}
+
+// mergeOwn combines any server's report with its earlier one.
+func (r Report) mergeOwn(was Report, server string, same func(server string) bool) Report {
+	if r.Position = min(r.Position, was.Position); r.Contents != nil && was.Contents != nil {
+		r.Contents = new(r.Contents.Join(*was.Contents))
+	}
+	if r.claimedBy(server) && was.claimedBy(server) {
+		return r.merge(was, same)
+	}
+	return r
 }
 
 // merge combines a leader's report with its earlier one, for members that have not restarted.

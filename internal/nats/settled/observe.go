@@ -200,7 +200,7 @@ func (a *Answer) addMeta(meta *monitorapi.Meta) {
 	if meta == nil {
 		return
 	}
-	a.KnowsMetaLeader = meta.Leader != ""
+	a.KnowsMetaLeader, a.MetaLog = meta.Leader != "", meta.Log
 	a.Reports = append(a.Reports, Report{Raft: true, Leader: meta.Leader, Members: meta.Replicas})
 }
 
@@ -215,6 +215,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)
 		report := &a.Reports[len(a.Reports)-1]
 		report.LastSeq, report.Empty = stream.State.LastSeq, stream.State.Messages == 0
+		report.Contents = contents(stream, a.Start.Add(a.Uptime))
 		switch name, count := account.Name+"/"+stream.Name, stream.State.Messages; {
 		case stream.IsUnreplicatedFile():
 			a.Unreplicated = append(a.Unreplicated, loss.Exactly("stream", name, count, "message"))
@@ -228,6 +229,9 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 			}
 			group.Consumer = consumer.Name
 			a.addGroup(group, account.Name, consumer.WantedReplicas(stream), consumer.Cluster)
+			if consumer.Delivered.Count > 0 { // a new consumer can start at any sequence
+				a.Reports[len(a.Reports)-1].Position = consumer.Delivered.Sequence
+			}
 		}
 	}
 }
@@ -236,7 +240,7 @@ func (a *Answer) addGroup(group Group, accountName string, replicas int, seen *m
 	report := Report{Group: group, AccountName: accountName, Replicas: replicas}
 	if seen != nil {
 		report.Raft, report.Leader, report.Members = seen.RaftGroup != "", seen.Leader, seen.Replicas
-		report.Moving = seen.Desired != nil
+		report.Moving, report.RaftGroup = seen.Desired != nil, seen.RaftGroup
 	}
 	a.Reports = append(a.Reports, report)
 }
@@ -247,8 +251,8 @@ const (
 	pollInterval = 200 * time.Millisecond
 )
 
-// Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, it
-// polls for about a second and merges the observations; see Observation.Merge.
+// Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, or
+// replicas differ, it polls for about a second and merges the observations; see Observation.Merge.
 func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
 	r := newReader(api, jetstream).withHealth()
 	return poll(ctx, func() (Observation, func()) {
@@ -276,7 +280,7 @@ func fromLeaders(account monitorapi.Account) Observation {
 	listed.addAccount(account)
 	led := map[string][]Report{"": nil} // "" has the groups without a leader
 	for _, report := range listed.Reports {
-		report.LastSeq = 0 // the followers' sequences are unknown
+		report.LastSeq, report.Position = 0, 0 // the followers' sequences are unknown
 		led[report.Leader] = append(led[report.Leader], report)
 		for _, member := range report.Members {
 			led[member.Name] = slices.Clip(led[member.Name])
@@ -298,7 +302,8 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
 	for range maxPolls - 1 {
-		if verdict.Reason != v1beta1.ReasonGroupsLeaderless && verdict.Reason != v1beta1.ReasonGroupsCatchingUp {
+		if verdict.Reason != v1beta1.ReasonGroupsLeaderless && verdict.Reason != v1beta1.ReasonGroupsCatchingUp &&
+			(len(verdict.Silent) > 0 || !verdict.HasFindings()) {
 			break
 		}
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime {

@@ -86,7 +86,7 @@ func TestRecordedReplies(t *testing.T) {
 			}
 			got := Judge(Observe(t.Context(), recorded(state), targets, true))
 			want.Known = true
-			if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Verdict{}, "MetaLeader", "Servers")); diff != "" {
+			if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Verdict{}, "MetaLeader", "Servers", "Replicas")); diff != "" {
 				t.Errorf("-want +got\n%s", diff)
 			}
 			if (got.MetaLeader == "") != (state == "starting") {

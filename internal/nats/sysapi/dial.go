@@ -35,6 +35,8 @@ type Options struct {
 	Credentials []byte
 	// Seed is the NKey seed of a user in the servers' configuration. It replaces Credentials.
 	Seed []byte
+	// Anonymous connects to the global account, without either.
+	Anonymous bool
 	// TLS verifies the servers' certificates. If it is nil, the connection is plaintext.
 	TLS *tls.Config
 	// Dialer, if set, opens the TCP connection.
@@ -100,6 +102,9 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 }
 
 func (o Options) login() (nats.Option, error) {
+	if o.Anonymous {
+		return nats.UserInfo("", ""), nil
+	}
 	if o.Seed == nil {
 		return nats.UserCredentialBytes(o.Credentials), CheckCredentials(o.Credentials)
 	}

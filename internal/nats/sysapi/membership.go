@@ -26,6 +26,22 @@ func (c *Client) StepDown(ctx context.Context) error {
 	return c.requestMeta(ctx, "$JS.API.META.LEADER.STEPDOWN", nil)
 }
 
+// GlobalAccount is the account of the clients that belong to no other.
+const GlobalAccount = "$G"
+
+// MoveLeader makes a server the leader of a stream or, if consumer is set, of that consumer. It needs the account's
+// jetstream-stepdown export, or an anonymous connection for GlobalAccount.
+func (c *Client) MoveLeader(ctx context.Context, account, stream, consumer, to string) error {
+	subject := "$JS.API.STREAM.LEADER.STEPDOWN." + stream
+	if consumer != "" {
+		subject = "$JS.API.CONSUMER.LEADER.STEPDOWN." + stream + "." + consumer
+	}
+	if account != GlobalAccount {
+		subject = "acc." + account + "." + subject
+	}
+	return c.request(ctx, subject, map[string]any{"placement": map[string]string{"preferred": to}}, "the leader", nil)
+}
+
 func (c *Client) requestMeta(ctx context.Context, subject string, body map[string]any) error {
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()

@@ -238,6 +238,9 @@ func conditionsOf(cluster *v1beta1.NatsCluster) string {
 	for _, c := range cluster.Status.Conditions {
 		lines = append(lines, c.Type+" "+string(c.Status)+" "+c.Reason+": "+c.Message)
 	}
+	for _, w := range cluster.Status.Waits {
+		lines = append(lines, w.Operation+" "+w.Step+" waits for "+w.Gate+": "+w.Cause)
+	}
 	return strings.Join(lines, "\n")
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -180,7 +182,9 @@ func (w *worker) initialize() error {
 			w.inits = append(w.inits, status)
 			return errInit
 		}
+		message, _ := os.ReadFile(filepath.Join(w.box.root, container.TerminationMessagePath))
 		status.Ready, status.State.Terminated = true, &corev1.ContainerStateTerminated{Reason: "Completed"}
+		status.State.Terminated.Message = string(message)
 		w.inits = append(w.inits, status)
 	}
 	return nil

@@ -6,6 +6,8 @@ const (
 	ConditionReady = "Ready"
 	// ConditionSettled reports whether every Raft group has a leader and every member is online and current.
 	ConditionSettled = "Settled"
+	// ConditionReplicasAgree reports whether the replicas of each stream store the same messages, judging by their counts.
+	ConditionReplicasAgree = "ReplicasAgree"
 	// ConditionProgressing reports the change in progress, or why a change is blocked.
 	ConditionProgressing = "Progressing"
 	// ConditionReconciling repeats Progressing for kstatus while a change is pending. It is absent otherwise.
@@ -43,6 +45,24 @@ const (
 	// ReasonReconcileFailed (False) means that the API server rejected a write, or that a required object name is in
 	// use by another owner. Progressing also uses it.
 	ReasonReconcileFailed = "ReconcileFailed"
+)
+
+// Reasons for the ReplicasAgree condition.
+const (
+	// ReasonCountsMatch (True) means that no difference has lasted.
+	ReasonCountsMatch = "CountsMatch"
+	// ReasonNotCompared (Unknown) means that some replicas are unavailable, or that a difference is not confirmed yet.
+	ReasonNotCompared = "NotCompared"
+	// ReasonMessagesMissing (False) means that a majority has every message of the damaged replicas, and more.
+	ReasonMessagesMissing = "MessagesMissing"
+	// ReasonReplicasDiffer (False) means that the counts differ, but do not prove which replica is right.
+	ReasonReplicasDiffer = "ReplicasDiffer"
+	// ReasonReplicasDiverged (False) means that a replica does not follow the others, and may have other messages.
+	ReasonReplicasDiverged = "ReplicasDiverged"
+	// ReasonRaftStateCorrupt (False) means that a server cannot load the Raft state of a group.
+	ReasonRaftStateCorrupt = "RaftStateCorrupt"
+	// ReasonConsumerAhead (False) means that a consumer's position is beyond the end of its stream.
+	ReasonConsumerAhead = "ConsumerAhead"
 )
 
 // Reasons for the Settled condition, worst first.

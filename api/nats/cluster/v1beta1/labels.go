@@ -46,6 +46,12 @@ const (
 	// AnnotationReplaceServer on a NatsCluster names a server to recreate with a new volume after its streams have moved.
 	// An empty value cancels the requests that have not begun. The controller removes the annotation.
 	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
+	// AnnotationRepairServer on a NatsCluster names a server whose damaged replicas are rebuilt. An empty value cancels
+	// the repair. The controller removes the annotation.
+	AnnotationRepairServer = "cluster.nats.mikluko.io/repair-server"
+	// AnnotationKeepReplica accompanies AnnotationRepairServer if each side may have messages that the other lacks. It is
+	// a comma-separated list of ID:SERVER, with IDs from status.damagedStreams. The controller removes both together.
+	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
 	// AnnotationAcceptDataLoss on a NatsCluster gives up the data of a server that does not respond, so that its pending
 	// replacement or removal can proceed. The value is SERVER:UID, with the UID of the server's PVC. Without a PVC, it has
 	// the server's volumeUID from the status, or else the NatsCluster's UID. The controller removes the annotation.

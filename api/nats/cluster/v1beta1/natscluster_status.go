@@ -68,6 +68,14 @@ type NatsClusterStatus struct {
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=128
 	Removals []RemovalStatus `json:"removals,omitempty"`
+	// damagedStreams lists up to 64 streams whose replicas differ, and other damaged Raft groups.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	DamagedStreams []DamagedStream `json:"damagedStreams,omitempty"`
+	// repair records the repair in progress. It is absent otherwise.
+	// +optional
+	Repair *RepairStatus `json:"repair,omitempty"` //nolint:kubeapilinter // nil means that there is no repair
 	// spareServer names a temporary server beyond spec.replicas. It keeps streams fully replicated while other servers
 	// are replaced, and is removed afterwards.
 	// +optional

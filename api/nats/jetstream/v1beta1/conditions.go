@@ -142,6 +142,7 @@ const (
 	ReasonTargetTagsInSource = "TargetTagsInSource"
 	ReasonPinnedObjects      = "PinnedObjects"
 	ReasonAwaitingOwners     = "AwaitingOwners"
+	ReasonStreamDamaged      = "StreamDamaged"
 	ReasonNothingMovable     = "NothingMovable"
 )
 

@@ -9,6 +9,14 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has lost its quorum.
+- alert: NatsReplicaDamaged
+  expr: |
+    max by (kind, namespace, name) (nats_operator_condition{type="ReplicasAgree", status="False"})
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a damaged replica.
 - alert: NatsStorageWriteFailed
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{type="StoragePressure", reason="WriteFailed"})

@@ -21,6 +21,10 @@
 - apiGroups: [nats.mikluko.io]
   resources: [natsconnections/status]
   verbs: [update]
+# The status names the streams whose replicas differ, and must therefore not be moved or removed.
+- apiGroups: [cluster.nats.mikluko.io]
+  resources: [natsclusters]
+  verbs: [list]
 # No list or watch. The controller reads the CA and credentials of each NatsConnection by name.
 - apiGroups: [""]
   resources: [secrets]

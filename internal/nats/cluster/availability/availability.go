@@ -74,6 +74,9 @@ func budgetMembers(snap observe.Snapshot) []disruption.Member {
 		if active := removal.Active(snap.Cluster.Status.Removals); active != nil && active.Name == name {
 			state = max(state, disruption.Impaired) // its groups are changing members
 		}
+		if repair := snap.Cluster.Status.Repair; snap.Repairing() && repair.Server == name {
+			state = max(state, disruption.Impaired)
+		}
 		members = append(members, disruption.Member{Name: name, State: state})
 	}
 	return members
@@ -109,7 +112,7 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	if !known || !snap.Settled.Known {
 		return nil, errors.New(cmp.Or(snap.Servers.Why(), snap.Settled.Message))
 	}
-	view := replicaView{servers: servers.Running(), verdict: snap.Settled}
+	view := replicaView{servers: servers.Running(), verdict: snap.Settled, damage: snap.Cluster.Status.DamagedStreams}
 	for _, server := range view.servers {
 		view.all.Servers = append(view.all.Servers, server.Name)
 	}
@@ -138,6 +141,7 @@ type replicaView struct {
 	servers observe.Servers
 	verdict settled.Verdict
 	all     settled.PlacedGroup
+	damage  []v1beta1.DamagedStream
 }
 
 func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group {
@@ -171,6 +175,11 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 	for _, unsettled := range v.verdict.Groups {
 		if unsettled.Group == placed.Name {
 			unavailable = append(unavailable, unsettled.Servers...)
+		}
+	}
+	for _, d := range v.damage {
+		if placed.Name != "" && v.verdict.Replicas[d.GroupReference].Title == placed.Name {
+			unavailable = append(unavailable, d.Damaged...)
 		}
 	}
 	var members []redundancy.Member

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/encryption"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
@@ -25,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -66,6 +68,8 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 		return cancellation
 	}
 	snap := rc.env.NATS.Snapshot(ctx, rc.Client)
+	tracker, _ := rc.trackers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &damage.Tracker{})
+	rc.report.Damage = tracker.(*damage.Tracker).Observe(snap, rc.Clock.Now())
 	if rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled; cancellation.Stops() {
 		return cancellation
 	}
@@ -92,6 +96,13 @@ func (rc *reconciliation) converge(
 	}
 	static, out := accounts.Run(ctx, rc.env, snap) // before the steps that can block, since it revokes access
 	if rc.report.Accounts = static; out.Stops() {
+		return certs, out
+	}
+	if !rc.env.DryRun {
+		rc.report.Damage.Misled = repair.MoveLeaders(ctx, rc.env, snap)
+	}
+	// A repair does not depend on a valid spec.
+	if rc.report.Repair, out = (repair.Actor{Env: rc.env, Journal: rc.journalRepair}).Run(ctx, snap); out.Stops() {
 		return certs, out
 	}
 	spec, out := rc.resolve(ctx, snap, static)

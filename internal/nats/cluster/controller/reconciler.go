@@ -60,9 +60,9 @@ type Reconciler struct {
 	// AllowGatewayWithoutTLS permits unauthenticated gateways.
 	AllowGatewayWithoutTLS bool
 
-	// debouncers maps each cluster's key to its *disruption.Debouncer.
-	debouncers sync.Map
-	outages    apply.Outages
+	// debouncers maps each cluster's key to its *disruption.Debouncer, and trackers to its *damage.Tracker.
+	debouncers, trackers sync.Map
+	outages              apply.Outages
 }
 
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.

@@ -63,6 +63,16 @@ func (rc *reconciliation) journalRemoval(ctx context.Context, plan *removal.Plan
 	return rc.journal(ctx)
 }
 
+// journalRepair writes only status.repair, because the steps that the rest of the status depends on have not run.
+func (rc *reconciliation) journalRepair(ctx context.Context, journal *v1beta1.RepairStatus) error {
+	next := *rc.cluster.Status.DeepCopy()
+	if next.Repair = journal; rc.env.DryRun {
+		rc.cluster.Status = next
+		return nil
+	}
+	return kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)
+}
+
 func (rc *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
 	rc.setRollout(result)
 	return rc.journal(ctx)
@@ -112,10 +122,16 @@ func (rc *reconciliation) writeStatus(ctx context.Context, report status.Report)
 		rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, len(ptr.Deref(next.Rollout, v1beta1.RolloutStatus{}).Pending))
 	}()
 	emptied, removals := status.EmptiedServers(rc.cluster, next), slices.Clone(rc.cluster.Status.Removals)
+	damaged := rc.cluster.Status.DamagedStreams
 	if err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next); err != nil {
 		return err
 	}
 	removal.Record(rc.Events, rc.cluster, removals)
+	for _, d := range next.DamagedStreams {
+		if !slices.ContainsFunc(damaged, func(old v1beta1.DamagedStream) bool { return old.ID == d.ID }) {
+			rc.Events.Warning(rc.cluster, nil, d.Reason, "Compare", d.Message)
+		}
+	}
 	if len(emptied) > 0 {
 		rc.Events.Warning(rc.cluster, nil, "VolumeReplaced", "Observe", msgfmt.Names(emptied)+" started on a new volume. "+
 			"Replicated streams are copied from other servers. Messages stored only on the old volume are lost.")

@@ -74,6 +74,7 @@ func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (recon
 	r.Metrics.Forget(v1beta1.KindNatsCluster, request.NamespacedName)
 	r.outages.Forget(request.NamespacedName)
 	r.debouncers.Delete(request.NamespacedName)
+	r.trackers.Delete(request.NamespacedName)
 	if r.Disconnect != nil {
 		r.Disconnect(observe.ConnectionPrefix(request.NamespacedName))
 	}

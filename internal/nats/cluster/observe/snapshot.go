@@ -26,6 +26,18 @@ func (s Snapshot) Known() Servers {
 	return servers
 }
 
+// Reports reports whether the server responds with JetStream up.
+func (s Snapshot) Reports(server string) bool {
+	_, answers := s.Settled.Servers[server]
+	return answers && !slices.Contains(s.Settled.Down, server)
+}
+
+// Repairing reports whether a repair has begun to restart servers.
+func (s Snapshot) Repairing() bool {
+	repair := s.Cluster.Status.Repair
+	return repair != nil && (repair.PodUID != "" || repair.Restarts > 0)
+}
+
 // EverUp marks the servers that have a version recorded in status.
 func (s Snapshot) EverUp() map[string]bool {
 	found := map[string]bool{}

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"cmp"
+	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -37,4 +38,24 @@ func (s Server) RefusedStore() *storecheck.RefusalError {
 func (s Server) AcceptedStore() bool {
 	exit := s.storeCheck().State.Terminated
 	return exit != nil && exit.ExitCode == 0
+}
+
+// RepairReceipt returns the storecheck.Request.Receipt of the request that the Pod has carried out, or "".
+func (s Server) RepairReceipt() string {
+	if !s.AcceptedStore() {
+		return ""
+	}
+	return s.storeCheck().State.Terminated.Message
+}
+
+var corruptMeta = regexp.MustCompile(`\[FTL\] Can't start JetStream: raft: .*(corrupt|could not load)`)
+
+// MetaStateCorrupt reports whether the server last exited because it could not load the state of the meta group.
+func (s Server) MetaStateCorrupt() bool {
+	status := s.container()
+	if status == nil || status.Ready {
+		return false
+	}
+	exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+	return exit != nil && corruptMeta.MatchString(exit.Message)
 }

@@ -15,6 +15,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -25,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -35,7 +37,7 @@ const startTime = 30 * time.Second
 // Decide returns the server to restart now, or "". No other server may be down, stopping or starting.
 func Decide(snap observe.Snapshot) string {
 	servers := snap.Known().Existing()
-	if ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false) ||
+	if ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false) || snap.Cluster.Status.Repair != nil ||
 		snap.InPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) != "" ||
 		slices.ContainsFunc(servers, func(s observe.Server) bool {
 			return s.Stopped() || s.Pod.DeletionTimestamp != nil || s.MarkedForRestart() ||
@@ -55,13 +57,16 @@ func Decide(snap observe.Snapshot) string {
 func needsRestart(snap observe.Snapshot, server observe.Server) bool {
 	health := snap.Settled.Servers[server.Name].Health
 	uid, restarted := server.StatefulSet.Annotations[v1beta1.AnnotationRecoveryRestart]
-	return health.NeedsRestart() && !health.AccountMissing && !serves(server) &&
-		(!restarted || uid == string(server.Pod.UID))
+	return health.NeedsRestart() && !strings.HasSuffix(health.Problem, " corrupt") &&
+		!health.AccountMissing && !serves(server) && (!restarted || uid == string(server.Pod.UID))
 }
 
 // keepsData reports whether everything that the server stores is on a PVC, or in memory on healthy peers too.
 func keepsData(snap observe.Snapshot, server observe.Server) bool {
 	process := snap.Settled.Servers[server.Name]
+	if len(damage.RestartLoss(snap.Cluster, server.Name)) > 0 {
+		return false
+	}
 	return !server.Ephemeral() && len(process.InMemory) == 0 && (process.Memory.Used == 0 ||
 		!slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
 			return s.Name != server.Name && !serves(s)

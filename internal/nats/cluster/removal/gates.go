@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -183,8 +184,10 @@ func (v *view) unavailable(name string) wait.Wait {
 	return observe.GateReady.If(why != "", why).With(v.postponeRestart(server)...)
 }
 
-// unsafe blocks unless the server's groups are known and all other servers are healthy.
-func (v *view) unsafe() wait.Wait {
+func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()) }
+
+// unhealthy blocks unless the server's groups are known and all other servers are healthy.
+func (v *view) unhealthy() wait.Wait {
 	verdict := v.Settled
 	switch {
 	case v.isLost(v.server.Name):
@@ -211,6 +214,17 @@ func (v *view) unsafe() wait.Wait {
 		}
 	}
 	return v.losesQuorum()
+}
+
+// damaged blocks during a repair, and while the server may have messages that the other replicas lack.
+func (v *view) damaged() wait.Wait {
+	switch {
+	case observe.Snapshot{Cluster: v.Cluster}.Repairing():
+		return step.GateQueued.Closed("waiting for the repair")
+	case v.isLost(v.server.Name):
+		return wait.Wait{}
+	}
+	return damage.CheckRemoval(v.Cluster, v.Settled, v.server.Name)
 }
 
 // postponeRestart names the way out if the server's interrupted restart and the removal of a lost server wait for

@@ -18,7 +18,7 @@ func AddStoreCheck(pod *corev1.PodSpec, image string) {
 		Args:  []string{storecheck.Command, dirConfig + "/" + ConfigKey},
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: volumeConfig, MountPath: dirConfig, ReadOnly: true},
-			{Name: volumeData, MountPath: dirData, ReadOnly: true},
+			{Name: volumeData, MountPath: dirData},
 		},
 		// The same resources satisfy quotas, and change neither the Pod's total nor its QoS class.
 		Resources:                nats.Resources,

@@ -11,8 +11,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // Plan is the next rollout step, or the gates that block it.
@@ -292,15 +294,18 @@ var (
 
 // closedGates returns the waits in reporting order.
 func (v view) closedGates() []wait.Wait {
-	return wait.Check(v, notSettled, notReadyOrLocksOut, notReported, losesStreams)
+	return wait.Check(v, notSettled, notReadyOrLocksOut, notReported, losesStreams,
+		func(v view) wait.Wait { return v.Damage[v.next] })
 }
 
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
 func journalName(gate wait.Gate) v1beta1.GateName {
 	switch gate {
-	case observe.GateLockout:
+	case observe.GateLockout, step.GateQueued:
 		return v1beta1.GateReady
-	case observe.GateListed:
+	case damage.GateCompared:
+		return v1beta1.GateSettled
+	case observe.GateListed, damage.GateRepaired:
 		return v1beta1.GateEvacuated
 	}
 	return v1beta1.GateName(gate.Name)
@@ -338,6 +343,9 @@ func protectStreams(names []string) []wait.Remedy {
 
 // notReadyOrLocksOut extends notReady to the clients that the restarted server would refuse.
 func notReadyOrLocksOut(v view) wait.Wait {
+	if v.Repairing {
+		return step.GateQueued.Closed("waiting for the repair")
+	}
 	if w := notReady(v); w.Blocks() || !v.changesSystemUser() {
 		return w
 	}

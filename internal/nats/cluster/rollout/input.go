@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -47,6 +48,10 @@ type Input struct {
 	Leaving []string
 	// Removing names the server whose removal or replacement is in progress, or is "".
 	Removing string
+	// Damage blocks the restart of each server that may have the only intact replica of a stream.
+	Damage map[string]wait.Wait
+	// Repairing is true while a repair restarts servers.
+	Repairing bool
 	// Paused is spec.rollout.paused.
 	Paused bool
 	// Force is the value of the force-step annotation, or "".
@@ -58,7 +63,8 @@ type Input struct {
 func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 	cluster, js := snap.Cluster, snap.Cluster.Spec.JetStream
 	in := Input{
-		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Settled: snap.Settled,
+		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Repairing: snap.Repairing(),
+		Settled: *snap.Settled.Excusing(cluster.Status.DamagedStreams), Damage: map[string]wait.Wait{},
 		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
 		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
 		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: consent.Value(cluster, v1beta1.AnnotationForceStep),
@@ -73,6 +79,7 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 	}
 	for _, server := range snap.Known() {
 		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name))
+		in.Damage[server.Name] = damage.CheckStop(snap, server)
 		if server.Unfinished(a.Applier, in.Target) { // finishing a creation needs no restart
 			delete(in.Restarts, server.Name)
 		}

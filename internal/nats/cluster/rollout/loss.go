@@ -6,6 +6,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -42,6 +43,7 @@ func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) (lost loss.
 // Force returns the consent to restart the server through every gate.
 func Force(snap observe.Snapshot, server string) consent.Consent {
 	return consent.Consent{
-		On: snap.Cluster, Key: v1beta1.AnnotationForceStep, Token: server, Loss: TotalLoss(snap, true, server),
+		On: snap.Cluster, Key: v1beta1.AnnotationForceStep, Token: server,
+		Loss: append(TotalLoss(snap, true, server), damage.RestartLoss(snap.Cluster, server)...),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -44,7 +45,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	default:
 		steps.Add(preview.Create, "", slices.Concat(r.Workload.Create, r.Workload.Terminating)...)
 		steps.Note(preview.Wait, wait.Describe(r.Workload.Held))
-		return slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r))
+		return slices.Concat(steps, previewVolumes(r.Expansion), previewRollout(r), previewRemoval(r), previewRepair(r))
 	}
 	return steps
 }
@@ -83,6 +84,9 @@ func previewRollout(r Report) (steps preview.Steps) {
 				reason = "the Pod template changes"
 			}
 			steps.Add(preview.Restart, reason, name)
+			if r.Rollout.Next == nil || r.Rollout.Next.Server != name { // the gates below cover the next server
+				steps.Note(preview.Wait, damage.CheckStop(r.snapshot(), r.snapshot().Known().Get(name)).Cause)
+			}
 			forced := rollout.Force(r.snapshot(), name).Given()
 			lost = append(lost, rollout.TotalLoss(r.snapshot(), forced, name)...)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -54,7 +55,8 @@ func forceRemedies(r Report) []wait.Remedy {
 		return nil
 	}
 	server, text := next.Server, "Or restart %s anyway, which takes it offline"
-	onlyLossBlocks := step.First(r.Rollout.Gates...).Gate == rollout.GateEvacuated
+	onlyLossBlocks := slices.Contains([]wait.Gate{rollout.GateEvacuated, damage.GateRepaired},
+		step.First(r.Rollout.Gates...).Gate)
 	if i := slices.IndexFunc(snap.Known(), podStuck); i >= 0 && !onlyLossBlocks {
 		server, text = snap.Known()[i].Name, "Or replace the Pod of %s"
 		if _, pending := r.Restarts[server]; !pending {

@@ -16,12 +16,14 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
@@ -56,6 +58,9 @@ type Report struct {
 	Expansion storage.Expansion
 	// Settled is the cluster's Raft health.
 	Settled settled.Verdict
+	// Damage lists the damaged replicas, and Repair is the result of the repair step. nil preserves status.repair.
+	Damage damage.Result
+	Repair *repair.Result
 	// Reload lists the update that each server needs.
 	Reload reload.Plan
 	// Accounts is the state of spec.staticAuth.
@@ -95,6 +100,9 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	if r.Removal != nil {
 		next.Removals, next.SpareServer = r.Removal.Journal, r.Removal.Spare
 	}
+	if next.DamagedStreams = r.Damage.Streams; r.Repair != nil {
+		next.Repair = r.Repair.Journal
+	}
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
 	}
@@ -111,7 +119,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	wanted := append([]metav1.Condition{withQuorum(ready(r, next), r, next, now), settledCondition(r), progress},
 		kstatusConditions(progress, next.Waits)...)
 	wanted = append(wanted, optionalStatus(r, &next)...)
-	wanted = slices.Concat(wanted, colocation(r, servers), notices(r, next.Waits))
+	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits))
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
 	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
 		wanted = append(wanted, *pressure)
@@ -333,6 +341,10 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 	switch {
 	case r.busy(rolling, now):
 		return step.WhenBusy
+	case r.Cluster.Status.Repair != nil && now.Sub(r.Cluster.Status.Repair.Since.Time) < fastPollWindow:
+		return step.WhenBusy
+	case r.Damage.Suspected:
+		return step.WhenUnsettled
 	case r.Removal != nil, len(r.Cluster.Status.Waits) > 0, len(r.Settled.MissingRoutes("")) > 0, linksDown(r.Cluster):
 		return wait.Poll(r.Cluster.Status.Waits, now, step.WhenUnsettled)
 	}

@@ -10,8 +10,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
@@ -39,7 +41,10 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	_, known := r.Servers.Get()
 	unknown := observe.GateObserved.If(!known, r.Servers.Why()).With(wait.Do("Check the controller's RBAC permissions"))
 	changes, open := serverChanges(r, next, now), r.Withdrawal.Open
-	waits := slices.Concat(changes,
+	if r.Repair != nil {
+		changes = append(changes, r.Repair.Waits...)
+	}
+	waits := slices.Concat(changes, r.Damage.Waits(r.Cluster, next.Repair),
 		of(wait.Reconcile, r.Failure),
 		of(opValidation, step.First(r.Blocker, unknown)),
 		of(opCertificates, slices.DeleteFunc(slices.Clone(r.Waiting), step.IsFailure)...),
@@ -65,7 +70,9 @@ func (r Report) skipped(operation string) bool {
 	switch operation {
 	case wait.Reconcile:
 		return r.Unfinished && previous.ObservedGeneration == r.Cluster.Generation
-	case opValidation, opWithdrawal, opCleanup, opDeletion:
+	case repair.Operation:
+		return r.Repair == nil
+	case damage.Operation, opValidation, opWithdrawal, opCleanup, opDeletion:
 		return false
 	}
 	failed := r.Failure.Gate == apply.GateRequest || r.Servers.Why() != ""
@@ -79,6 +86,8 @@ func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wa
 	var beforeRemoval, beforeRollout string
 	creation := creationWaits(r, next)
 	switch {
+	case r.snapshot().Repairing():
+		beforeRemoval, beforeRollout = "the repair", "the repair"
 	case len(creation) > 0:
 		beforeRemoval, beforeRollout = "the new servers", "the new servers"
 	case removalLeads(r):

@@ -1,5 +1,6 @@
 // Package storecheck keeps a clustered nats-server from starting on a JetStream directory whose streams it would
-// delete. It runs in an init container, because a PVC does not show what is on its volume.
+// delete. It runs in an init container, because a PVC does not show what is on its volume. It also moves the
+// files of a repair.
 //
 // nats-server stores the meta group under the name of the system account. If that directory is missing, it founds an
 // empty group, and deletes each stream that it loads as an orphan.
@@ -51,8 +52,8 @@ func Parse(output string) *RefusalError {
 	return nil
 }
 
-// Check returns an error unless a server can start with the configuration file. It writes nothing. root is the root
-// directory of the container.
+// Check returns an error unless a server can start with the configuration file. It then carries out the Request next
+// to that file, if there is one. root is the root directory of the container.
 func Check(ctx context.Context, root, configFile string) error {
 	text, err := os.ReadFile(filepath.Join(root, configFile))
 	if err != nil {
@@ -68,8 +69,11 @@ func Check(ctx context.Context, root, configFile string) error {
 	if err := json.Unmarshal(text, &config); err != nil {
 		slog.WarnContext(ctx, "The volume is not checked, because the configuration was edited")
 	} else if config.Cluster != nil && config.JetStream.StoreDir != "" {
-		dir := filepath.Join(root, config.JetStream.StoreDir, "jetstream")
-		return checkStore(ctx, dir, cmp.Or(config.SystemAccount, DefaultAccount))
+		dir, system := filepath.Join(root, config.JetStream.StoreDir), cmp.Or(config.SystemAccount, DefaultAccount)
+		if err := checkStore(ctx, filepath.Join(dir, "jetstream"), system); err != nil {
+			return err
+		}
+		return repair(root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)
 	}
 	return nil
 }

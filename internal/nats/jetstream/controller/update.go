@@ -9,6 +9,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -48,6 +50,20 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		return nil, errReconfiguring
 	}
 	return info, nil
+}
+
+// checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the
+// leader's, whatever it stores.
+func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desired config.Config) error {
+	if config.Same(current.Config, desired, "num_replicas") && config.Same(current.Config, desired, "placement") {
+		return nil
+	}
+	damage, err := s.access.ReadDamage(ctx, s.conn, s.ConnectionRef.NamespaceFrom(s.key.Namespace))
+	if err != nil || !damage.Includes(current.Cluster.Name, current.Name(), current.CreatedAt()) {
+		return err
+	}
+	return resource.Blocked(access.GateIntact.Closedf("The replicas of %s differ, so changing their number or placement "+
+		"could lose messages.", s.Title())).With(access.AskForRepair)
 }
 
 // send requests an update, with the additional requests that some changes need.

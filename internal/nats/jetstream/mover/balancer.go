@@ -96,6 +96,13 @@ func (b *balancer) run(ctx context.Context) error {
 	if err := b.resolveOwners(ctx, snapshot.Groups); err != nil {
 		return err
 	}
+	reported, err := b.options.Access.ReadDamage(ctx, b.conn, b.key.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, g := range snapshot.Groups {
+		g.Damaged = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created)
+	}
 	b.restrict(snapshot, others.isEvacuating(b.conn.ConnectedServerId()))
 	return b.advance(ctx, snapshot, b.scope.assess(limited, snapshot, others))
 }
@@ -140,7 +147,7 @@ func (b *balancer) restrict(snapshot *survey.Snapshot, evacuating bool) {
 	}
 	for _, g := range snapshot.Groups {
 		_, refused := b.refused[g.ID]
-		fixed := refused || evacuating && g.Owner.Cluster == ""
+		fixed := refused || g.Damaged || evacuating && g.Owner.Cluster == ""
 		g.FixedLeader, g.FixedReplicas, g.Tried = fixed, fixed, b.tried.Has(g.ID)
 	}
 }

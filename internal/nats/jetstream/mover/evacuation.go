@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 )
@@ -217,6 +218,8 @@ func (e *evacuation) check() wait.Wait {
 	case len(e.self.Status.Planned) > 0:
 		return gateDryRun.Closed("This is a dry run. See status.planned.").
 			With(wait.EditSpec("To make these moves, remove spec.dryRun"))
+	case len(p.Damaged) > 0:
+		return access.GateIntact.Closedf("The replicas of %s differ.", streamNames(p.Damaged)).With(access.AskForRepair)
 	case len(p.Pinned) > 0:
 		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
 			With(wait.Do("Change their spec.placement.cluster"))

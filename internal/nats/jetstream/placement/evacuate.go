@@ -33,6 +33,8 @@ type Progress struct {
 	Remaining int32
 	// Movable lists the streams that need a move request.
 	Movable []ID
+	// Damaged lists the streams that stay because their replicas differ.
+	Damaged []ID
 	// Pinned lists the resources that declare the source. Awaited lists the streams that their owners have to move, or
 	// are reconfiguring.
 	Pinned  []v1beta1.PinnedObject
@@ -78,6 +80,8 @@ func (p *Progress) add(in Evacuation, g *Group, inSource bool) {
 		p.Pinned = append(p.Pinned, g.Owner.PinnedObject)
 	case g.Owner.Cluster != "" || g.Moving:
 		p.Awaited = append(p.Awaited, g.ID)
+	case g.Damaged:
+		p.Damaged = append(p.Damaged, g.ID)
 	default:
 		p.Movable = append(p.Movable, g.ID)
 	}

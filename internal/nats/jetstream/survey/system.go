@@ -59,7 +59,7 @@ func (s System) Supercluster(ctx context.Context) (*Snapshot, error) {
 	}
 	r := &recorder{client: client}
 	return r.snapshot(ctx, connected, func(string) bool { return true }, func(targets []settled.Target) settled.Verdict {
-		return settled.Judge(settled.Observe(ctx, r, targets, true))
+		return settled.Check(ctx, r, targets, true)
 	}), nil
 }
 

@@ -1,0 +1,128 @@
+package v1beta1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// MaxDamagedStreams is the length limit of status.damagedStreams.
+const MaxDamagedStreams = 64
+
+// ServerNames lists servers of a NatsCluster.
+// +kubebuilder:validation:MaxItems=128
+// +kubebuilder:validation:items:MinLength=1
+// +kubebuilder:validation:items:MaxLength=63
+type ServerNames []string
+
+// GroupReference identifies a stream or a consumer. Without a stream, it means the meta group.
+type GroupReference struct {
+	// account is the account's public key, or its name if no NATS operator signed it.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Account string `json:"account,omitempty"`
+	// stream is the name of the stream.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Stream string `json:"stream,omitempty"`
+	// consumer is the name of the consumer.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Consumer string `json:"consumer,omitempty"`
+}
+
+// DamagedStream describes damage to a stream, a consumer or the meta group.
+type DamagedStream struct {
+	GroupReference `json:",inline"`
+
+	// id identifies this occurrence in the keep-replica annotation.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=16
+	ID string `json:"id,omitempty"`
+	// created is the stream's creation time, in RFC 3339 format with nanoseconds.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=40
+	Created string `json:"created,omitempty"`
+	// reason is MessagesMissing, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=32
+	Reason string `json:"reason,omitempty"`
+	// damaged lists the servers whose replica lacks messages or does not follow the leader.
+	// +optional
+	// +listType=atomic
+	Damaged ServerNames `json:"damaged,omitempty"`
+	// intact lists the servers whose replica shows no damage.
+	// +optional
+	// +listType=atomic
+	Intact ServerNames `json:"intact,omitempty"`
+	// message describes each replica at the time when the damage was found.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
+	Message string `json:"message,omitempty"`
+}
+
+// RepairStatus records a repair. The controller writes it before each restart.
+type RepairStatus struct {
+	// server is the server that the request named.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Server string `json:"server,omitempty"`
+	// since is when the request was accepted.
+	// +required
+	Since metav1.Time `json:"since,omitzero"`
+	// groups lists what is repaired.
+	// +required
+	// +listType=atomic
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	Groups []RepairedGroup `json:"groups,omitempty"`
+	// offline is true if the streams stop during the repair, because the kept replica cannot be elected otherwise.
+	// +optional
+	Offline *bool `json:"offline,omitempty"`
+	// restarts counts the completed restarts.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Restarts int32 `json:"restarts,omitempty"`
+	// podUID identifies the Pod that the restart in progress deletes.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	PodUID string `json:"podUID,omitempty"`
+}
+
+// RepairedGroup records which replicas of one group a repair keeps and rebuilds.
+type RepairedGroup struct {
+	GroupReference `json:",inline"`
+
+	// raftGroup is the name of the Raft group and of its directory.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	RaftGroup string `json:"raftGroup,omitempty"`
+	// keep lists the servers whose replica may be copied. It is absent for the meta group.
+	// +optional
+	// +listType=atomic
+	Keep ServerNames `json:"keep,omitempty"`
+	// rebuild lists the servers whose replica is rebuilt, in order.
+	// +optional
+	// +listType=atomic
+	Rebuild ServerNames `json:"rebuild,omitempty"`
+	// messages describes the kept messages. It is absent if only the Raft state is rebuilt.
+	// +optional
+	Messages *KeptMessages `json:"messages,omitempty"`
+}
+
+// KeptMessages is what the result of a repair is checked against.
+type KeptMessages struct {
+	// lastSequence is the last sequence of the kept replica when the repair began.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	LastSequence int64 `json:"lastSequence,omitempty"`
+	// contiguous is true if that replica had no gap between its first and last message.
+	// +optional
+	Contiguous *bool `json:"contiguous,omitempty"`
+}

@@ -1,0 +1,102 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+)
+
+// Repair returns the request that rebuilds the damaged state of a member.
+func Repair(ctx context.Context, s *kube.Session, ref string, o Options) (*Request, error) {
+	cluster, member, err := findMember(ctx, s, ref)
+	if err != nil {
+		return nil, err
+	}
+	r := &Request{
+		Cluster:      cluster,
+		Title:        "Repair " + member.Name,
+		Confirmation: Yes,
+		Outcome:      member.Name + " is repaired.",
+	}
+	if o.Cancel {
+		r.Title, r.Confirmation, r.Outcome = "Cancel the repair of "+member.Name, "", "The repair is cancelled."
+	}
+	if nats, is := cluster.Object.(*v1beta1.NatsCluster); is {
+		return r.repairServer(nats, member.Name, o)
+	}
+	return nil, fmt.Errorf("%w: %s cannot be repaired with this command", ErrRefused, member.Name)
+}
+
+func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Options) (*Request, error) {
+	switch active := isRepairing(cluster); {
+	case o.Cancel && !active:
+		return nil, nothingToCancel(name)
+	case o.Cancel:
+		r.Effect = "The repair restarts no further server. Files that it has set aside stay on the volume."
+		r.Done = func(c *status.Cluster) (bool, error) { return !isRepairing(c.Object.(*v1beta1.NatsCluster)), nil }
+		return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: ""}), nil
+	case active:
+		return nil, fmt.Errorf("%w: a repair is in progress; wait for it, or cancel it with --cancel", ErrRefused)
+	}
+	covered, tokens, err := selectDamage(cluster, name, o.Keep)
+	if err != nil {
+		return nil, err
+	}
+	annotated := cluster.DeepCopy()
+	metav1.SetMetaDataAnnotation(&annotated.ObjectMeta, v1beta1.AnnotationRepairServer, name)
+	annotated.Annotations[v1beta1.AnnotationKeepReplica] = tokens
+	r.Preview, r.Loss = annotated, damage.ChosenLoss(annotated)
+	r.Effect = "The operator restarts the server with the damaged files set aside, and the server copies a kept replica. " +
+		"When the replicas agree, a second restart deletes those files."
+	r.Done = func(c *status.Cluster) (bool, error) {
+		now := c.Object.(*v1beta1.NatsCluster)
+		for _, d := range now.Status.DamagedStreams {
+			if !isRepairing(now) && slices.Contains(covered, d.GroupReference) {
+				return false, fmt.Errorf("%w: damage remains; see the NatsCluster's events: %s", ErrRefused, d.Message)
+			}
+		}
+		return !isRepairing(now), nil
+	}
+	return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: name, v1beta1.AnnotationKeepReplica: tokens}), nil
+}
+
+// selectDamage returns the groups that a request covers, and the value of keep-replica.
+func selectDamage(
+	cluster *v1beta1.NatsCluster, name string, keep []string,
+) (covered []v1beta1.GroupReference, _ string, _ error) {
+	var tokens []string
+	why := "the status reports no damage on " + name
+	for _, d := range cluster.Status.DamagedStreams {
+		all := slices.Concat(d.Damaged, d.Intact)
+		i := slices.IndexFunc(all, func(server string) bool {
+			return server != name &&
+				(slices.Contains(keep, server) || slices.Contains(keep, damage.Keep(cluster, d, server).Token))
+		})
+		switch choice := replicas.NeedsChoice(d.Reason) && slices.Contains(all, name); {
+		case choice && i < 0:
+			why = wait.Describe(damage.Wait(cluster, d))
+		case choice:
+			covered, tokens = append(covered, d.GroupReference), append(tokens, damage.Keep(cluster, d, all[i]).Token)
+		case slices.Contains(d.Damaged, name):
+			covered = append(covered, d.GroupReference)
+		}
+	}
+	if len(covered) == 0 {
+		return nil, "", fmt.Errorf("%w: %s", ErrRefused, why)
+	}
+	return covered, strings.Join(tokens, ","), nil
+}
+
+func isRepairing(cluster *v1beta1.NatsCluster) bool {
+	return cluster.Status.Repair != nil || metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationRepairServer)
+}

@@ -1,0 +1,58 @@
+package damage
+
+import (
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// snapshot has a stream that ends at 100, with a message count for each server, or 0 if that is silent.
+func snapshot(cluster *v1beta1.NatsCluster, position uint64, counts ...uint64) observe.Snapshot {
+	o, names := settled.Observation{JetStream: true}, []string{"a", "b", "c"}
+	var servers observe.Servers
+	for i, name := range names {
+		meta := settled.Report{
+			Raft: true, Leader: "a", Replicas: 3, AccountName: "shop",
+			Members: []settled.Member{{Name: "b", Current: true}, {Name: "c", Current: true}},
+		}
+		stream, consumer := meta, meta
+		stream.Group, stream.Contents = settled.Group{Stream: "o"}, new(replicas.Sample(1, 100, counts[i]))
+		consumer.Group, consumer.Position = settled.Group{Stream: "o", Consumer: "c"}, position
+		answer := fact.Known(settled.Answer{JetStreamUp: true, Reports: []settled.Report{meta, stream, consumer}})
+		if counts[i] == 0 {
+			answer = fact.Unknown[settled.Answer]("silent")
+		}
+		o.Servers = append(o.Servers, settled.Server{Name: name, Answer: answer})
+		servers = append(servers, observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}})
+	}
+	return observe.Snapshot{Cluster: cluster, Servers: fact.Known(servers), Settled: settled.Judge(o)}
+}
+
+func TestOnlyLastingDamageIsReportedAndOnlyEvidenceClearsIt(t *testing.T) {
+	g, cluster, tracker, now := gomega.NewWithT(t), &v1beta1.NatsCluster{}, &Tracker{}, time.Unix(1, 0)
+	poll := func(position uint64, counts ...uint64) []v1beta1.DamagedStream {
+		now = now.Add(confirmTime)
+		cluster.Status.DamagedStreams = tracker.Observe(snapshot(cluster, position, counts...), now).Streams
+		return cluster.Status.DamagedStreams
+	}
+	for _, count := range []uint64{80, 100, 80, 90, 80} {
+		g.Expect(poll(100, 100, count, 100)).To(gomega.BeEmpty())
+	}
+	g.Expect(CheckRemoval(cluster, snapshot(cluster, 0, 100, 80, 100).Settled, "a").Gate).To(gomega.Equal(GateCompared))
+	reported := poll(100, 100, 80, 100)
+	g.Expect(reported).To(gomega.ConsistOf(gomega.HaveField("Message", gomega.ContainSubstring("b has 80 messages"))))
+	for _, counts := range [][]uint64{{100, 70, 100}, {100, 0, 100}, {100, 80, 0}, {100, 80, 0}, {0, 80, 0}, {0, 0, 0}} {
+		g.Expect(poll(100, counts...)).To(gomega.Equal(reported), "%v", counts)
+	}
+	g.Expect(poll(101, 100, 100, 100)).To(gomega.BeEmpty())
+	g.Expect(poll(101, 100, 100, 100)).To(gomega.ConsistOf(gomega.HaveField("Reason", v1beta1.ReasonConsumerAhead)))
+	g.Expect(poll(100, 100, 100, 100)).To(gomega.BeEmpty())
+}

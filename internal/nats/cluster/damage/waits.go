@@ -1,0 +1,155 @@
+package damage
+
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// GateRepaired waits for the user to request the repair of a damaged replica.
+	GateRepaired = wait.Gate{Name: "ReplicasRepaired"}
+	// GateCompared waits for a difference between the replicas of a stream to end or to be confirmed.
+	GateCompared = wait.Gate{Name: "ReplicasCompared", Patience: wait.Startup}
+)
+
+// Keep returns the consent to rebuild the replicas that differ from the server's.
+func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) consent.Consent {
+	return consent.Consent{
+		On: cluster, Key: v1beta1.AnnotationKeepReplica, Token: d.ID + ":" + server, List: true,
+		Loss: loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")},
+	}
+}
+
+// Wait describes the damage and its remedies.
+func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
+	w := GateRepaired.Closed(d.Message).On(d.Damaged...)
+	switch {
+	case d.Reason == v1beta1.ReasonConsumerAhead, d.Consumer != "" && replicas.NeedsChoice(d.Reason):
+		return w.With(wait.Do("If the stream has lost messages, restore it from a backup"),
+			wait.Do("Or delete the consumer and create it again").Discarding(loss.Whole("consumer", d.Consumer)))
+	case !replicas.NeedsChoice(d.Reason):
+		return w.With(wait.Do("Rebuild it from an intact replica",
+			"kubectl", "holdfast", "repair", cluster.Name+"/"+d.Damaged[0], "-n", cluster.Namespace))
+	case len(d.Intact) == 0:
+		w.Cause += "; no replica is known to be intact"
+	default:
+		w.Cause += "; each side may have messages or deletions that the other lacks"
+	}
+	all := slices.Concat(d.Damaged, d.Intact)
+	for _, keep := range slices.Concat(d.Intact[:min(len(d.Intact), 1)], d.Damaged) {
+		if i := slices.IndexFunc(all, func(server string) bool { return server != keep }); i >= 0 {
+			w = w.With(wait.Do("To keep the replica on "+keep+", rebuild those that differ from it",
+				"kubectl", "holdfast", "repair", cluster.Name+"/"+all[i], "-n", cluster.Namespace,
+				"--keep", Keep(cluster, d, keep).Token).Discarding(Keep(cluster, d, keep).Loss...))
+		}
+	}
+	return w.With(wait.Do("If no replica has all messages, restore the stream from a backup"))
+}
+
+// Operation is the name of unrepaired damage in status.waits.
+const Operation = "Damage"
+
+// maxWaits leaves room in status.waits for other operations.
+const maxWaits = 5
+
+// Waits returns the waits of the first entries that no repair covers.
+func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) (waits []wait.Wait) {
+	for _, d := range r.Streams {
+		covers := func(g v1beta1.RepairedGroup) bool { return g.GroupReference == d.GroupReference }
+		if len(waits) == maxWaits || repair != nil && slices.ContainsFunc(repair.Groups, covers) {
+			continue
+		}
+		w := Wait(cluster, d)
+		if slices.Contains(r.Misled, d.GroupReference) {
+			w.Cause += "; consumers can skip messages, because the controller cannot move a leader off a damaged replica"
+			w = w.With(StepDown(d.GroupReference, d.Intact[0]))
+		}
+		waits = append(waits, wait.Operation{Name: Operation, Step: d.ID}.Waits(w)...)
+	}
+	return waits
+}
+
+// StepDown returns the remedy of moving a stream's leader.
+func StepDown(id settled.Group, to string) wait.Remedy {
+	return wait.Do("As a user of account "+id.Account+", move the leaders of the stream and its consumers to "+to,
+		"nats", "stream", "cluster", "step-down", "--preferred", to, "--", id.Stream)
+}
+
+// CheckRestart blocks if the server may have the only intact replica of a stream. A replica that catches up from a
+// damaged leader can copy its gaps.
+func CheckRestart(cluster *v1beta1.NatsCluster, damage []v1beta1.DamagedStream, server string) wait.Wait {
+	for _, d := range damage {
+		if replicas.IsSole(d, server) {
+			w := Wait(cluster, d)
+			w.Cause = server + " may have the only intact replica of " + w.Cause
+			return w
+		}
+	}
+	return wait.Wait{}
+}
+
+// RestartLoss returns what restarting the server despite CheckRestart can discard.
+func RestartLoss(cluster *v1beta1.NatsCluster, server string) (lost loss.Loss) {
+	for _, d := range cluster.Status.DamagedStreams {
+		if replicas.IsSole(d, server) {
+			lost = append(lost, Keep(cluster, d, server).Loss...)
+		}
+	}
+	return lost
+}
+
+// CheckRemoval blocks if deleting the server's replicas could lose messages. It does not wait for a confirmation.
+func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server string) wait.Wait {
+	for _, d := range cluster.Status.DamagedStreams {
+		f := replicas.Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}
+		if f.BlocksRemoval(server, verdict.Replicas[d.GroupReference].Leader) {
+			return Wait(cluster, d)
+		}
+	}
+	return checkFindings(verdict, func(g replicas.Group) bool { return g.BlocksRemoval(server, g.Leader) })
+}
+
+// CheckStop is CheckRestart, including the findings that are not confirmed yet. Without a PVC, it is CheckRemoval.
+func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
+	if server.Ephemeral() {
+		return CheckRemoval(snap.Cluster, snap.Settled, server.Name)
+	}
+	if w := CheckRestart(snap.Cluster, snap.Cluster.Status.DamagedStreams, server.Name); w.Blocks() {
+		return w
+	}
+	return checkFindings(snap.Settled, func(g replicas.Group) bool {
+		return replicas.IsSole(v1beta1.DamagedStream{Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}, server.Name)
+	})
+}
+
+func checkFindings(verdict settled.Verdict, blocks func(replicas.Group) bool) wait.Wait {
+	var differing []string
+	for _, g := range verdict.Replicas {
+		if blocks(g) {
+			differing = append(differing, g.Title)
+		}
+	}
+	slices.Sort(differing)
+	return GateCompared.If(len(differing) > 0, "the replicas of "+msgfmt.Names(differing)+" differ").With(
+		wait.Do("Check the ReplicasAgree condition. If it stays True, lower the load until the replicas have caught up"))
+}
+
+// ChosenLoss returns what the choices in the keep-replica annotation can discard.
+func ChosenLoss(cluster *v1beta1.NatsCluster) (lost loss.Loss) {
+	for _, d := range cluster.Status.DamagedStreams {
+		for _, server := range slices.Concat(d.Damaged, d.Intact) {
+			if keep := Keep(cluster, d, server); keep.Given() {
+				lost = append(lost, keep.Loss...)
+			}
+		}
+	}
+	return lost
+}

@@ -1,0 +1,39 @@
+package observe
+
+import (
+	"context"
+	"errors"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+)
+
+// leadersAPI is an optional extension of System.
+type leadersAPI interface {
+	MoveLeader(ctx context.Context, account, stream, consumer, to string) error
+}
+
+var _ leadersAPI = (*sysapi.Client)(nil)
+
+// MoveLeader makes a server the leader of a stream or, if consumer is set, of that consumer. The global account cannot
+// export that request, so it is sent without credentials, which works if the cluster requires none.
+func (o *Observer) MoveLeader(ctx context.Context, account, stream, consumer, to string) error {
+	if account == sysapi.GlobalAccount && o.Cluster.Spec.StaticAuth != nil {
+		return errors.ErrUnsupported
+	}
+	err := o.Connect(ctx)
+	system := o.system
+	if err == nil && account == sysapi.GlobalAccount {
+		var target dialConfig
+		if target, err = o.dialConfigFor(ctx, o.queried); err == nil {
+			target.options.Anonymous = true
+			system, err = o.Accounts(ctx, o.connectionKey()+"/"+account, target.options, target.trust)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if api, supported := system.(leadersAPI); supported {
+		return api.MoveLeader(ctx, account, stream, consumer, to)
+	}
+	return errors.ErrUnsupported
+}

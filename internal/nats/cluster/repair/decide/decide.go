@@ -1,0 +1,186 @@
+package decide
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+)
+
+var (
+	// gateRestarted waits for a server to restart and carry out a step of a repair.
+	gateRestarted = wait.Gate{Name: "RepairRestart", Patience: wait.Startup}
+	// gateSource waits for the replicas that a repair copies to be current, and to show no new damage.
+	gateSource = wait.Gate{Name: "RepairSource", Patience: wait.Brief}
+	// GateLeader waits for a replica that a repair keeps to lead its stream.
+	GateLeader = wait.Gate{Name: "KeptReplicaLeads", Patience: time.Minute}
+	// gateRoom waits for room for the new replicas beside the files that a repair sets aside.
+	gateRoom = wait.Gate{Name: "RoomForRepair"}
+	// gateRebuilt waits for a repaired server to copy its streams.
+	gateRebuilt = wait.Gate{Name: "ReplicasRebuilt", Patience: 12 * time.Hour}
+	// gateChecked waits for the rebuilt replicas to match the kept one. The old files stay until then.
+	gateChecked = wait.Gate{Name: "RepairChecked", Patience: wait.Brief}
+)
+
+// A Step is one restart.
+type Step struct {
+	Server string
+	storecheck.Request
+}
+
+// Steps returns the restarts of a repair, in order. An offline repair first suspends all replicas to rebuild but one.
+// None of them can then copy another, and only the kept replica can be elected.
+func Steps(j *v1beta1.RepairStatus) (steps []Step) {
+	var servers []string
+	requests := map[string]storecheck.Request{}
+	for _, g := range j.Groups {
+		for _, server := range g.Rebuild {
+			r, listed := requests[server]
+			if !listed {
+				servers = append(servers, server)
+			}
+			r.ID, r.RaftGroups = j.Since.UTC().Format("20060102T150405Z"), append(r.RaftGroups, g.RaftGroup)
+			if g.Messages != nil {
+				r.Streams = append(r.Streams, [2]string{g.Account, g.Stream})
+			}
+			requests[server] = r
+		}
+	}
+	for _, action := range []storecheck.Action{storecheck.Suspend, storecheck.Rebuild, storecheck.Clean} {
+		for i, server := range servers {
+			if r := requests[server]; action != storecheck.Suspend || i > 0 && ptr.Deref(j.Offline, false) {
+				r.Action = action
+				steps = append(steps, Step{server, r})
+			}
+		}
+	}
+	return steps
+}
+
+// Input is the observed state for the present step.
+type Input struct {
+	Journal v1beta1.RepairStatus
+	Step    Step
+	Groups  Groups
+	// PodUID and Receipt are those of the Pod of the step's server. Up is true if that server runs JetStream.
+	PodUID, Receipt string
+	Up              bool
+	// Free is the unused space of its volume, in bytes.
+	Free uint64
+	// Unsafe blocks if the state of the cluster does not allow its restart.
+	Unsafe wait.Wait
+}
+
+// Plan is the next journal. If that has a PodUID, the Pod is deleted after the journal and the request are written.
+type Plan struct {
+	Journal v1beta1.RepairStatus
+	Wait    wait.Wait
+}
+
+// Next advances a repair. It checks the gates again for as long as the old Pod exists.
+func Next(in Input) Plan {
+	j := in.Journal
+	restarting := gateRestarted.Closed("waiting for " + in.Step.Server + " to restart and confirm the request")
+	switch {
+	case in.Receipt == in.Step.Receipt() && in.Up:
+		j.Restarts, j.PodUID = j.Restarts+1, ""
+		return Plan{Journal: j}
+	case in.PodUID == "" || in.Receipt == in.Step.Receipt() || j.PodUID != "" && j.PodUID != in.PodUID:
+		return Plan{Journal: j, Wait: restarting}
+	}
+	if closed := wait.Closed(in.checkGroups(), in.Unsafe, in.checkRoom()); len(closed) > 0 {
+		j.PodUID = ""
+		return Plan{Journal: j, Wait: closed[0]}
+	}
+	j.PodUID = in.PodUID
+	return Plan{Journal: j, Wait: restarting}
+}
+
+func (in Input) checkGroups() (w wait.Wait) {
+	for _, g := range in.Journal.Groups {
+		switch now, listed := in.Groups[g.GroupReference]; {
+		case !listed && g.Messages == nil: // Unsafe covers the meta group and healthy consumers
+		case now.RaftGroup != g.RaftGroup:
+			w = gateSource.Closedf("stream %s is unavailable, or has been deleted or replaced", g.Stream)
+		case in.Step.Action == storecheck.Clean:
+			w = checkResult(g, now)
+		case slices.Contains(g.Rebuild, in.Step.Server):
+			w = in.checkSource(g, now)
+		}
+		if w.Blocks() {
+			break
+		}
+	}
+	return w
+}
+
+// holds reports whether a replica still has what the kept one had.
+func holds(r replicas.Replica, kept *v1beta1.KeptMessages) bool {
+	return kept == nil ||
+		r.Last.Max >= uint64(kept.LastSequence) && (r.Gaps.Min == 0 || !ptr.Deref(kept.Contiguous, false))
+}
+
+// checkSource blocks unless the step's server will copy a kept replica.
+func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+	offline := ptr.Deref(in.Journal.Offline, false)
+	for _, server := range g.Keep {
+		r := now.On(server)
+		takesPart := r.State == replicas.Current || offline && r.Server != "" && r.State != replicas.Unloaded
+		if !takesPart || !holds(r, g.Messages) || len(g.Keep) > 1 && slices.Contains(now.Damaged, server) {
+			return gateSource.Closedf("the kept replica of %s on %s is not current, or has lost messages", now.Title, server)
+		}
+	}
+	if offline {
+		return wait.Wait{}
+	}
+	return in.checkQuorum(g, now)
+}
+
+// checkQuorum blocks unless the stream continues under a kept leader. If only one replica is rebuilt, its restart leaves
+// no other candidates.
+func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+	for _, step := range Steps(&in.Journal)[:in.Journal.Restarts] {
+		if slices.Contains(g.Rebuild, step.Server) && now.On(step.Server).State != replicas.Current {
+			return copying(now)
+		}
+	}
+	return GateLeader.If(len(g.Keep)+1 < now.Size && !slices.Contains(g.Keep, now.Leader),
+		"a rebuilt replica copies the leader, but "+g.Keep[0]+" does not lead "+now.Title)
+}
+
+// checkResult blocks unless the old files are no longer needed. A difference in messages that were not rebuilt is left
+// to another repair.
+func checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+	switch {
+	case slices.ContainsFunc(g.Rebuild, func(server string) bool { return now.On(server).State != replicas.Current }):
+		return copying(now)
+	case g.Messages != nil && !now.Agrees():
+		return gateChecked.Closedf("the replicas of %s still differ", now.Title)
+	}
+	return gateChecked.If(!holds(now.On(now.Leader), g.Messages),
+		now.Title+" has new gaps or an earlier end, from deletions or from damage to the kept replica")
+}
+
+func copying(now replicas.Group) wait.Wait {
+	if now.Leader == "" || len(now.Replicas) < now.Size || now.Reason == v1beta1.ReasonRaftStateCorrupt ||
+		now.Reason == v1beta1.ReasonReplicasDiverged {
+		return gateChecked.Closedf("a replica of %s does not follow a leader", now.Title)
+	}
+	return gateRebuilt.Closed("copying " + now.Title)
+}
+
+func (in Input) checkRoom() wait.Wait {
+	var needed uint64
+	for _, g := range in.Journal.Groups {
+		if g.Messages != nil && in.Step.Action != storecheck.Clean && slices.Contains(g.Rebuild, in.Step.Server) {
+			needed += in.Groups[g.GroupReference].On(g.Keep[0]).Bytes
+		}
+	}
+	return gateRoom.If(needed > in.Free, "the volume of "+in.Step.Server+" has no room for a second copy of the streams").
+		With(wait.EditSpec("Raise the storage request in spec.jetstream.volumeClaimTemplate"))
+}

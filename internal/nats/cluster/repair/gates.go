@@ -1,0 +1,138 @@
+package repair
+
+import (
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair/decide"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateSupported waits for a server to have a PVC and the init container that repairs it.
+	gateSupported = wait.Gate{Name: "RepairSupported"}
+	// gateCompacted waits for a new snapshot of the meta group, which the servers take every minute.
+	gateCompacted = wait.Gate{Name: "MetaSnapshotTaken", Patience: wait.Brief}
+)
+
+// view is a snapshot together with the repair and its present step.
+type view struct {
+	observe.Snapshot
+	journal *v1beta1.RepairStatus
+	step    decide.Step
+}
+
+func (v view) server() observe.Server { return v.Known().Get(v.step.Server) }
+
+func (v view) next() decide.Plan {
+	server := v.server()
+	in := decide.Input{
+		Journal: *v.journal, Step: v.step, Groups: v.Settled.Replicas, Receipt: server.RepairReceipt(),
+		Up:     v.Reports(server.Name),
+		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
+	}
+	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {
+		in.PodUID = string(server.Pod.UID)
+	}
+	if server.PVC != nil { // a tenth is left for the file system and the Raft logs
+		size := server.PVC.Status.Capacity.Storage().Value()
+		in.Free = uint64(max(0, size-size/10-v.Settled.Servers[server.Name].File.Used))
+	}
+	return decide.Next(in)
+}
+
+func (v view) checkSupported() wait.Wait {
+	switch server := v.server(); {
+	case server.StatefulSet == nil || server.ConfigMap == nil:
+		return observe.GateReady.Closed(server.Name + " lacks its StatefulSet or ConfigMap")
+	case server.Ephemeral() || render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec) == "":
+		return gateSupported.Closedf("%s has no lasting PVC, or no %s init container", server.Name, storecheck.Command).
+			With(wait.Do(`Follow "Repair a server without the init container" in the guide to damaged NATS replicas`))
+	}
+	return wait.Wait{}
+}
+
+// checkServers requires the other servers to run. One with a damaged replica can fail its startup probe, and still
+// counts for all other groups.
+func (v view) checkServers() wait.Wait {
+	var excused []string
+	for _, d := range v.Cluster.Status.DamagedStreams {
+		excused = append(excused, d.Damaged...)
+	}
+	for _, g := range v.journal.Groups {
+		excused = append(excused, g.Rebuild...)
+	}
+	for _, server := range v.Known().Running() {
+		why := server.WithoutSidecars().Unavailable()
+		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
+		if why != "" && !v.isExempt(server.Name) && (!runs || !slices.Contains(excused, server.Name)) {
+			return observe.GateReady.Closed(why).With(wait.InspectPod(v.Cluster.Namespace, server.Name+"-0"))
+		}
+	}
+	return wait.Wait{}
+}
+
+// isExempt reports whether the server's health is ignored. Before its old files are deleted, it must have recovered.
+func (v view) isExempt(server string) bool {
+	return server == v.step.Server && v.step.Action != storecheck.Clean
+}
+
+// checkGroups requires every group to be settled that can be without a repair.
+func (v view) checkGroups() wait.Wait {
+	verdict := v.Settled.Excusing(v.Cluster.Status.DamagedStreams)
+	var stopped []string
+	for _, d := range v.Cluster.Status.DamagedStreams {
+		if g := verdict.Replicas[d.GroupReference]; d.Reason == v1beta1.ReasonReplicasDiverged &&
+			(g.Leader == "" || ptr.Deref(v.journal.Offline, false)) {
+			stopped = append(stopped, g.Title)
+		}
+	}
+	verdict.Groups = slices.DeleteFunc(verdict.Groups, func(g settled.Unsettled) bool {
+		return slices.ContainsFunc(stopped, g.IsPartOf)
+	})
+	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt)
+	return observe.GateSettled.If(!verdict.SettledExcept(v.isExempt) || len(outside) > 0, verdict.Message).
+		With(wait.Do("Bring the other servers back. If most of them cannot start, restore the streams from a backup"))
+}
+
+// checkMetaLog blocks the rebuild of the meta group's state while its log has entries from before the request. The
+// server would apply old stream limits again, and so delete messages.
+func (v view) checkMetaLog() wait.Wait {
+	if v.step.Action != storecheck.Rebuild || v.journal.Groups[0].Stream != "" { // the meta group sorts first
+		return wait.Wait{}
+	}
+	for name, server := range v.Settled.Servers {
+		if log := server.MetaLog; name != v.step.Server && log.Entries > 0 && !log.Compacted.After(v.journal.Since.Time) {
+			return gateCompacted.Closed("waiting for the other servers to take a snapshot of the meta group").
+				With(wait.EditSpec("Remove meta_compact and meta_compact_size from spec.extraConfig"))
+		}
+	}
+	return wait.Wait{}
+}
+
+// checkOtherDamage protects the streams for which the server's replica is not rebuilt.
+func (v view) checkOtherDamage() wait.Wait {
+	force := rollout.Force(v.Snapshot, v.step.Server)
+	if force.Given() || v.journal.PodUID != "" || v.server().Stopped() {
+		return wait.Wait{}
+	}
+	others := slices.DeleteFunc(slices.Clone(v.Cluster.Status.DamagedStreams), func(d v1beta1.DamagedStream) bool {
+		return slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool {
+			return g.GroupReference == d.GroupReference && slices.Contains(g.Rebuild, v.step.Server)
+		})
+	})
+	w := damage.CheckRestart(v.Cluster, others, v.step.Server)
+	w.Remedies = []wait.Remedy{
+		wait.Do("Cancel this repair, and repair that stream first"), force.Remedy("Or restart the server anyway"),
+	}
+	return w
+}

@@ -1,0 +1,59 @@
+package status
+
+import (
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair/decide"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+)
+
+// agreement returns the ReplicasAgree condition of a JetStream cluster. Brief lag and unconfirmed findings are normal
+// under load, so they keep it from becoming True, but not from staying so.
+func agreement(r Report) []metav1.Condition {
+	const kind = v1beta1.ConditionReplicasAgree
+	var messages []string
+	for _, d := range r.Damage.Streams {
+		messages = append(messages, d.Message)
+	}
+	stays := meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, kind)
+	switch {
+	case r.Cluster.Spec.JetStream == nil:
+		return nil
+	case len(messages) > 0:
+		return []metav1.Condition{
+			condition(kind, metav1.ConditionFalse, r.Damage.Streams[0].Reason, msgfmt.Reasons(messages)),
+		}
+	case r.Settled.Settled && (stays || !r.Damage.Suspected):
+		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonCountsMatch,
+			"the message counts of the replicas show no lasting difference")}
+	}
+	return []metav1.Condition{condition(kind, metav1.ConditionUnknown, v1beta1.ReasonNotCompared,
+		"some replicas are unavailable, or are still being compared")}
+}
+
+func previewRepair(r Report) (steps preview.Steps) {
+	name, journal := r.Cluster.Annotations[v1beta1.AnnotationRepairServer], r.Cluster.Status.Repair
+	if name == "" {
+		return nil
+	} else if journal == nil || journal.Server != name {
+		return preview.Only(preview.Blocked, repair.Refusal)
+	}
+	var servers []string
+	for _, step := range decide.Steps(journal) {
+		servers = append(servers, step.Server)
+		steps.Add(preview.Restart, "repair step "+string(step.Action), step.Server)
+	}
+	if ptr.Deref(journal.Offline, false) {
+		steps.Note(preview.Wait, "The repaired streams are unavailable until the last Rebuild step")
+	}
+	steps.Discard("the servers restart", rollout.TotalLoss(r.snapshot(), false, servers...))
+	steps.Discard("a replica to keep was chosen", damage.ChosenLoss(r.Cluster))
+	return steps
+}

@@ -1,0 +1,155 @@
+package storecheck
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+const (
+	// RequestKey is the key of a Request in a server's ConfigMap.
+	RequestKey = "repair.json"
+	// AsideDir has the files that repairs have set aside. It is next to the directory that nats-server reads.
+	AsideDir = "set-aside"
+	// ReceiptFile is the container's termination message, to which it writes Request.Receipt.
+	ReceiptFile = "/dev/termination-log"
+)
+
+// An Action is what a repair does to a volume before the server starts.
+type Action string
+
+const (
+	// Suspend is like Rebuild, but keeps the server out of the Raft groups until it starts without this request.
+	Suspend Action = "Suspend"
+	// Rebuild sets the files aside, once, so that the server copies them from the leader.
+	Rebuild Action = "Rebuild"
+	// Clean deletes the files of these groups that any repair has set aside.
+	Clean Action = "Clean"
+)
+
+// A Request is one step of a repair. The controller that writes it can be newer than the init container.
+type Request struct {
+	// ID identifies the repair.
+	ID         string   `json:"id"`
+	Action     Action   `json:"action"`
+	RaftGroups []string `json:"raftGroups"`
+	// Streams has the account and name of each stream whose message blocks are rebuilt. Its consumers stay.
+	Streams [][2]string `json:"streams,omitempty"`
+}
+
+// Receipt returns the text with which the init container confirms the request.
+func (r Request) Receipt() string { return r.ID + "/" + string(r.Action) }
+
+// paths returns the directories, with those of Raft first: a log without its messages would count as current.
+func (r Request) paths(system string) (paths []string, err error) {
+	names := append([]string{r.ID}, r.RaftGroups...)
+	for _, group := range r.RaftGroups {
+		paths = append(paths, filepath.Join("jetstream", system, "_js_", group))
+	}
+	for _, stream := range r.Streams {
+		names = append(names, stream[:]...)
+		paths = append(paths, filepath.Join("jetstream", stream[0], "streams", stream[1], "msgs"))
+	}
+	if slices.ContainsFunc(
+		names,
+		func(n string) bool { return !filepath.IsLocal(n) || n == "." || filepath.Base(n) != n },
+	) {
+		return nil, errors.New("it has a name that is not that of a directory")
+	}
+	return paths, nil
+}
+
+// repair ends any suspension in the store directory, and carries out the request in file if that exists.
+func repair(root, file, dir, system string) error {
+	raft := filepath.Join(dir, "jetstream", system, "_js_")
+	groups, _ := os.ReadDir(raft) // a new or unreadable volume has no suspension
+	for _, group := range slices.DeleteFunc(groups, func(e fs.DirEntry) bool { return !e.Type().IsRegular() }) {
+		if err := os.Remove(filepath.Join(raft, group.Name())); err != nil {
+			return err
+		}
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	var r Request
+	if err = json.Unmarshal(text, &r); err == nil {
+		err = r.run(dir, system)
+	}
+	if err != nil {
+		return fmt.Errorf("the repair request failed: %w", err)
+	}
+	return os.WriteFile(filepath.Join(root, ReceiptFile), []byte(r.Receipt()), 0o600)
+}
+
+func (r Request) run(dir, system string) error {
+	paths, err := r.paths(system)
+	if err != nil {
+		return err
+	}
+	aside := filepath.Join(dir, AsideDir)
+	switch r.Action {
+	case Clean:
+		return clean(aside, paths)
+	case Suspend, Rebuild:
+	default:
+		return fmt.Errorf("this image does not know the action %q", r.Action)
+	}
+	for i, path := range paths {
+		err := setAside(filepath.Join(dir, path), filepath.Join(aside, r.ID, path))
+		if err == nil && r.Action == Suspend && i < len(r.RaftGroups) {
+			err = os.WriteFile(filepath.Join(dir, path), nil, 0o600) // nats-server cannot create the directory
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setAside moves a directory unless its destination exists, which it always does afterwards.
+func setAside(from, to string) error {
+	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(to), 0o750); err != nil {
+		return err
+	}
+	if err := ignoreMissing(os.Rename(from, to)); err != nil {
+		return err
+	}
+	return cmp.Or(os.MkdirAll(to, 0o750), flush(filepath.Dir(to)), flush(filepath.Dir(from)))
+}
+
+// clean leaves empty directories, so that a repeated request does not set the new files aside.
+func clean(aside string, paths []string) error {
+	repairs, err := os.ReadDir(aside)
+	err = ignoreMissing(err)
+	for _, repair := range repairs {
+		for _, path := range paths {
+			path = filepath.Join(aside, repair.Name(), path)
+			err = cmp.Or(err, os.RemoveAll(path), ignoreMissing(os.Mkdir(path, 0o750)))
+		}
+	}
+	return err
+}
+
+func flush(dir string) error {
+	file, err := os.Open(dir)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	return cmp.Or(file.Sync(), file.Close())
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

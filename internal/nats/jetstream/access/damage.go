@@ -1,0 +1,59 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// GateIntact waits for the repair of a stream whose replicas differ, before any of them is moved or removed.
+var GateIntact = wait.Gate{Name: v1beta1.ReasonStreamDamaged, Patience: wait.Brief}
+
+// AskForRepair is the remedy for GateIntact.
+var AskForRepair = wait.Do("Have the owner of the NatsCluster repair it, as the status of that resource describes")
+
+// Damage has the NatsClusters that report on the replicas of streams. An account can only query a stream's leader.
+type Damage []clusterv1beta1.NatsCluster
+
+// ReadDamage lists the NatsClusters. Without a ClusterRole, it tries the given namespace and those in the connection's
+// host names. It finds none for servers that this installation does not manage.
+func (c Connector) ReadDamage(ctx context.Context, conn *nats.Conn, namespace string) (found Damage, _ error) {
+	namespaces := []string{"", namespace}
+	for _, url := range conn.Opts.Servers {
+		if service, _, is := strings.Cut(url, ".svc"); is {
+			namespaces = append(namespaces, service[strings.LastIndex(service, ".")+1:])
+		}
+	}
+	for _, namespace := range slices.Compact(namespaces) {
+		var list clusterv1beta1.NatsClusterList
+		err := c.Live.List(ctx, &list, client.InNamespace(namespace))
+		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
+			return nil, fmt.Errorf("checking the NatsClusters for damaged replicas: %w", err)
+		}
+		if found = append(found, list.Items...); err == nil && namespace == "" {
+			break
+		}
+	}
+	return found, nil
+}
+
+// Includes reports whether a stream in the named NATS cluster is listed as damaged, or may not have fitted in the list.
+func (d Damage) Includes(cluster, stream string, created v1beta1.Timestamp) bool {
+	return slices.ContainsFunc(d, func(c clusterv1beta1.NatsCluster) bool {
+		listed := c.Status.DamagedStreams
+		full := len(listed) == clusterv1beta1.MaxDamagedStreams && listed[len(listed)-1].Consumer == ""
+		return c.Name == cluster && (full || slices.ContainsFunc(listed, func(s clusterv1beta1.DamagedStream) bool {
+			return s.Stream == stream && s.Created == string(created)
+		}))
+	})
+}

@@ -1,0 +1,228 @@
+// Package replicas compares what the replicas of a stream store. All its functions are pure.
+//
+// The servers are not read at the same instant, so their counters differ under load. Each counter is therefore a range
+// over several replies. Replicas that have passed through a common sequence differ if the ranges of another counter do
+// not meet. One result is enough to postpone a removal, but must persist before it is reported.
+package replicas
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+)
+
+// A Range has the lowest and the highest observed value of a counter.
+type Range struct{ Min, Max uint64 }
+
+func (r Range) below(other Range) bool { return r.Max < other.Min }
+func (r Range) meets(other Range) bool { return !r.below(other) && !other.below(r) }
+func (r Range) isConstant() bool       { return r.Min == r.Max }
+func (r Range) join(other Range) Range { return Range{min(r.Min, other.Min), max(r.Max, other.Max)} }
+
+// Contents describes the messages of a replica.
+type Contents struct {
+	First, Last, Messages Range
+	// Gaps counts the absent sequences between First and Last, and Removed all absent ones up to Last.
+	Gaps, Removed Range
+	// Bytes and LastTime, the time of the last message, are those of the latest reply.
+	Bytes             uint64
+	Created, LastTime time.Time
+	// Expiring is true if the first message is near the age limit, which each server enforces by its own clock.
+	Expiring bool
+	// Samples counts the replies.
+	Samples int
+}
+
+// Sample returns the contents according to one reply.
+func Sample(first, last, messages uint64) Contents {
+	at := func(value uint64) Range { return Range{value, value} }
+	c := Contents{First: at(first), Last: at(last), Messages: at(messages), Removed: at(last - messages), Samples: 1}
+	if messages > 0 {
+		c.Gaps = at(max(last-first+1, messages) - messages)
+	}
+	return c
+}
+
+// Join adds earlier replies of the same process.
+func (c Contents) Join(earlier Contents) Contents {
+	c.First, c.Last, c.Messages = c.First.join(earlier.First), c.Last.join(earlier.Last), c.Messages.join(earlier.Messages)
+	c.Gaps, c.Removed = c.Gaps.join(earlier.Gaps), c.Removed.join(earlier.Removed)
+	c.Expiring, c.Samples = c.Expiring || earlier.Expiring, c.Samples+earlier.Samples
+	return c
+}
+
+func (c Contents) isContiguous() bool { return c.Gaps.Max == 0 && c.Messages.Min > 0 }
+
+func (c Contents) hasFewer(other Contents) bool {
+	return c.Messages.below(other.Messages) || other.Removed.below(c.Removed)
+}
+
+// lacks reports whether other has messages that c does not. Under a count or size limit, a replica with a hole keeps
+// older messages instead, so that only its gaps show the damage.
+func (c Contents) lacks(other Contents) bool {
+	moreGaps := other.Gaps.below(c.Gaps)
+	switch {
+	case !c.Last.meets(other.Last):
+		return false
+	case moreGaps && other.isContiguous():
+		return true
+	case (c.Expiring || other.Expiring) && !c.First.meets(other.First):
+		return false
+	}
+	return c.hasFewer(other) || moreGaps && !other.hasFewer(c)
+}
+
+// covers reports whether c has every sequence that other has. Counters cannot show that if c has gaps.
+func (c Contents) covers(other Contents) bool {
+	return other.Messages.Max == 0 || c.isContiguous() && !other.First.below(c.First)
+}
+
+// conflicts reports whether two idle replicas have different messages under the same sequences.
+func (c Contents) conflicts(other Contents) bool {
+	same := c.First == other.First && c.Last == other.Last && c.isContiguous() && other.isContiguous()
+	return same && c.First.isConstant() && c.Last.isConstant() &&
+		(c.Bytes != other.Bytes || !c.LastTime.Equal(other.LastTime))
+}
+
+// State is a replica's part in its Raft group.
+type State int
+
+const (
+	// Unknown means that the replica is starting, copying or out of contact with the leader.
+	Unknown State = iota
+	// Current means that the replica leads, or that the leader reports it as current.
+	Current
+	// Lagging means that the replica knows the leader, which does not report it as current.
+	Lagging
+	// Unloaded means that the server has failed to load the Raft state.
+	Unloaded
+)
+
+// A Replica is one server's part of a Group. That of a consumer has no contents.
+type Replica struct {
+	Server string
+	State  State
+	Contents
+}
+
+// hasLeft reports whether the replica has another history than the leader: it is ahead, has other messages, or stands
+// still behind it. The leader of an empty mirror advances alone.
+func (r Replica) hasLeft(leader Replica) bool {
+	if r.State == Unknown || leader.State != Current {
+		return false
+	}
+	stuck := r.State != Unloaded && r.Last.isConstant() && r.Last.below(leader.Last) && leader.Messages.Min > 0
+	return stuck || r.Messages.Min > 0 && leader.Last.below(r.Last) || r.conflicts(leader.Contents)
+}
+
+// A Group is a stream or consumer.
+type Group struct {
+	// Title names it for people, and RaftGroup on disk. Leader is empty unless exactly one server leads.
+	Title, RaftGroup, Leader string
+	// Size is the configured number of replicas, and Replicas has those of the responding servers.
+	Size     int
+	Replicas []Replica
+	// Consumers maps the consumers of a stream with a finding to their leaders, which read their own replica.
+	Consumers map[string]string
+	// Position is the stream sequence of a consumer's last delivery.
+	Position uint64
+	Finding
+}
+
+// A Finding is the result of a comparison. The zero value means that no damage was seen.
+type Finding struct {
+	// Reason is one of the ReplicasAgree condition.
+	Reason          string
+	Damaged, Intact []string
+}
+
+// On returns the server's replica, or one with the state Unknown.
+func (g Group) On(server string) Replica {
+	for _, r := range g.Replicas {
+		if r.Server == server {
+			return r
+		}
+	}
+	return Replica{}
+}
+
+// Agrees reports whether every replica was compared, and none differs.
+func (g Group) Agrees() bool {
+	leader := g.On(g.Leader)
+	return g.Reason == "" && leader.State == Current && len(g.Replicas) >= g.Size &&
+		!slices.ContainsFunc(g.Replicas, func(r Replica) bool {
+			return r.State != Current || !r.Last.meets(leader.Last) && leader.Messages.Min > 0
+		})
+}
+
+// severity orders the reasons of a finding, worst last.
+var severity = []string{
+	"", v1beta1.ReasonRaftStateCorrupt, v1beta1.ReasonMessagesMissing, v1beta1.ReasonReplicasDiffer,
+	v1beta1.ReasonReplicasDiverged,
+}
+
+// Compare returns the damage that the replicas show. A larger minority is not trusted, because it may have missed
+// deletions.
+func (g Group) Compare() (f Finding) {
+	for _, r := range g.Replicas {
+		reason := g.judge(r)
+		if reason != "" {
+			f.Damaged = append(f.Damaged, r.Server)
+		} else if r.State == Current || g.Leader == "" {
+			f.Intact = append(f.Intact, r.Server)
+		}
+		f.Reason = severity[max(slices.Index(severity, f.Reason), slices.Index(severity, reason))]
+	}
+	switch {
+	case f.Reason == "":
+		return Finding{}
+	case f.Reason == v1beta1.ReasonRaftStateCorrupt && 2*len(f.Damaged) >= g.Size: // the rest may lack the last writes
+		f.Reason = v1beta1.ReasonReplicasDiverged
+	case f.Reason == v1beta1.ReasonMessagesMissing && 2*len(f.Intact) <= g.Size:
+		f.Reason = v1beta1.ReasonReplicasDiffer
+	}
+	return f
+}
+
+// judge returns the reason for one replica, or "".
+func (g Group) judge(r Replica) (reason string) {
+	leader := g.On(g.Leader)
+	switch {
+	case r.hasLeft(leader):
+		return v1beta1.ReasonReplicasDiverged
+	case r.State == Unloaded:
+		return v1beta1.ReasonRaftStateCorrupt
+	case r.State != Current:
+		return ""
+	}
+	for _, other := range g.Replicas {
+		if other.State != Current || !r.lacks(other.Contents) {
+			continue
+		}
+		if other.covers(r.Contents) {
+			return v1beta1.ReasonMessagesMissing
+		}
+		reason = v1beta1.ReasonReplicasDiffer
+	}
+	return reason
+}
+
+// NeedsChoice reports whether a finding with the reason leaves it to the user which replica to keep.
+func NeedsChoice(reason string) bool {
+	return reason == v1beta1.ReasonReplicasDiffer || reason == v1beta1.ReasonReplicasDiverged
+}
+
+// IsSole reports whether the server may have messages that no other server has.
+func IsSole(d v1beta1.DamagedStream, server string) bool {
+	if slices.Contains(d.Damaged, server) {
+		return d.Reason == v1beta1.ReasonReplicasDiverged || d.Reason == v1beta1.ReasonReplicasDiffer && len(d.Intact) == 0
+	}
+	return slices.Equal(d.Intact, []string{server})
+}
+
+// BlocksRemoval reports whether replacing the server's replica with a copy of the leader's could lose messages.
+func (f Finding) BlocksRemoval(server, leader string) bool {
+	return slices.Contains(f.Intact, server) ||
+		slices.Contains(f.Damaged, server) && (NeedsChoice(f.Reason) || !slices.Contains(f.Intact, leader))
+}

@@ -1,0 +1,129 @@
+package settled
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+)
+
+const (
+	// maxSkew is the tolerated difference between the servers' clocks.
+	maxSkew = time.Minute
+	// loadTime is the uptime below which a missing Raft node is no sign of damage.
+	loadTime = 15 * time.Second
+)
+
+// contents returns what a replica stores. now is the time of its server.
+func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
+	state := stream.State
+	c := replicas.Sample(state.FirstSeq, state.LastSeq, state.Messages)
+	c.Bytes, c.Created, c.LastTime = state.Bytes, stream.Created, state.LastTime
+	if config := stream.Config; config != nil && config.MaxAge > 0 && state.Messages > 0 {
+		c.Expiring = now.Sub(state.FirstTime) > config.MaxAge-maxSkew
+	}
+	return &c
+}
+
+// compare fills Replicas.
+func (v *Verdict) compare(groups []merged) {
+	v.Replicas = map[Group]replicas.Group{}
+	for _, g := range groups { // a stream precedes its consumers
+		if g.Group.Stream == "" {
+			continue
+		}
+		group := v.compareGroup(g)
+		if g.Group.Consumer != "" {
+			stream := v.Replicas[Group{Account: g.Group.Account, Stream: g.Group.Stream}]
+			if stream.Reason != "" {
+				stream.Consumers[g.Group.Consumer] = group.Leader
+			} else if group.Reason == "" && stream.Agrees() && g.Position > stream.On(stream.Leader).Last.Max {
+				group.Reason, group.Position = v1beta1.ReasonConsumerAhead, g.Position
+			}
+			if group.Agrees() && stream.Agrees() {
+				continue
+			}
+		}
+		group.Title = g.title()
+		v.Replicas[g.Group] = group
+	}
+}
+
+func (v *Verdict) compareGroup(g merged) replicas.Group {
+	group := replicas.Group{Size: g.Replicas, Replicas: make([]replicas.Replica, len(g.holders))}
+	if g.Replicas == 1 && len(g.holders) == 1 { // a standalone server names no leader
+		group.Leader = g.holders[0].name
+	} else if g.claims == 1 {
+		group.Leader = g.leader
+	}
+	for i, h := range g.holders {
+		group.RaftGroup, group.Replicas[i].Server = cmp.Or(group.RaftGroup, h.RaftGroup), h.name
+		if h.Contents != nil {
+			group.Replicas[i].Contents = *h.Contents
+		}
+		if !g.Moving && !slices.Contains(v.Down, h.name) {
+			group.Replicas[i].State = v.stateOf(g, h, group.Leader)
+		}
+	}
+	if group.Finding = group.Compare(); group.Reason != "" {
+		group.Consumers = map[string]string{}
+	}
+	return group
+}
+
+func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
+	server := v.Servers[h.name]
+	problem := server.Health.Groups[g.Group]
+	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == h.name && !m.Offline })
+	switch {
+	case h.name == leader:
+		return replicas.Current
+	case !h.Raft && g.failedToLoad(problem, server.Uptime):
+		return replicas.Unloaded
+	case leader == "" || h.Leader != leader || i < 0 || server.Health.WriteFailed,
+		strings.HasSuffix(problem, "catching up"):
+		return replicas.Unknown
+	case g.Members[i].Current:
+		return replicas.Current
+	}
+	return replicas.Lagging
+}
+
+// failedToLoad reports whether a failed health check points at the server's Raft state. nats-server does not always keep
+// the cause. If no server runs the group, that is more likely its account.
+func (g merged) failedToLoad(problem string, uptime time.Duration) bool {
+	return strings.HasSuffix(problem, " corrupt") || strings.HasSuffix(problem, "corrupt peer state") ||
+		strings.HasSuffix(problem, "group node missing") && uptime >= loadTime &&
+			slices.ContainsFunc(g.holders, func(h holder) bool { return h.Raft })
+}
+
+// HasFindings reports whether any comparison shows damage.
+func (v *Verdict) HasFindings() bool {
+	for _, group := range v.Replicas {
+		if group.Reason != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// Excusing returns the verdict for SettledExcept without the damaged replicas, which waiting does not make current.
+func (v *Verdict) Excusing(damage []v1beta1.DamagedStream) *Verdict {
+	excused := map[string][]string{}
+	for _, d := range damage {
+		excused[v.Replicas[d.GroupReference].Title] = d.Damaged
+	}
+	next := *v
+	next.Groups = nil
+	for _, g := range v.Groups {
+		g.Servers = slices.DeleteFunc(slices.Clone(g.Servers), func(server string) bool {
+			return g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(excused[g.Group], server)
+		})
+		next.Groups = append(next.Groups, g)
+	}
+	return &next
+}

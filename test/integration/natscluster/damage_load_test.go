@@ -1,0 +1,95 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	k8swait "k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+)
+
+var busyStreams = []jetstream.StreamConfig{
+	{Name: "age", MaxAge: 5 * time.Second},
+	{Name: "count", MaxMsgs: 100},
+	{Name: "interest", Retention: jetstream.InterestPolicy},
+	{Name: "queue", Retention: jetstream.WorkQueuePolicy},
+	{Name: "purged"},
+	{Name: "mirror", Mirror: &jetstream.StreamSource{Name: "count"}, MaxMsgs: 500},
+}
+
+// startLoad keeps busyStreams and a bucket changing. Requests fail while servers restart, so it ignores errors.
+func (l *disks) startLoad(js jetstream.JetStream) (stop func()) {
+	ctx, cancel := context.WithCancel(l.Context())
+	var all sync.WaitGroup
+	every := func(period time.Duration, do func(context.Context)) {
+		all.Go(func() {
+			k8swait.UntilWithContext(ctx, func(ctx context.Context) {
+				ctx, cancel := context.WithTimeout(ctx, time.Second)
+				defer cancel()
+				do(ctx)
+			}, period)
+		})
+	}
+	for _, config := range busyStreams {
+		config.Replicas = 3
+		stream, err := js.CreateStream(ctx, config)
+		l.ok(nil, err)
+		consumer, err := stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "worker", AckWait: 3 * time.Second})
+		l.ok(nil, err)
+		l.ok(consumer.Consume(func(message jetstream.Msg) {
+			if rand.N(10) > 0 { // the others leave gaps until they are delivered again
+				_ = message.Ack()
+			}
+		}))
+		if config.Mirror == nil {
+			every(100*time.Millisecond, func(ctx context.Context) { _, _ = js.Publish(ctx, config.Name, []byte("x")) })
+		}
+		if config.Name == "purged" {
+			every(3*time.Second, func(ctx context.Context) { _ = stream.Purge(ctx) })
+		}
+	}
+	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "busy", Replicas: 3, History: 2})
+	l.ok(nil, err)
+	every(
+		25*time.Millisecond,
+		func(ctx context.Context) { _, _ = bucket.Put(ctx, strconv.Itoa(rand.N(200)), []byte("x")) },
+	)
+	every(time.Second, func(ctx context.Context) { _ = bucket.Purge(ctx, strconv.Itoa(rand.N(200))) })
+	return func() {
+		cancel()
+		all.Wait()
+	}
+}
+
+func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
+	l := startDisks(t, 1)
+	js, end := connect(t, l.clientURL(trio...))
+	defer end()
+	stop, before, polls := l.startLoad(js), l.processes(), 0
+	defer stop()
+	l.Consistently(func() []v1beta1.DamagedStream {
+		if polls++; polls == 30 {
+			l.change("demo", moreMemory)
+		}
+		l.annotate("example.com/poll", fmt.Sprint(polls)) // compares far more often than the resync period
+		return l.cluster("demo").Status.DamagedStreams
+	}).WithTimeout(10 * time.Minute).WithPolling(4 * time.Second).Should(gomega.BeEmpty())
+	l.checkAllRestarted(before)
+	l.until("demo", "compared", isRepaired)
+	for _, config := range append(busyStreams, jetstream.StreamConfig{Name: "KV_busy"}) {
+		stream, err := js.Stream(t.Context(), config.Name)
+		l.ok(nil, err)
+		t.Logf("%s: %d messages in total", config.Name, stream.CachedInfo().State.LastSeq)
+		l.Expect(stream.CachedInfo().State.LastSeq).To(gomega.BeNumerically(">", 2000))
+	}
+}

@@ -1,0 +1,295 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const secondBlock = "$G/streams/orders/msgs/2.blk"
+
+// disks is a cluster with the stream orders, whose volumes the test can change.
+type disks struct {
+	*lab
+	t *testing.T
+	// stores has each server's JetStream directory.
+	stores map[string]string
+}
+
+func startDisks(t *testing.T, count int) *disks {
+	t.Helper()
+	tier.FullOnly(t)
+	t.Parallel()
+	l := &disks{newLab(t), t, map[string]string{}}
+	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
+		Namespace: l.Namespace, Servers: kubelet.ServersFromEnv(t),
+		Init: func(container corev1.Container, root string) error {
+			return cmp.Or(os.MkdirAll(filepath.Join(root, "dev"), 0o700), storecheck.Check(t.Context(), root, container.Args[1]))
+		},
+	})
+	l.stopControllers = l.startController(controllerOptions{storeCheckImage: "controller:1"})
+	l.Add(withJetStream("demo", 3))
+	l.untilSteady("demo")
+	l.untilMeshed(trio...)
+	for _, server := range trio {
+		dir, err := filepath.EvalSymlinks(l.kubelet.Dir(server+"-0", "/data/jetstream/jetstream"))
+		l.ok(nil, err)
+		l.stores[server] = dir
+	}
+	l.use(func(js jetstream.JetStream) error {
+		l.ok(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "orders", Replicas: 3}))
+		l.ok(js.CreateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}))
+		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-0"))
+		return realnats.Publish(t.Context(), js, "orders", 1, count)
+	})
+	return l
+}
+
+func (l *disks) ok(_ any, err error) {
+	l.Helper()
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+}
+
+func (l *disks) use(do func(jetstream.JetStream) error) {
+	l.Helper()
+	js, end := connect(l.t, l.clientURL(trio...))
+	defer end()
+	l.ok(nil, do(js))
+}
+
+func (l *disks) stop(server string) {
+	l.kubelet.MarkUnschedulable(server + "-0")
+	l.delete(env.Get(l, server+"-0", &corev1.Pod{}))
+}
+
+// corrupt restarts the server with one bit changed in each of the files.
+func (l *disks) corrupt(server string, patterns ...string) {
+	l.stop(server)
+	for _, pattern := range patterns {
+		l.ok(nil, realnats.FlipBit(filepath.Join(l.stores[server], pattern)))
+	}
+	l.kubelet.MarkSchedulable(server + "-0")
+}
+
+func (l *disks) untilReported(why string) string {
+	l.Helper()
+	start := time.Now()
+	seen := l.until("demo", why, reason(v1beta1.ConditionReplicasAgree, why))
+	l.Logf("reported after %s: %s", time.Since(start).Round(time.Second), seen.Status.DamagedStreams[0].Message)
+	return condition(seen, v1beta1.ConditionReplicasAgree).Message
+}
+
+func (l *disks) untilGate(operation, gate string) {
+	l.Helper()
+	l.Eventually(func() any { return l.cluster("demo").Status.Waits }).Should(gomega.ContainElement(
+		gomega.And(gomega.HaveField("Operation", operation), gomega.HaveField("Gate", gate))))
+}
+
+// follow sets the annotations for the repair command in the status, which keeps the given server if there is a choice.
+func (l *disks) follow(keep string) {
+	l.Helper()
+	for _, w := range l.cluster("demo").Status.Waits {
+		for _, remedy := range w.Remedies {
+			args := remedy.Command
+			if w.Operation != "Damage" || !slices.Contains(args, "repair") || !strings.HasSuffix(args[len(args)-1], keep) {
+				continue
+			}
+			if keep != "" {
+				l.annotate(v1beta1.AnnotationKeepReplica, args[len(args)-1])
+			}
+			l.annotate(v1beta1.AnnotationRepairServer, path.Base(args[3]))
+			return
+		}
+	}
+	l.Fatal("the status names no repair")
+}
+
+func isRepaired(cluster *v1beta1.NatsCluster) bool {
+	return cluster.Status.Repair == nil && reason(v1beta1.ConditionReplicasAgree, v1beta1.ReasonCountsMatch)(cluster)
+}
+
+func (l *disks) expectRepaired(count int) {
+	l.Helper()
+	l.until("demo", "repaired", isRepaired)
+	l.untilSteady("demo")
+	l.untilMeshed(trio...)
+	l.use(func(js jetstream.JetStream) error {
+		return realnats.ReadReplicas(l.Context(), js, "orders", count, trio...)
+	})
+	for server, store := range l.stores {
+		l.Expect(filepath.Glob(store + "/../set-aside/*/jetstream/*/streams/*/msgs/*")).To(gomega.BeEmpty())
+		l.Expect(env.Get(l, server+"-config", &corev1.ConfigMap{}).BinaryData).To(gomega.BeEmpty())
+	}
+}
+
+func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
+	l := startDisks(t, 1500)
+	l.corrupt("demo-1", secondBlock)
+	l.use(func(js jetstream.JetStream) error {
+		return realnats.ReadReplicas(t.Context(), js, "orders", 0, "demo-1")
+	})
+	l.annotate(v1beta1.AnnotationReplaceServer, "demo-2")
+	l.Expect(l.untilReported(v1beta1.ReasonMessagesMissing)).
+		To(gomega.MatchRegexp(`orders: demo-0 has 1500 messages .* demo-1 has 1[23]\d\d messages`))
+	l.untilGate("Replacement", "ReplicasRepaired")
+	l.Expect(l.cluster("demo").Status.SpareServer).To(gomega.BeEmpty())
+	l.annotate(v1beta1.AnnotationReplaceServer, "")
+	l.use(func(js jetstream.JetStream) error {
+		l.Eventually(js.Stream).WithArguments(t.Context(), "orders").
+			Should(gomega.HaveField("CachedInfo().Cluster.Leader", "demo-0"))
+		return nil
+	})
+	groups, err := (&clustercontroller.Reconciler{Live: l.Client, Monitor: monitorapi.Client{}}).
+		Replicas(t.Context(), l.cluster("demo"))
+	l.ok(nil, err)
+	i := slices.IndexFunc(groups, func(g redundancy.Group) bool { return g.Name == "stream $G/orders" })
+	l.Expect(groups[i].Members[1].Unavailable).To(gomega.BeTrue())
+
+	t.Log("The damage does not block a rollout.")
+	before := l.processes()
+	l.change("demo", moreMemory)
+	l.until("demo", "rolled out", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUpToDate))
+	l.checkAllRestarted(before)
+
+	from := l.mark()
+	l.follow("")
+	l.expectRepaired(1500)
+	l.Expect(l.stops(from)).To(gomega.HaveLen(2))
+}
+
+func TestOnlyIntactReplicaIsProtectedAndCopied(t *testing.T) {
+	l := startDisks(t, 900)
+	l.corrupt("demo-1", secondBlock)
+	l.untilReported(v1beta1.ReasonMessagesMissing)
+	l.stop("demo-2")
+	l.ok(nil, os.Truncate(filepath.Join(l.stores["demo-2"], secondBlock), 1<<20))
+	l.kubelet.MarkSchedulable("demo-2-0")
+	l.untilReported(v1beta1.ReasonReplicasDiffer)
+	from := l.mark()
+	l.annotate(v1beta1.AnnotationRepairServer, "demo-1")
+	l.change("demo", moreMemory)
+	l.untilGate("RollingRestart", "ReplicasRepaired")
+	l.Expect(l.cluster("demo").Status.Repair).To(gomega.BeNil())
+	l.Expect(l.stops(from)).NotTo(gomega.ContainElement(gomega.HavePrefix("demo-0")))
+	l.follow("demo-0")
+	l.expectRepaired(900)
+	l.oneAtATime(from)
+}
+
+func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
+	l := startDisks(t, 50)
+	var server string
+	l.use(func(js jetstream.JetStream) error { // replaying the first limit would delete messages
+		stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "single", MaxMsgs: 2})
+		l.ok(nil, err)
+		server = stream.CachedInfo().Cluster.Leader
+		l.ok(js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "single"}))
+		return realnats.Publish(t.Context(), js, "single", 1, 10)
+	})
+	for _, group := range []string{"_meta_", "S-R3F-*", "C-R3F-*"} {
+		l.corrupt(server, "$SYS/_js_/"+group+"/snapshots/*")
+		l.untilReported(v1beta1.ReasonRaftStateCorrupt)
+		l.follow("")
+		l.expectRepaired(50)
+		l.use(func(js jetstream.JetStream) error {
+			return realnats.ReadReplicas(t.Context(), js, "single", 10, server)
+		})
+	}
+}
+
+// diverge leaves 120 messages on demo-0 and 20 on the others. A copy of the volume stands in for unflushed writes.
+func (l *disks) diverge() {
+	l.stop("demo-1")
+	flushed := filepath.Join(l.TempDir(), "store")
+	l.ok(nil, os.CopyFS(flushed, os.DirFS(l.stores["demo-2"])))
+	l.use(func(js jetstream.JetStream) error { return realnats.Publish(l.Context(), js, "orders", 21, 120) })
+	l.stop("demo-2")
+	l.ok(nil, cmp.Or(os.RemoveAll(l.stores["demo-2"]), os.CopyFS(l.stores["demo-2"], os.DirFS(flushed))))
+	thaw := l.kubelet.Freeze("demo-0-0")
+	from := l.mark()
+	l.kubelet.MarkSchedulable("demo-1-0")
+	l.kubelet.MarkSchedulable("demo-2-0")
+	l.Eventually(func() bool { return l.readySince(from, "demo-1") && l.readySince(from, "demo-2") }).
+		Should(gomega.BeTrue())
+	thaw()
+	l.Expect(l.untilReported(v1beta1.ReasonReplicasDiverged)).
+		To(gomega.MatchRegexp("demo-0 has 120 messages .* demo-1 has 20 messages"))
+}
+
+func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
+	l := startDisks(t, 20)
+	l.diverge()
+	l.use(func(js jetstream.JetStream) error { return realnats.Publish(t.Context(), js, "orders", 21, 150) })
+	l.follow("demo-1")
+	l.expectRepaired(150)
+}
+
+// The repair that keeps the longer replica has every kind of step. The controller crashes around each of its writes.
+func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
+	l := startDisks(t, 20)
+	l.diverge()
+	l.stopControllers()
+	r := crashinject.New(crashinject.Options{
+		Change: "repair",
+		Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
+			if !c.Effect() || dependsOnTiming(c) || c.Object == crashinject.Events {
+				return nil
+			}
+			return []crashinject.Ending{crashinject.Before, crashinject.After}
+		},
+		Part: func(_ string, body []byte) (string, bool) {
+			var cluster v1beta1.NatsCluster
+			if json.Unmarshal(body, &cluster) != nil || cluster.Status.Repair == nil {
+				return "", cluster.Status.ObservedGeneration > 0
+			}
+			return fmt.Sprint(cluster.Status.Repair.Restarts, cluster.Status.Repair.PodUID != ""), true
+		},
+	})
+	from := l.mark()
+	l.follow("demo-0")
+	crashes := r.RunAll(func(v *crashinject.Victim) (stop func()) {
+		return l.startController(controllerOptions{storeCheckImage: "controller:1", transport: v.Through})
+	}, func(dead <-chan struct{}) {
+		l.until("demo", "repaired", func(cluster *v1beta1.NatsCluster) bool {
+			select {
+			case <-dead:
+				return true
+			default:
+				return isRepaired(cluster) && len(cluster.Status.Waits) == 0
+			}
+		})
+	})
+	t.Logf("%d crashes", crashes)
+	l.Expect(r.Left()).To(gomega.BeEmpty())
+	l.Expect(r.Saw(crashinject.Call{Step: "repair of 4 true", Verb: http.MethodDelete, Object: "pods/demo-2-0"})).
+		To(gomega.BeTrue())
+	l.startController(controllerOptions{storeCheckImage: "controller:1"})
+	l.expectRepaired(120)
+	l.Expect(l.stops(from)).
+		To(gomega.And(gomega.HaveLen(5), gomega.Not(gomega.ContainElement(gomega.HavePrefix("demo-0")))))
+}
