@@ -81,8 +81,8 @@ func (a *app) repairCommand() *cobra.Command {
 		Use:   "repair [CLUSTER/]MEMBER",
 		Args:  cobra.ExactArgs(1),
 		Short: "Rebuild the damaged data of a NATS server or Garage node",
-		Long: `Rebuild what the status reports as damaged from an intact replica, and follow the progress. The member keeps its
-volume and its other data. The damaged files are set aside until the result has been checked.`,
+		Long: `Rebuild what the status reports as damaged from an intact replica, and follow the progress. The member keeps
+its volume and its other data. The damaged files are set aside until the result has been checked.`,
 		Example: `  kubectl holdfast repair demo-1
   kubectl holdfast repair demo-1 --keep demo-0`,
 		ValidArgsFunction: a.complete(memberNames),

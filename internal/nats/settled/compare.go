@@ -93,8 +93,8 @@ func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 	return replicas.Lagging
 }
 
-// failedToLoad reports whether a failed health check points at the server's Raft state. nats-server does not always keep
-// the cause. If no server runs the group, that is more likely its account.
+// failedToLoad reports whether a failed health check points at the server's Raft state. nats-server does not always
+// keep the cause. If no server runs the group, that is more likely its account.
 func (g merged) failedToLoad(problem string, uptime time.Duration) bool {
 	return strings.HasSuffix(problem, " corrupt") || strings.HasSuffix(problem, "corrupt peer state") ||
 		strings.HasSuffix(problem, "group node missing") && uptime >= loadTime &&

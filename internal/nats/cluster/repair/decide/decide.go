@@ -141,8 +141,8 @@ func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 	return in.checkQuorum(g, now)
 }
 
-// checkQuorum blocks unless the stream continues under a kept leader. If only one replica is rebuilt, its restart leaves
-// no other candidates.
+// checkQuorum blocks unless the stream continues under a kept leader. If only one replica is rebuilt, its restart
+// leaves no other candidates.
 func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
 	for _, step := range Steps(&in.Journal)[:in.Journal.Restarts] {
 		if slices.Contains(g.Rebuild, step.Server) && now.On(step.Server).State != replicas.Current {
