@@ -10,6 +10,8 @@
 //	garage-operator check-identity METADATA ID...      fail if the metadata belongs to one of the lost nodes
 //	garage-operator probe-metadata METADATA ID         fail unless the directory has a layout and is writable
 //	garage-operator purge-cluster-layout METADATA ID   rename the layout file, once for each ID
+//
+// Package metadatadir has those that flush a node key and repair a metadata database.
 package main
 
 import (

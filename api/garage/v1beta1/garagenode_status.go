@@ -62,6 +62,12 @@ type GarageNodeStatus struct {
 	// drainProof is set once a drain has verified that the node's data is on the remaining nodes.
 	// +optional
 	DrainProof DrainProof `json:"drainProof,omitzero"`
+	// repair is set while the node's metadata database is being repaired.
+	// +optional
+	Repair MetadataRepair `json:"repair,omitzero"`
+	// lastSnapshotAt is when the newest complete metadata snapshot that the operator scheduled began.
+	// +optional
+	LastSnapshotAt *metav1.Time `json:"lastSnapshotAt,omitempty"`
 	// cyclePhase is the progress of a replacement that the cycle annotation requested.
 	// +optional
 	CyclePhase CyclePhase `json:"cyclePhase,omitempty"` //nolint:kubeapilinter // existing clients read this name

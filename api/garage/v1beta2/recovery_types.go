@@ -14,6 +14,12 @@ const (
 	// AnnotationAcknowledgeLostData on a GarageNode, set to its node ID, lets the node continue on an empty data
 	// volume. The operator removes it when the blocks are restored.
 	AnnotationAcknowledgeLostData = "garage.rajsingh.info/acknowledge-lost-data"
+	// AnnotationRepairMetadata on a GarageNode replaces its metadata database. The value is its node ID, a slash, and the
+	// first eight characters of status.observedPodUid. The operator removes it when the repair ends.
+	AnnotationRepairMetadata = "garage.rajsingh.info/repair-metadata"
+	// AnnotationRestoreSnapshot on a GarageNode lets a repair without an intact replica restore a snapshot. The value is
+	// status.repair.id, a slash, and the snapshot's name or "none".
+	AnnotationRestoreSnapshot = "garage.rajsingh.info/restore-snapshot"
 	// AnnotationAcknowledgeHistoryLost on a GarageCluster, set to its UID, clears the HistoryLost condition.
 	AnnotationAcknowledgeHistoryLost = "garage.rajsingh.info/acknowledge-history-lost"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
@@ -41,6 +47,12 @@ const (
 	ReasonDataVolumeLost = "DataVolumeLost"
 	// ReasonMetadataVolumeLost means that the volume with a node's identity was replaced or is being deleted.
 	ReasonMetadataVolumeLost = "MetadataVolumeLost"
+	// ReasonMetadataDamaged means that Garage exits because its metadata database is damaged.
+	ReasonMetadataDamaged = "MetadataDamaged"
+	// ReasonRepairingMetadata means that a node's metadata database is being replaced.
+	ReasonRepairingMetadata = "RepairingMetadata"
+	// ReasonNoIntactMetadata means that a repair needs a snapshot, because no intact replica may remain.
+	ReasonNoIntactMetadata = "NoIntactMetadata"
 	// ReasonNodeUnreachable means that no member has seen a node for ten minutes.
 	ReasonNodeUnreachable = "NodeUnreachable"
 	// ReasonRecoveryBlocked means that an acknowledgement is invalid or unsafe, or that a node has outdated volumes.

@@ -18,6 +18,7 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
@@ -44,7 +45,11 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	case len(args) == 3 && factor.Tasks[args[0]] != nil:
 		return factor.Tasks[args[0]](ctx, args[1], args[2])
 	}
-	return runControllers(ctx, args, clock)
+	output, err := metadatadir.Run(args)
+	if errors.Is(err, metadatadir.ErrNoTask) {
+		return runControllers(ctx, args, clock)
+	}
+	return errors.Join(err, os.WriteFile(terminationLog, []byte(output), 0o600))
 }
 
 func runControllers(ctx context.Context, args []string, clock clock.PassiveClock) error {
@@ -68,6 +73,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 			Clock:        clock,
 			DefaultImage: settings.garage,
 			ScanImage:    settings.own,
+Durable: true,
 
 			ResyncPeriod: options.ResyncPeriod,
 			OwnerID:      options.OwnerID,

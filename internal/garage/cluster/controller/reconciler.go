@@ -18,6 +18,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/monitoring"
@@ -70,6 +72,10 @@ type Reconciler struct {
 	// Pools enables node-local pools and zoneFrom, and reports the Kubernetes version for them. It requires the cache
 	// entries of CachedForPools. If it is nil, Kubernetes Nodes and DaemonSets are not watched.
 	Pools discovery.ServerVersionInterface
+	// Durable enables the Pods that flush the keys of new nodes, and the operator's metadata snapshots.
+	Durable bool
+	// RevokeAgain, if set, runs before a node joins the S3 Service, and after it restarts.
+	RevokeAgain serving.RevokeFunc
 
 	memories memories
 	writers  step.Locks
@@ -90,7 +96,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	out.resyncPeriod = r.ResyncPeriod
 	steps := reconciliation{
 		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
+		durable: r.Durable,
 	}
+	memory.audit.Revoke = r.RevokeAgain
 	stepCtx, done := memory.limit.start(ctx, r.StepTime)
 	if cluster.IsHandle() {
 		steps.runHandle(stepCtx)
@@ -178,6 +186,8 @@ type clusterMemory struct {
 	limit    timeLimit
 	pools    nodepool.Memory
 	replicas replication.Memory
+	audit serving.Audit
+	snapshots durable.Snapshots
 	// ineffective is the last event about settings without effect.
 	ineffective string
 }
@@ -196,7 +206,7 @@ func (m *memories) get(cluster *v1beta2.GarageCluster) *clusterMemory {
 	}
 	key := client.ObjectKeyFromObject(cluster)
 	if memory := m.byName[key]; memory == nil || memory.uid != cluster.UID {
-		memory = &clusterMemory{uid: cluster.UID}
+		memory = &clusterMemory{uid: cluster.UID, snapshots: durable.Snapshots{}}
 		memory.factor = factor.Memory{Health: &memory.Health, Resync: &memory.Resync}
 		m.byName[key] = memory
 	}

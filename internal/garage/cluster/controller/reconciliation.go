@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
@@ -39,6 +40,7 @@ type reconciliation struct {
 	out          *reporter
 	memory       *clusterMemory
 	defaultImage string
+	durable bool
 
 	snap      observe.Snapshot
 	queryTime time.Duration
@@ -88,6 +90,9 @@ func (r *reconciliation) guardReplicas(ctx context.Context) {
 	result, out := r.memory.replicas.Restore(ctx, r.env, snap, rounds)
 	r.out.report.Replication = &result
 	r.out.proceed(out)
+	if r.durable && !ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false) {
+		r.out.proceed(r.memory.snapshots.Run(ctx, r.env, snap))
+	}
 }
 
 // converge prepares the snapshot, and then changes the topology.
@@ -258,6 +263,9 @@ func (r *reconciliation) observeMembers(ctx context.Context) bool {
 	start := r.env.Clock.Now()
 	r.snap.Processes = observe.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes)
 	r.queryTime = r.env.Clock.Since(start)
+	if r.durable {
+		durable.FlushKeys(ctx, r.env, r.snap)
+	}
 	r.out.report.Processes, r.out.report.ObservedAt, r.out.queryTime = r.snap.Processes, start, r.queryTime
 	r.out.report.PodProblems = observe.PodProblems(ctx, r.env.Live, r.snap.Nodes)
 
@@ -323,5 +331,5 @@ func (r *reconciliation) runOperations(ctx context.Context, inputs topology.Inpu
 
 func (r *reconciliation) syncServiceMembership(ctx context.Context) outcome.Outcome {
 	r.routing.synced = true
-	return serving.Run(ctx, r.env, r.snap, r.routing.identities, r.routing.leaving)
+	return serving.Run(ctx, r.env, r.snap, r.routing.identities, r.routing.leaving, &r.memory.audit)
 }

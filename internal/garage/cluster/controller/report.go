@@ -56,6 +56,7 @@ var (
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
 				v1beta2.ReasonDataVolumeLost, v1beta2.ReasonMetadataVolumeLost, v1beta2.ReasonNodeUnreachable,
+				v1beta2.ReasonMetadataDamaged, v1beta2.ReasonNoIntactMetadata,
 				v1beta2.ReasonRecoveryBlocked, v1beta2.ReasonIncompatibleCluster, v1beta2.ReasonPendingRemoval,
 				v1beta2.ReasonIdentityCollision, v1beta2.ReasonSelectorConflict, v1beta2.ReasonHostPathConflict,
 				v1beta2.ReasonReplicationUnsafe, v1beta2.ReasonDirectNodeLocalPoolMoveBlocked, v1beta2.ReasonMemberLimitExceeded,

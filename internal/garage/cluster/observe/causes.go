@@ -1,10 +1,13 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -56,4 +59,22 @@ func (p Process) FullDisk() string {
 		return "data"
 	}
 	return ""
+}
+
+// MetadataUsage returns the used bytes of the metadata volume, or 0 if unknown. A file system that is larger than its
+// PVC is shared with other data, so its usage does not describe the database.
+func MetadataUsage(node Node) int64 {
+	disk, pvc := node.GarageNode.Status.MetadataPartition, node.PVC(render.MetadataPVCOf(node.GarageNode))
+	if disk == nil || pvc == nil || disk.Total.Cmp(*pvc.Status.Capacity.Storage()) > 0 {
+		return 0
+	}
+	return disk.Total.Value() - disk.Available.Value()
+}
+
+// LacksSnapshotRoom reports whether two more snapshots might not fit on their volume, according to the node's status.
+// If the size of the database is unknown, it asks for a tenth of the volume.
+func (s Snapshot) LacksSnapshotRoom(node Node, status v1beta1.GarageNodeStatus) bool {
+	volume := render.SnapshotVolume(s.Cluster, node.GarageNode, status)
+	return volume != nil && volume.Available != nil && volume.Total != nil &&
+		volume.Available.Value() < cmp.Or(2*MetadataUsage(node), volume.Total.Value()/10)
 }

@@ -67,10 +67,11 @@ func (s Snapshot) ReplacingLost() string {
 	return ""
 }
 
-// Recovering is like ReplacingLost, but also includes lost data volumes and losses that are not accepted yet.
+// Recovering is like ReplacingLost, but also includes repairs, lost data volumes and losses that are not accepted yet.
 func (s Snapshot) Recovering() string {
 	for _, node := range s.WithoutLost().WithoutGateways().Nodes {
-		if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || node.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+		if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || node.Confirms(v1beta2.AnnotationAcknowledgeLostData) ||
+			node.Repairing() {
 			return node.Name()
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -35,6 +36,8 @@ type Node struct {
 	ScanPods []corev1.Pod
 	// TaskPods are the short-lived Pods that a recovery created for this node.
 	TaskPods []corev1.Pod
+	// RepairPods are those of a metadata repair, and KeyPods those for the key of a new node.
+	RepairPods, KeyPods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
 	PVCs []corev1.PersistentVolumeClaim
 }
@@ -205,9 +208,13 @@ func assemble(
 	node := Node{GarageNode: object}
 	node.Workload, node.Pod = inventory.Locate(object, allPods)
 	for i := range allPods {
-		switch {
+		switch task := allPods[i].Annotations[v1beta2.AnnotationDiskTask]; {
 		case !metav1.IsControlledBy(&allPods[i], object):
-		case allPods[i].Annotations[v1beta2.AnnotationDiskTask] != "":
+		case task == metadatadir.TaskCheckSnapshots, task == metadatadir.TaskReplaceDatabase:
+			node.RepairPods = append(node.RepairPods, allPods[i])
+		case task == metadatadir.TaskFlush, task == metadatadir.TaskDiscardKey:
+			node.KeyPods = append(node.KeyPods, allPods[i])
+		case task != "":
 			node.TaskPods = append(node.TaskPods, allPods[i])
 		default:
 			node.ScanPods = append(node.ScanPods, allPods[i])

@@ -12,18 +12,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-const (
-	// defaultSnapshotInterval keeps both snapshots within the 24 hours for which Garage remembers deletions.
-	defaultSnapshotInterval = "6h"
-	// snapshotsSubdir is safe in a data directory, where Garage ignores names that are not hexadecimal.
-	snapshotsSubdir = "/snapshots"
-)
+// snapshotsSubdir is safe in a data directory, where Garage ignores names that are not hexadecimal.
+const snapshotsSubdir = "/snapshots"
 
 // durability has the settings that decide what a node keeps in a power cut, with defaults.
 type durability struct {
 	engine                   v1beta2.DatabaseEngine
 	metadataFsync, dataFsync bool
-	snapshotInterval         string
+	// snapshotInterval is empty if the operator schedules the snapshots.
+	snapshotInterval string
 	// snapshotsDir is empty by default, because it depends on the node's volumes.
 	snapshotsDir string
 }
@@ -36,8 +33,7 @@ func durabilityOf(cluster *v1beta2.GarageCluster, own v1beta1.NodeStorage) durab
 		// With Fjall, Garage does not start if metadata_fsync is set.
 		metadataFsync: ptr.Deref(cmp.Or(own.MetadataFsync, group.MetadataFsync), engine != v1beta2.DatabaseFjall),
 		dataFsync:     ptr.Deref(cmp.Or(own.DataFsync, group.DataFsync), true),
-		snapshotInterval: cmp.Or(own.MetadataAutoSnapshotInterval, group.MetadataAutoSnapshotInterval,
-			defaultSnapshotInterval),
+		snapshotInterval: cmp.Or(own.MetadataAutoSnapshotInterval, group.MetadataAutoSnapshotInterval),
 		snapshotsDir: cmp.Or(own.MetadataSnapshotsDir, group.MetadataSnapshotsDir),
 	}
 }
@@ -65,10 +61,22 @@ func (d durability) snapshotsIn(disks volumes) string {
 	return disks.data[max(writable, 0)].mount + snapshotsSubdir
 }
 
-// SnapshotsOnData reports whether a storage node writes automatic snapshots to a data volume.
-func SnapshotsOnData(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
-	d := durabilityOf(cluster, deref(node.Spec.Storage))
-	return !node.IsGateway() && d.snapshotInterval != v1beta2.SnapshotsNever && !within(d.snapshotsDir, dirMetadata)
+// SnapshotVolume returns the usage of the volume with a node's automatic snapshots, or nil if it takes none.
+func SnapshotVolume(
+	cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode, status v1beta1.GarageNodeStatus,
+) *v1beta1.Partition {
+	switch d := durabilityOf(cluster, deref(node.Spec.Storage)); {
+	case node.IsGateway(), d.snapshotInterval == v1beta2.SnapshotsNever:
+		return nil
+	case within(d.snapshotsDir, dirMetadata):
+		return status.MetadataPartition
+	}
+	return status.DataPartition
+}
+
+// OperatorSnapshots reports whether the operator schedules the node's snapshots. With an interval, Garage does.
+func OperatorSnapshots(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	return !node.IsGateway() && durabilityOf(cluster, deref(node.Spec.Storage)).snapshotInterval == ""
 }
 
 func (d durability) risks() (found []string) {

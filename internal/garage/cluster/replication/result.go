@@ -88,9 +88,10 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 
 func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	names := m.names((*member).inDoubt)
+	first := m.members[slices.IndexFunc(m.members, (*member).inDoubt)].node
 	return gateAccepted.Closedf("the metadata database of %s may be empty or rolled back, and too few intact peers "+
 		"remain to refill it", msgfmt.Names(names)).On(names...).With(
-		wait.Do("If objects are missing and you have a newer database, put it back"),
+		first.RepairRequest().Remedy("If objects are missing, repair the database, which can restore a snapshot"),
 		m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs"))
 }
 

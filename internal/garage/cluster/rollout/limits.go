@@ -25,7 +25,7 @@ func limitProblem(snap observe.Snapshot, node observe.Node) wait.Wait {
 			"but the memory limit of %s is %s", &buffers, node.Name(), limit).
 			With(wait.EditSpec("Lower them or raise resources.limits.memory"))
 	}
-	if size, used := database.LMDBMapSize, MetadataUsage(node); size != nil && size.Value() <= used {
+	if size, used := database.LMDBMapSize, observe.MetadataUsage(node); size != nil && size.Value() <= used {
 		return GateLimits.Closedf("database.lmdbMapSize is %s, but the metadata volume of %s already uses that much",
 			size, node.Name()).With(wait.EditSpec("Raise or unset database.lmdbMapSize"))
 	}
@@ -53,12 +53,3 @@ func memoryLimit(pod corev1.PodSpec) *resource.Quantity {
 	return &resource.Quantity{}
 }
 
-// MetadataUsage returns the used bytes of the metadata volume, or 0 if unknown. A file system that is larger than its
-// PVC is shared with other data, so its usage does not describe the database.
-func MetadataUsage(node observe.Node) int64 {
-	disk, pvc := node.GarageNode.Status.MetadataPartition, node.PVC(render.MetadataPVCOf(node.GarageNode))
-	if disk == nil || pvc == nil || disk.Total.Cmp(*pvc.Status.Capacity.Storage()) > 0 {
-		return 0
-	}
-	return disk.Total.Value() - disk.Available.Value()
-}

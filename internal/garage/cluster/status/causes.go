@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -59,7 +58,7 @@ func (r Report) fullDisk(node observe.Node) wait.Wait {
 func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
 	var volumes, cramped []string
 	for _, node := range r.nodes() {
-		if r.lacksSnapshotRoom(node, nodes[node.Name()].DataPartition) {
+		if observe.MetadataUsage(node) > 0 && r.snapshot().LacksSnapshotRoom(node, nodes[node.Name()]) {
 			cramped = append(cramped, node.Name())
 		}
 		check := func(volume string, usage *v1beta1.Partition) {
@@ -76,7 +75,7 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 			fmt.Sprintf("At least %d%% full: %s. %s", pressurePercent, msgfmt.Names(volumes), freeSpaceHint))
 	}
 	if len(cramped) > 0 {
-		problems = append(problems, "Metadata snapshots may fill the data volume of "+msgfmt.Names(cramped)+
+		problems = append(problems, "Metadata snapshots may not fit on the volume of "+msgfmt.Names(cramped)+
 			". Expand it, or set storage.metadataAutoSnapshotInterval to never.")
 	}
 	if len(problems) > 0 {
@@ -87,9 +86,3 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 		fmt.Sprintf("No node reports a volume that is %d%% full.", pressurePercent))
 }
 
-// lacksSnapshotRoom reports whether two more snapshots might not fit. Garage does not check that: it keeps the partial
-// copy of a failed snapshot and tries again.
-func (r Report) lacksSnapshotRoom(node observe.Node, data *v1beta1.Partition) bool {
-	return data != nil && data.Available != nil && render.SnapshotsOnData(r.Cluster, node.GarageNode) &&
-		data.Available.Value()/2 < rollout.MetadataUsage(node)
-}

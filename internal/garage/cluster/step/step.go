@@ -13,12 +13,14 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/discovery"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
@@ -168,6 +170,27 @@ func (e Env) Unchanged(ctx context.Context, cluster *v1beta2.GarageCluster) bool
 	var live v1beta2.GarageCluster
 	err := e.Live.Get(ctx, client.ObjectKeyFromObject(cluster), &live)
 	return err == nil && live.UID == cluster.UID && live.ResourceVersion == cluster.ResourceVersion
+}
+
+// EditStatus writes a change to the node's status, and on success updates the node.
+func (e Env) EditStatus(ctx context.Context, node *v1beta1.GarageNode, edit func(*v1beta1.GarageNodeStatus)) error {
+	next := node.DeepCopy()
+	edit(&next.Status)
+	if err := e.Client.Status().Update(ctx, next); err != nil {
+		return err
+	}
+	*node = *next
+	return nil
+}
+
+// DeletePodsExcept deletes the Pods other than keep, which may be nil.
+func (e Env) DeletePodsExcept(ctx context.Context, all []corev1.Pod, keep *corev1.Pod) (failed error) {
+	for i := range all {
+		if pod := &all[i]; pod.DeletionTimestamp == nil && (keep == nil || pod.Name != keep.Name) {
+			failed = errors.Join(failed, e.Applier.Delete(ctx, pod, apply.At(pod)))
+		}
+	}
+	return failed
 }
 
 // Reserve returns a context that expires d before ctx does, leaving that time for later work. If ctx has no

@@ -227,11 +227,11 @@ func Run(
 }
 
 // startable returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately, and
-// without those that would run on the volumes of a lost node.
+// without those that would run on the volumes of a lost node or during a repair.
 func startable(snap observe.Snapshot) map[string]render.Node {
 	rendered := maps.Clone(snap.Rendered)
 	for _, node := range snap.Nodes {
-		if node.Suspended() != "" || snap.IsLost(node) || len(node.OutdatedPVCs()) > 0 {
+		if node.Suspended() != "" || snap.IsLost(node) || node.StoppedForRepair() || len(node.OutdatedPVCs()) > 0 {
 			delete(rendered, node.Name())
 		}
 	}

@@ -41,7 +41,7 @@ type Node struct {
 	ID adminapi.NodeID
 	// Serves reports whether the Pod has the S3 membership label.
 	Serves bool
-	// Source reports whether a drain of this node is requested or in progress.
+	// Source reports whether a drain of this node is requested or in progress, or its metadata is under repair.
 	Source bool
 	// IdentityConflict reports whether the node failed the identity check, for example with a changed or duplicate ID.
 	IdentityConflict bool
@@ -134,7 +134,7 @@ func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) err
 
 // Run adds Pods to the S3 Service and removes them from it. leaving names the node that is draining, if any.
 func Run(
-	ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan, leaving string,
+	ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan, leaving string, audit *Audit,
 ) outcome.Outcome {
 	if snap.Cluster.Status.FactorMigration.Offline() {
 		return outcome.Continue() // the migration replaces every Pod, and the new ones must not join yet
@@ -153,11 +153,12 @@ func Run(
 	}
 	plan := Decide(buildInput(snap, identities, leaving))
 	update(plan.Out, false, "Remove", "Removed Pod %s from the S3 Service")
-	update(plan.In, true, "Add", "Added Pod %s to the S3 Service")
+	admitted, out := audit.run(ctx, env, snap, plan.In)
+	update(admitted, true, "Add", "Added Pod %s to the S3 Service")
 	if err := errors.Join(errs...); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
-	return outcome.Continue()
+	return out
 }
 
 func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string) []Node {
@@ -187,7 +188,7 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 	return nodes
 }
 
-// isLeaving reports whether the node is about to lose its role in a drain or in the retirement of its site.
+// isLeaving reports whether the node is under repair, or about to lose its role in a drain or a retirement.
 func isLeaving(snap observe.Snapshot, node observe.Node, draining string) bool {
-	return node.Name() == draining || snap.Cluster.IsRetiring() && (node.Gateway() || draining != "")
+	return node.Name() == draining || node.Repairing() || snap.Cluster.IsRetiring() && (node.Gateway() || draining != "")
 }

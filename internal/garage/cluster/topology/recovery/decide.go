@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -126,9 +125,18 @@ func Decide(in Input) Plan {
 			d.diagnose(node)
 		}
 	}
+	d.reportRepairs()
 	d.planRoles()
 	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
 	return d.plan
+}
+
+func (d *decision) reportRepairs() {
+	for _, node := range d.WithoutLost().Nodes {
+		if w := repair.Wait(d.Snapshot, node, d.Now); w.Blocks() {
+			d.report(node, w)
+		}
+	}
 }
 
 func remoteWitnesses(snap observe.Snapshot) []observe.Process {
@@ -326,7 +334,7 @@ func (d *decision) planDataVolume(node observe.Node) {
 	case len(deleted) > 0:
 		d.planRelease(node, deleted)
 	case !responds || node.Pod.DeletionTimestamp != nil:
-		if len(node.TaskPods) == 0 && lastCrash(node) != nil {
+		if len(node.TaskPods) == 0 && node.LastCrash() != nil {
 			d.do(ResetDataLayout, node)
 		}
 		d.report(node, restarting(node))
@@ -367,7 +375,8 @@ func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
 		return d.copying().Closed(d.ReplacingLost() + " is lost")
 	}
 	for _, other := range d.WithoutLost().Nodes {
-		if _, kept := deletedPVCs(other); len(kept) == 0 && other.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+		_, kept := deletedPVCs(other)
+		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcknowledgeLostData) || other.Repairing()) {
 			return d.copying().Closed(other.Name() + " is still restoring its blocks")
 		}
 	}
@@ -404,11 +413,3 @@ func deletedPVCs(node observe.Node) (metadata string, data []string) {
 	return metadata, data
 }
 
-// lastCrash returns the last exit of a Garage container that keeps failing, or nil.
-func lastCrash(node observe.Node) *corev1.ContainerStateTerminated {
-	garage := pods.Container(node.Pod, render.ContainerGarage)
-	if garage == nil || garage.Ready || node.Pod.DeletionTimestamp != nil {
-		return nil
-	}
-	return cmp.Or(garage.State.Terminated, garage.LastTerminationState.Terminated)
-}

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -56,7 +57,9 @@ func Run(
 	if len(plan.Actions) > 0 || !equality.Semantic.DeepEqual(plan.Lost, snap.Cluster.Status.LostNodes) {
 		return &plan, step.Requeue(step.WhenActed, "the recovery advanced") // later steps read the persisted records
 	}
-	return &plan, outcome.Outcome{Incomplete: snap.Recovering() != ""}
+	out := repair.Run(ctx, env, snap)
+	out.Incomplete = snap.Recovering() != ""
+	return &plan, out
 }
 
 // RefuseRunning marks the nodes that are declared lost but still run, so that the declaration does not apply to a later
@@ -85,11 +88,8 @@ func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 		if snap.IsLost(node) {
 			errs = append(errs, markPVCs(ctx, env, node), copyDeclaration(ctx, env, node))
 		}
-		needed := lastCrash(node) != nil && node.Confirms(v1beta2.AnnotationAcknowledgeLostData)
-		for i := range node.TaskPods {
-			if pod := &node.TaskPods[i]; !needed && pod.DeletionTimestamp == nil {
-				errs = append(errs, env.Applier.Delete(ctx, pod, apply.At(pod)))
-			}
+		if node.LastCrash() == nil || !node.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+			errs = append(errs, env.DeletePodsExcept(ctx, node.TaskPods, nil))
 		}
 	}
 	return errors.Join(errs...)

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -118,8 +119,12 @@ func (d *decision) diagnose(node observe.Node) {
 	case data != "":
 		d.report(node, gateData.Closed(data).With(dataConsent(node).Remedy(
 			"If the data is lost, the node can keep its identity and copy the blocks from the other replicas")))
-	case d.isUnreachable(id):
-		d.report(node, gateReachable.Closed(name+" has been down for ten minutes").With(node.Inspect(), d.replace(node)))
+	case d.isUnreachable(id) && !repair.Wait(d.Snapshot, node, d.Now).Blocks():
+		w := gateReachable.Closed(name + " has been down for ten minutes").With(node.Inspect())
+		if node.LastCrash() != nil {
+			w = w.With(node.RepairRequest().Remedy("If its metadata database is damaged, repair it"))
+		}
+		d.report(node, w.With(d.replace(node)))
 	}
 }
 
@@ -138,7 +143,7 @@ func dataProblem(node observe.Node) string {
 	if _, pvcs := deletedPVCs(node); len(pvcs) > 0 {
 		return "Data PVC " + msgfmt.Names(pvcs) + " was deleted, so no new Pod can start"
 	}
-	if crash := lastCrash(node); crash != nil && strings.Contains(crash.Message, missingMarker) {
+	if crash := node.LastCrash(); crash != nil && strings.Contains(crash.Message, missingMarker) {
 		return "A data volume of " + node.Name() + " is empty or not mounted"
 	}
 	return ""

@@ -102,6 +102,8 @@ type Member struct {
 	// Lost is true if the user has declared the member permanently lost.
 	Lost                bool
 	Deleting, Suspended bool
+	// StoppedForRepair is true while another Pod may change the metadata directory.
+	StoppedForRepair bool
 	// SharesIDWith names another GarageNode that has the same ID, if any.
 	SharesIDWith string
 	// Problem explains why the member is not ready.

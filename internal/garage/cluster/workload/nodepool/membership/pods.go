@@ -30,6 +30,9 @@ func (p placement) isObsolete(pod Pod) bool {
 }
 
 func (p placement) mayMount(pod Pod) bool {
+	if p.Member != nil && p.Member.StoppedForRepair {
+		return false
+	}
 	wanted := p.Selected || p.Member != nil || p.PinnedID != ""
 	return wanted && p.Active && !p.Conflict.Blocks() && p.Claim.Covers(pod.Disks) &&
 		pod.Disks.CheckChange(p.pool.Disks) == nil

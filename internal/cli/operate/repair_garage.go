@@ -1,0 +1,39 @@
+package operate
+
+import (
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+)
+
+// repairGarageNode requests a metadata repair. If that needs a snapshot, the operator's wait names it and the loss.
+func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Request, error) {
+	node := observe.Node{GarageNode: object}
+	request := node.RepairRequest()
+	r.Done = func(c *status.Cluster) (bool, error) {
+		member := c.Member(object.Name)
+		if member == nil {
+			return false, fmt.Errorf("%s was deleted", object.Name)
+		}
+		now := observe.Node{GarageNode: member.Object.(*v1beta1.GarageNode)}
+		ended := !now.Repairing() && consent.Value(now.GarageNode, request.Key) == ""
+		return ended && (o.Cancel || member.Ready), nil
+	}
+	if o.Cancel {
+		if consent.Value(object, request.Key) == "" {
+			return nil, nothingToCancel(object.Name)
+		}
+		r.Effect = "The node starts again. If its database was already set aside, it stays aside."
+		return r.annotating(object, fields{request.Key: nil}), nil
+	}
+	if why := repair.Unsupported(node); why != "" {
+		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
+	}
+	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
+		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
+	return r.annotating(object, fields{request.Key: request.Token}), nil
+}

@@ -1,0 +1,78 @@
+// Package durable does for a node's files what Garage leaves undone: it flushes a new node's key, and takes metadata
+// snapshots only when they fit and replace no better ones.
+//
+// # Crash safety
+//
+// Flushing twice is harmless. A key is discarded only if the file is empty and its ID was never recorded. A snapshot
+// whose end the operator did not see is taken again.
+package durable
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// writeBack is the time after which Linux has flushed a file by default. It applies if no Pod can flush the key, for
+// example because of a quota or a ReadWriteOncePod volume.
+const writeBack = 45 * time.Second
+
+// FlushKeys replaces the responses of the new nodes whose key may not be on disk yet with unknown ones. Their IDs are
+// therefore neither recorded nor given a role.
+func FlushKeys(ctx context.Context, env step.Env, snap observe.Snapshot) {
+	for _, node := range snap.Nodes {
+		task := keyTask(snap, node, env.Clock.Now())
+		done, err := runTask(ctx, env, snap, node, task)
+		if task == metadatadir.TaskFlush && !done {
+			snap.Processes[node.Name()] = fact.Unknown[observe.Process]("its new node key is being flushed to disk")
+		}
+		if task == metadatadir.TaskDiscardKey && done {
+			env.Events.Action(node.GarageNode, node.Pod, "NodeKeyDiscarded", "Restart",
+				"The node lost power before its key was on disk, and starts again with a new one")
+			err = env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
+		}
+		if err != nil {
+			log.FromContext(ctx).Error(err, "The task for a new node key failed", "node", node.Name())
+		}
+	}
+}
+
+// keyTask returns the task that the node's key needs, or "".
+func keyTask(snap observe.Snapshot, node observe.Node, now time.Time) string {
+	if node.Pod == nil || observe.Recorded(node.GarageNode) != "" || render.EphemeralMetadata(node.Pod.Spec) {
+		return ""
+	}
+	process, responds := snap.Processes.Of(node.Name()).Get()
+	switch crash := node.LastCrash(); {
+	case responds && (process.Started.IsZero() || now.Sub(process.Started) < writeBack):
+		return metadatadir.TaskFlush
+	case !responds && crash != nil && strings.Contains(crash.Message, "Corrupt node_key"):
+		return metadatadir.TaskDiscardKey
+	}
+	return ""
+}
+
+// runTask deletes the node's other task Pods, starts this one, and reports whether it has succeeded.
+func runTask(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, task string) (bool, error) {
+	if task == "" || env.OperatorImage == "" {
+		return false, env.DeletePodsExcept(ctx, node.KeyPods, nil)
+	}
+	pod := render.NodeKeyPod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage, task)
+	if i := slices.IndexFunc(node.KeyPods, func(other corev1.Pod) bool { return other.Name == pod.Name }); i >= 0 {
+		return pods.TaskPhase(&node.KeyPods[i], task) == corev1.PodSucceeded, env.DeletePodsExcept(ctx, node.KeyPods, pod)
+	}
+	_, err := env.Applier.Apply(ctx, node.GarageNode, pod)
+	return false, err
+}

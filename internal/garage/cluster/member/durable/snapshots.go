@@ -1,0 +1,81 @@
+package durable
+
+import (
+	"context"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+const (
+	// interval keeps both snapshots within the 24 hours for which Garage remembers deletions. It also separates two
+	// attempts, because one that fails can leave a partial copy.
+	interval = 6 * time.Hour
+	// minUptime leaves time to notice that a process has started on a bad database.
+	minUptime = time.Hour
+)
+
+// Snapshots has the latest attempt of each node, by name.
+type Snapshots map[string]*attempt
+
+// An attempt runs in the background, because it can outlast a reconcile. err may be read once done is closed.
+type attempt struct {
+	at   metav1.Time
+	done chan struct{}
+	err  error
+}
+
+// Run starts the snapshots that are due, and records those that have ended.
+func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot) (out outcome.Outcome) {
+	now := env.Clock.Now()
+	for _, node := range snap.Nodes {
+		if last := s[node.Name()]; last != nil && now.Sub(last.at.Time) < interval {
+			if err := last.record(ctx, env, node.GarageNode); err != nil {
+				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())
+			}
+		} else if isDue(snap, node, now) {
+			api, err := env.Admin.Client(ctx, node)
+			if err != nil {
+				return step.Fail(snap.Cluster, err)
+			}
+			started := &attempt{at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{})}
+			s[node.Name()], out.Incomplete = started, true
+			go func() {
+				defer close(started.done)
+				_, started.err = api.CreateMetadataSnapshot(context.WithoutCancel(ctx)) // the client sets a timeout
+			}()
+		}
+	}
+	return out
+}
+
+// record returns the attempt's error. The next reconcile repeats a status write that fails.
+func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.GarageNode) error {
+	select {
+	case <-a.done:
+	default:
+		return nil
+	}
+	if a.err == nil && !a.at.Equal(node.Status.LastSnapshotAt) {
+		_ = env.EditStatus(ctx, node, func(status *v1beta1.GarageNodeStatus) { status.LastSnapshotAt = a.at.DeepCopy() })
+	}
+	return a.err
+}
+
+// isDue is false while the older snapshots may be needed, because Garage keeps only two.
+func isDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
+	status := node.GarageNode.Status
+	process, responds := snap.Processes.Verified(node).Get()
+	keepsOlder := snap.Cluster.Status.FactorMigration.Running() || node.Repairing() ||
+		status.Replication.Database == v1beta1.DatabaseIncomplete
+	return responds && !keepsOlder && node.Suspended() == "" && render.OperatorSnapshots(snap.Cluster, node.GarageNode) &&
+		!process.Started.IsZero() && now.Sub(process.Started) >= minUptime && !snap.LacksSnapshotRoom(node, status) &&
+		now.Sub(ptr.Deref(status.LastSnapshotAt, metav1.Time{}).Time) >= interval
+}

@@ -1,0 +1,73 @@
+package render
+
+import (
+	"fmt"
+
+	"github.com/pelletier/go-toml/v2"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+// RepairTask returns the Pod name and the subcommand for the current step of a metadata repair, if it has a task.
+func RepairTask(node *v1beta1.GarageNode) (name, task string) {
+	task = map[v1beta1.RepairStep]string{
+		v1beta1.RepairPreparing: metadatadir.TaskCheckSnapshots, v1beta1.RepairReplacing: metadatadir.TaskReplaceDatabase,
+	}[node.Status.Repair.Step]
+	return MetadataTaskName(node.Name, task, node.Status.Repair.ID), task
+}
+
+// RepairPod returns the Pod that runs RepairTask on the volumes of a stopped node.
+func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Pod {
+	garage := &corev1.Pod{}
+	if node.InPool() {
+		garage.Spec = rendered.DaemonSet.Spec.Template.Spec
+		garage.Spec.NodeName, garage.Spec.NodeSelector, garage.Spec.Affinity = node.Spec.KubernetesNodeName, nil, nil
+	} else {
+		garage.Spec = *rendered.StatefulSet.Spec.Template.Spec.DeepCopy()
+		for _, template := range rendered.StatefulSet.Spec.VolumeClaimTemplates {
+			pvc := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: PVCName(template.Name, node.Name)}
+			garage.Spec.Volumes = append(garage.Spec.Volumes,
+				corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: pvc}})
+		}
+	}
+	name, task := RepairTask(node)
+	out := taskPod(node.Spec.ClusterRef.Name, garage, rendered.PodMetadata, image, task)
+	out.Namespace, out.Name = node.Namespace, name
+	out.Spec.NodeSelector, out.Spec.ActiveDeadlineSeconds = garage.Spec.NodeSelector, nil
+	out.Spec.Affinity = &corev1.Affinity{NodeAffinity: deref(garage.Spec.Affinity).NodeAffinity}
+
+	var settings config
+	_ = toml.Unmarshal(rendered.Config, &settings) // it was encoded from this type
+	container, journal := &out.Spec.Containers[0], node.Status.Repair
+	container.Args = append(container.Args, settings.MetadataSnapshotsDir, journal.ID, journal.Snapshot)
+	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
+	for i, mount := range container.VolumeMounts {
+		used := mount.Name == volumeMetadata || within(settings.MetadataSnapshotsDir, mount.MountPath)
+		container.VolumeMounts[i].ReadOnly = !used || task != metadatadir.TaskReplaceDatabase
+	}
+	return out
+}
+
+// NodeKeyPod returns the Pod that flushes or discards the key of the new node that runs in pod.
+func NodeKeyPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, task string) *corev1.Pod {
+	out, readOnly := taskPod(node.Spec.ClusterRef.Name, pod, user, image, task), task == metadatadir.TaskFlush
+	out.Namespace, out.Name = node.Namespace, MetadataTaskName(node.Name, task, fmt.Sprintf("%.8s", pod.UID))
+	container := &out.Spec.Containers[0]
+	for i, mount := range container.VolumeMounts {
+		if mount.Name == volumeMetadata {
+			container.VolumeMounts[i].ReadOnly = readOnly
+		} else if storageVolume.MatchString(mount.Name) {
+			container.Args = append(container.Args, mount.MountPath)
+		}
+	}
+	for _, volume := range out.Spec.Volumes {
+		if pvc := volume.PersistentVolumeClaim; pvc != nil {
+			pvc.ReadOnly = readOnly // see DiskScanPod
+		}
+	}
+	return out
+}

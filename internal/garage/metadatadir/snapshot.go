@@ -1,0 +1,111 @@
+package metadatadir
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// A format is a kind of snapshot: its file, that file's place in the metadata directory, and its check.
+type format struct {
+	file, target string
+	isComplete   func(file io.ReaderAt, size int64) bool
+}
+
+// formats lacks Fjall, whose snapshots do not show whether they are complete.
+var formats = []format{
+	{"db.lmdb", "db.lmdb/data.mdb", isCompleteLMDB},
+	{"data.mdb", "db.lmdb/data.mdb", isCompleteLMDB},
+	{"db.sqlite", "db.sqlite", isCompleteSQLite},
+}
+
+var errIncomplete = errors.New("it is not a complete LMDB or SQLite database")
+
+// completeSnapshots returns the names of the two newest snapshots that pass the check, the newest first.
+func completeSnapshots(directory string) (names []string, err error) {
+	entries, err := os.ReadDir(directory)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, entry := range slices.Backward(entries) {
+		if _, err := time.Parse(time.RFC3339, entry.Name()); err != nil || len(names) == 2 {
+			continue
+		}
+		switch _, err := checkSnapshot(filepath.Join(directory, entry.Name())); {
+		case err == nil:
+			names = append(names, entry.Name())
+		case !errors.Is(err, errIncomplete):
+			return nil, err
+		}
+	}
+	return names, err
+}
+
+// checkSnapshot finds a snapshot that was interrupted or not flushed. Neither engine has checksums for its rows.
+func checkSnapshot(directory string) (format, error) {
+	for _, f := range formats {
+		file, err := os.Open(filepath.Clean(filepath.Join(directory, f.file)))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return f, err
+		}
+		info, err := file.Stat()
+		if err == nil && !f.isComplete(file, info.Size()) {
+			err = errIncomplete
+		}
+		return f, errors.Join(err, file.Close())
+	}
+	return format{}, errIncomplete
+}
+
+// isCompleteLMDB checks a compacted copy from a 64-bit machine. Its second page has the number of its last one, and each
+// page starts with its own number, unless it continues a large value.
+func isCompleteLMDB(file io.ReaderAt, size int64) bool {
+	const magic, magicAt, pageSizeAt, lastPageAt, flagsAt, spanAt, overflow = 0xBEEFC0DE, 16, 40, 136, 10, 12, 0x04
+	order, head := binary.NativeEndian, make([]byte, lastPageAt+8)
+	read := func(at int64) bool { _, err := file.ReadAt(head, at); return err == nil }
+	if !read(0) || order.Uint32(head[magicAt:]) != magic {
+		return false
+	}
+	pageSize := int64(order.Uint32(head[pageSizeAt:]))
+	if !read(pageSize) || size != (int64(order.Uint64(head[lastPageAt:]))+1)*pageSize {
+		return false
+	}
+	for page := int64(2); page*pageSize < size; page++ {
+		if !read(page*pageSize) || int64(order.Uint64(head)) != page {
+			return false
+		}
+		if order.Uint16(head[flagsAt:])&overflow != 0 {
+			page += max(int64(order.Uint32(head[spanAt:])), 1) - 1
+		}
+	}
+	return true
+}
+
+// isCompleteSQLite checks the size in the header, which is written when the copy commits, and looks for blank pages.
+func isCompleteSQLite(file io.ReaderAt, size int64) bool {
+	const pageSizeAt, pagesAt = 16, 28
+	head := make([]byte, 100)
+	if _, err := file.ReadAt(head, 0); err != nil || !bytes.HasPrefix(head, []byte("SQLite format 3\x00")) {
+		return false
+	}
+	pageSize := int64(binary.BigEndian.Uint16(head[pageSizeAt:]))
+	if size != pageSize*int64(binary.BigEndian.Uint32(head[pagesAt:])) {
+		return false
+	}
+	// One blank page can be the end of a large value.
+	pages, blank := make([]byte, 2*pageSize), make([]byte, 2*pageSize)
+	for at := int64(0); at+pageSize < size; at += pageSize {
+		if _, err := file.ReadAt(pages, at); err != nil || bytes.Equal(pages, blank) {
+			return false
+		}
+	}
+	return true
+}
