@@ -74,7 +74,8 @@ type StorageSpec struct {
 	DataFsync *bool `json:"dataFsync,omitempty"`
 
 	// metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
-	// "never" disables them. Garage keeps the two newest snapshots. Defaults to 6h. Changing it restarts the nodes one
+	// "never" disables them. Garage keeps the two newest snapshots. If unset, the operator takes one every six
+	// hours if it fits. With an interval, Garage takes them without that check. Changing it restarts the nodes one
 	// at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=2

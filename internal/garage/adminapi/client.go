@@ -27,7 +27,7 @@ const (
 	// much longer for a peer that accepts the connection and then hangs. Healthy peers connect well before that.
 	connectNodesTimeout = 15 * time.Second
 	// snapshotTimeout applies to CreateMetadataSnapshot, which copies the entire database.
-	snapshotTimeout = 10 * time.Minute
+	snapshotTimeout = time.Hour
 	// dialTimeout can be short because the kernel accepts connections even when Garage is busy. It is needed because
 	// packets to a deleted Pod are dropped, not refused.
 	dialTimeout = 3 * time.Second

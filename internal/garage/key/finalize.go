@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
@@ -139,9 +140,10 @@ func (e editor) expire(ctx context.Context, id string) (adminapi.Key, error) {
 	if err != nil && adminapi.IgnoreTooLarge(err) == nil {
 		e.Events.Warning(e.key, nil, "KeyNotDeleted", "Delete", "Key "+id+" is expired but stays in Garage, because "+
 			"it has too many buckets to list. They may have no other name")
-		return key, nil
+	} else if err != nil {
+		return key, adminapi.IgnoreNotFound(err)
 	}
-	return key, adminapi.IgnoreNotFound(err)
+	return key, recordRevoked(ctx, e, revoked.Entry{ID: id, Created: key.Created})
 }
 
 // deleteKey deletes an expired key. successor is the access of the key that replaces it.
@@ -201,5 +203,5 @@ func (e editor) suspend(ctx context.Context) error {
 		return err
 	}
 	e.Emit("KeySuspended", "Expired the imported key %s and revoked its permissions. Importing it again restores it", id)
-	return nil
+	return recordRevoked(ctx, e, revoked.Entry{ID: id, Holder: e.Holder()})
 }

@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -174,6 +175,8 @@ func (s *syncer) checkImportSource() error {
 // pendingUpdate returns the settings and the marker that differ from Garage's.
 func (s *syncer) pendingUpdate() (update adminapi.KeyUpdate) {
 	update.Allow.CreateBucket = s.key.Spec.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket
+	update.Deny.CreateBucket = !s.key.Spec.Permissions.CreateBucket && s.observed.Permissions.CreateBucket &&
+		marker.OfKey(s.observed).CreateBucket // a rollback has brought it back
 	if name := s.name(); s.observed.Name != name {
 		update.Name = name
 	}

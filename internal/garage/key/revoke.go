@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -142,7 +144,7 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 		return err
 	}
 	started, done := time.Now(), policy.Access{}
-	interrupted := false
+	interrupted, isSummarized := false, marker.GrantsOf(e.key.Status.ManagedGrants).IsSummary()
 	for id, entry := range obsolete {
 		if interrupted = time.Since(started) > revocationTurn; interrupted {
 			break
@@ -151,6 +153,10 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 		var err error
 		for _, keyID := range managed.KeyIDs(e.key) {
 			err = cmp.Or(err, e.revokeEntry(ctx, keyID, entry))
+		}
+		if err == nil && isSummarized {
+			grants := marker.GrantsOf([]v1beta1.BucketAccess{{BucketID: id, Permissions: entry.Permissions}})
+			err = recordRevoked(ctx, e, revoked.Entry{ID: e.key.Status.AccessKeyID, Grants: grants})
 		}
 		if failed = cmp.Or(failed, err); err == nil {
 			done[id] = entry

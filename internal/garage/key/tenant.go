@@ -41,7 +41,8 @@ func dropForeignPrevious(ctx context.Context, e editor) error {
 // restoreJournal adds the access that the marker records and a tenant's status lacks, so that it is still revoked.
 func (s *syncer) restoreJournal() {
 	status, marked := &s.key.Status, marker.OfKey(s.observed)
-	if s.IsTenant() && marked.Grants != marker.GrantsOf(status.ManagedGrants) {
+	// After a rollback, the marker is also the last record of what was revoked since.
+	if (s.IsTenant() || !marked.Grants.IsSummary()) && marked.Grants != marker.GrantsOf(status.ManagedGrants) {
 		recorded := marked.Grants.Journal(s.observed)
 		status.ManagedGrants = policy.AccessOf(append(recorded, status.ManagedGrants...)...).List()
 	}

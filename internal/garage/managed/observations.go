@@ -93,3 +93,17 @@ func (o *Observations[V]) Put(target connect.Target, id, version string, value V
 func (o *Observations[V]) Forget(target connect.Target, id string) {
 	o.Put(target, id, "", *new(V), time.Time{})
 }
+
+// ForgetIf is Forget for each observation of the cluster that matches.
+func (o *Observations[V]) ForgetIf(target connect.Target, matches func(V) bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, entry := range o.clusters[keyOf(target)] {
+		if matches(entry.value) {
+			entry.version = ""
+		}
+	}
+}
+
+// Lifetime returns the interval between drift checks.
+func (o *Observations[V]) Lifetime() time.Duration { return o.lifetime }

@@ -157,6 +157,9 @@ func GrantsOf(journal []v1beta1.BucketAccess) Grants {
 	return Grants(encodeGrant(wildcard, union, anyAlias))
 }
 
+// IsSummary reports whether the grants are the one entry for all buckets.
+func (g Grants) IsSummary() bool { return strings.HasPrefix(string(g), wildcard) }
+
 func encodeGrant(bucket string, p v1beta1.Permissions, aliases []string) string {
 	var letters []byte
 	for i, has := range []bool{p.Read, p.Write, p.Owner} {

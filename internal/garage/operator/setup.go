@@ -70,6 +70,7 @@ func SetupResources(
 			},
 		},
 	}
+	clusters.RevokeAgain = key.Auditor{Env: env}.CheckNode
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
 	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{
 		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup, handle.Setup, orphan.Setup,

@@ -1,7 +1,7 @@
 // Package orphan revokes the keys that carry this installation's marker, but that no GarageKey manages.
 //
-// It lists a cluster's keys when the operator first reaches the cluster and after a GarageKey is deleted or moved, and
-// sends no request to Garage otherwise. policy.DecideOrphan decides about each key.
+// It lists a cluster's keys when the operator first reaches the cluster, after a GarageKey is deleted or moved, and once
+// in each drift period. policy.DecideOrphan decides about each key. key.Auditor checks the same list for a rollback.
 //
 // # Crash safety
 //
@@ -30,6 +30,7 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -100,6 +101,8 @@ type reconciler struct {
 type memory struct {
 	uid        types.UID
 	generation int64
+	// nextList is when the keys are listed even without a request.
+	nextList time.Time
 	// pending has the keys that may still need an action, and since has the time at which each orphan was first seen.
 	pending  []adminapi.Key
 	since    map[string]time.Time
@@ -115,8 +118,8 @@ func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	}
 	s := sweep{Env: r.Env, memory: r.remember(cluster), target: connect.Target{Cluster: cluster}}
 	requested, needsList := r.requested.Load(name)
-	if !needsList && len(s.pending) == 0 {
-		return reconcile.Result{}, nil
+	if needsList = needsList || time.Now().After(s.nextList); !needsList && len(s.pending) == 0 {
+		return s.idle()
 	}
 	var unready error
 	if s.garage, unready = r.Pool.Connect(ctx, cluster); unready != nil {
@@ -136,7 +139,11 @@ func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	if len(s.pending) > 0 {
 		return outcome.Result(outcome.Retry(min(poll, r.ResyncPeriod), "keys are in their grace period"))
 	}
-	return reconcile.Result{}, nil
+	return s.idle()
+}
+
+func (m *memory) idle() (reconcile.Result, error) {
+	return outcome.Result(outcome.Retry(time.Until(m.nextList), "the next drift check"))
 }
 
 func (r *reconciler) remember(cluster *v1beta2.GarageCluster) *memory {
@@ -177,6 +184,8 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 	if err != nil {
 		return err
 	}
+	s.nextList = time.Now().Add(s.Keys.Lifetime())
+	failed = garagekey.Auditor{Env: s.Env}.Check(ctx, s.target, s.garage.Client, all)
 	since := map[string]time.Time{}
 	for _, key := range all {
 		since[key.ID] = s.since[key.ID]
@@ -253,20 +262,23 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 	defer unlock()
 	describe := fmt.Sprintf("Key %s was issued for GarageKey %s/%s, which no longer manages it", key.ID,
 		identity.Namespace, identity.Name)
+	entry := revoked.Entry{ID: key.ID, Created: key.Created, Namespace: identity.Namespace}
 	switch s.decide(ctx, s.Live, key) {
 	case policy.OrphanReport:
 		s.reported[key.ID] = true
 		s.Events.Warning(cluster, nil, "KeyOrphaned", "Revoke", describe+". Unless another Kubernetes cluster with owner "+
 			"ID "+identity.ID.String()+" uses it, revoke it with: garage key set --expires-in 0s "+key.ID)
 	case policy.OrphanDisable:
-		if err := garagekey.Disable(ctx, s.garage.Client, s.Inventory, key); err != nil {
+		entry.Holder = marker.OfKey(key).Holder
+		unrecorded := revoked.Record(ctx, s.Client, s.Events, cluster, entry)
+		if err := cmp.Or(garagekey.Disable(ctx, s.garage.Client, s.Inventory, key), unrecorded); err != nil {
 			return err
 		}
 		s.Events.Warning(cluster, nil, "KeyDisabled", "Revoke",
 			describe+". The key is expired until a GarageKey with that name takes it back")
 	case policy.OrphanDelete:
 		expired, err := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
-		if err == nil {
+		if err = cmp.Or(revoked.Record(ctx, s.Client, s.Events, cluster, entry), err); err == nil {
 			err = garagekey.Delete(ctx, s.garage.Client, expired, nil, s.Events, cluster)
 		}
 		if adminapi.IgnoreTooLarge(err) != nil {

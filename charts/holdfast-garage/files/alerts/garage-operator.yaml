@@ -45,6 +45,16 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a volume that is at least 90% full.
+- alert: GarageMetadataDamaged
+  expr: |
+    max by (kind, namespace, name) (garage_operator_condition{
+      type="StorageRecoveryReady", reason=~"MetadataDamaged|NoIntactMetadata"
+    })
+  for: 5m
+  labels: {severity: critical}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a node with a damaged metadata database.
 - alert: GarageNotFullyReplicated
   expr: |
     max by (kind, namespace, name) (garage_operator_condition{type="FullyReplicated", status!="True"})

@@ -71,7 +71,7 @@ func TestConfig(t *testing.T) {
 			"s3_web.root_domain": ".demo.objects.svc", "admin.api_bind_addr": "[::]:3903",
 			"k2v_api.api_bind_addr": nil, "rpc_public_addr": nil,
 			"compression_level": nil, "admin.admin_token": nil, "rpc_secret_file": nil, "metadata_fsync": true,
-			"data_fsync": true, "metadata_auto_snapshot_interval": "21600s", "metadata_snapshots_dir": "/data/data/snapshots",
+			"data_fsync": true, "metadata_snapshots_dir": "/data/data/snapshots",
 		}},
 		"Garage's own defaults": {spec(func(s *v1beta2.GarageClusterSpec) {
 			render.KeepGarageDefaults(&s.Storage)

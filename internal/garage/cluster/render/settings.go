@@ -125,7 +125,7 @@ var (
 
 // snapshotInterval parses an interval into seconds, or explains why it is invalid. SnapshotsNever is 0.
 func snapshotInterval(text string) (interval int64, why string) {
-	if text == v1beta2.SnapshotsNever {
+	if text == "" || text == v1beta2.SnapshotsNever {
 		return 0, ""
 	}
 	seconds, rest := 0.0, text

@@ -174,9 +174,9 @@ func TestDiskPressureComesBeforeSnapshotsFillTheDataVolume(t *testing.T) {
 		pvc.Name, pvc.Status.Capacity = render.MetadataPVCOf(node.GarageNode), corev1.ResourceList{"storage": *size("10Gi")}
 		node.PVCs = append(node.PVCs[:0], pvc)
 		got := r.diskPressure(map[string]v1beta1.GarageNodeStatus{
-			node.Name(): {DataPartition: &v1beta1.Partition{Available: size(c.free)}},
+			node.Name(): {DataPartition: &v1beta1.Partition{Total: size("20Gi"), Available: size(c.free)}},
 		})
-		if strings.Contains(got.Message, "snapshots may fill") != c.want {
+		if strings.Contains(got.Message, "snapshots may not fit") != c.want {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}

@@ -260,6 +260,19 @@ tests:
           - {labels: '{alertname="GarageBlockResyncErrors", pod="a"}', value: 1}
           - {labels: '{alertname="GarageS3Errors", pod="b"}', value: 1}
 
+  - name: Garage metadata
+    interval: 1m
+    input_series:
+      - series: garage_operator_condition{name="a", type="StorageRecoveryReady", status="False", reason="MetadataDamaged"}
+        values: 1+0x5
+      - series: garage_operator_condition{name="b", type="StorageRecoveryReady", status="False", reason="RepairingMetadata"}
+        values: 1+0x5
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing", name!=""})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="GarageMetadataDamaged", name="a"}', value: 1}
+
   - name: Garage replicas
     interval: 1m
     input_series:

@@ -1,0 +1,46 @@
+package durable
+
+import (
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	for _, c := range []struct {
+		cluster, node string
+		later         time.Duration
+		want          bool
+	}{
+		{want: true},
+		{later: time.Second},
+		{node: `status: {lastSnapshotAt: "2026-01-01T06:00:00Z"}`, want: true},
+		{node: `status: {lastSnapshotAt: "2026-01-01T06:00:01Z"}`},
+		{node: "status: {dataPartition: {total: 100, available: 10}}", want: true},
+		{node: "status: {dataPartition: {total: 100, available: 9}}"},
+		{node: "status: {replication: {database: Incomplete}}"},
+		{node: "status: {repair: {step: CatchingUp}}"},
+		{node: "spec: {gateway: true}"},
+		{cluster: "status: {factorMigration: {phase: Converging}}"},
+		{cluster: "spec: {storage: {metadataAutoSnapshotInterval: never}}"},
+		{cluster: "spec: {storage: {metadataAutoSnapshotInterval: 1h}}"},
+	} {
+		node, process := observe.Node{GarageNode: &v1beta1.GarageNode{}}, observe.Process{Started: now.Add(c.later - minUptime)}
+		snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{"": fact.Known(process)}}
+		for into, text := range map[any]string{snap.Cluster: c.cluster, node.GarageNode: c.node} {
+			if err := yaml.UnmarshalStrict([]byte("{"+text+"}"), into); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if isDue(snap, node, now) != c.want {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package policy
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+func TestDecideReturned(t *testing.T) {
+	type records = []revoked.Entry
+	now := time.Unix(1000, 0)
+	reading := func(buckets int) *v1beta1.GarageKey {
+		one := []v1beta1.BucketAccess{{BucketID: "a", Permissions: v1beta1.Permissions{Read: true}}}
+		return &v1beta1.GarageKey{Status: v1beta1.GarageKeyStatus{AccessKeyID: "k", ManagedGrants: slices.Repeat(one, buckets)}}
+	}
+	expired, deleting := reading(0), reading(0)
+	expired.Status.ExpiresAt, deleting.DeletionTimestamp = &metav1.Time{Time: now}, &metav1.Time{Time: now}
+	for name, c := range map[string]struct {
+		marked  marker.Key
+		records records
+		manager *v1beta1.GarageKey
+		want    Returned
+	}{
+		"awaiting its GarageKey": {marked: marker.Key{Grants: "a:r"}, records: records{{Grants: "a:r"}}},
+		"deleted":                {records: records{{Created: now}}, want: Returned{Expire: true}},
+		"deleted, and taken":     {records: records{{}}, manager: reading(1), want: Returned{Expire: true}},
+		"in a later cluster":     {records: records{{Created: LongAgo}}},
+		"disabled":               {records: records{{Holder: "h"}, {Holder: "g"}}, want: Returned{Disable: true}},
+		"disabled, and retained": {records: records{{Holder: "g"}}},
+		"disabled, and managed":  {records: records{{Holder: "h"}}, manager: reading(0)},
+		"expired":                {manager: expired, want: Returned{Disable: true}},
+		"being deleted":          {manager: deleting, want: Returned{Expire: true}},
+		"unchanged":              {marked: marker.Key{Grants: "a:r"}, manager: reading(1)},
+		"narrowed":               {marker.Key{Grants: "a:rw"}, nil, reading(1), Returned{Grants: "a:rw"}},
+		"createBucket":           {marker.Key{CreateBucket: true}, nil, reading(0), Returned{CreateBucket: true}},
+		"many buckets":           {marker.Key{Grants: "*:r"}, records{{Grants: "b:r"}}, reading(200), Returned{Grants: "b:r,"}},
+	} {
+		c.marked.Holder = "h"
+		c.marked.Identity = owner.ID("").Of(v1beta1.KindGarageKey, &metav1.ObjectMeta{Namespace: "n", Name: "k"})
+		key := adminapi.Key{ID: "k", Name: c.marked.Name("k"), Created: now}
+		if got := DecideReturned(key, c.records, c.manager, now); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+		if key.Expiration = now; DecideReturned(key, c.records, c.manager, now) != (Returned{}) {
+			t.Errorf("%s: an expired key is revoked again", name)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+// Package revoked records withdrawn Garage access outside Garage, so that a rollback of its metadata cannot erase that.
+//
+// Each GarageCluster has one ConfigMap. It has no owner, because it must last as long as the volumes and their snapshots.
+package revoked
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+)
+
+// maxBytes is half of what a ConfigMap can store, and enough for about 3,000 entries.
+const maxBytes = 512 << 10
+
+// An Entry is one revocation. Without Holder and Grants, the key was deleted.
+type Entry struct {
+	ID string `json:"id"`
+	// Created, if set, tells the key from one with the same ID in a later Garage cluster.
+	Created time.Time `json:"created,omitzero"`
+	// Holder is set if the key was only disabled, so that a later GarageKey may use it again.
+	Holder string `json:"holder,omitempty"`
+	// Grants is set if only these permissions were revoked, and the key's marker is too short to show that.
+	Grants marker.Grants `json:"grants,omitempty"`
+	// Namespace is that of the GarageKey, and At is the Unix time of the record.
+	Namespace string `json:"namespace"`
+	At        int64  `json:"at"`
+}
+
+func configMap(cluster client.Object) *corev1.ConfigMap {
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.GetNamespace(), Name: cluster.GetName() + "-revoked-keys"},
+	}
+}
+
+// Record adds an entry. A refusal is only a warning, because it must not block the deletion of a namespace.
+func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cluster client.Object, e Entry) error {
+	record, name := configMap(cluster), digest.Of(e)[:16]
+	patch := func(data map[string]any) error {
+		body, _ := json.Marshal(map[string]any{"data": data}) // it has only strings
+		return api.Patch(ctx, record, client.RawPatch(types.MergePatchType, body))
+	}
+	e.At = time.Now().Unix()
+	value, err := json.Marshal(e)
+	added := map[string]any{name: string(value)}
+	if err = cmp.Or(err, patch(added)); apierrors.IsNotFound(err) {
+		err = cmp.Or(client.IgnoreAlreadyExists(api.Create(ctx, record)), patch(added))
+	}
+	if dropped := surplus(record.Data); err == nil && len(dropped) > 0 {
+		err = patch(dropped)
+	}
+	if apierrors.IsForbidden(err) {
+		recorder.Warning(cluster, nil, "RevocationNotRecorded", "Revoke",
+			fmt.Sprintf("A rollback of the metadata can give key %s its access back: %v", e.ID, err))
+		return nil
+	}
+	return err
+}
+
+// surplus returns the patch for a full record. It removes the oldest tenth of the namespace with the most entries, so
+// that a tenant displaces only its own.
+func surplus(data map[string]string) map[string]any {
+	size := 0
+	for name, value := range data {
+		size += len(name) + len(value)
+	}
+	if size <= maxBytes {
+		return nil
+	}
+	var most []string
+	entries, names, dropped := decode(data), map[string][]string{}, map[string]any{}
+	for name, e := range entries {
+		if names[e.Namespace] = append(names[e.Namespace], name); len(names[e.Namespace]) > len(most) {
+			most = names[e.Namespace]
+		}
+	}
+	slices.SortFunc(most, func(a, b string) int { return cmp.Compare(entries[a].At, entries[b].At) })
+	for _, name := range most[:(len(most)+9)/10] {
+		dropped[name] = nil
+	}
+	return dropped
+}
+
+func decode(data map[string]string) map[string]Entry {
+	entries := map[string]Entry{}
+	for name, value := range data {
+		var e Entry
+		if json.Unmarshal([]byte(value), &e) == nil {
+			entries[name] = e
+		}
+	}
+	return entries
+}
+
+// Read returns the entries of a GarageCluster, by key ID.
+func Read(ctx context.Context, live client.Reader, cluster client.Object) (map[string][]Entry, error) {
+	record, byID := configMap(cluster), map[string][]Entry{}
+	err := live.Get(ctx, client.ObjectKeyFromObject(record), record)
+	for _, e := range decode(record.Data) {
+		byID[e.ID] = append(byID[e.ID], e)
+	}
+	return byID, client.IgnoreNotFound(err)
+}

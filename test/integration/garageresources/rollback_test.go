@@ -1,0 +1,89 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func TestRevokedAccessStaysRevokedAfterRollback(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, 0)
+			stop := f.startOperator(nil, nil)
+			k := f.startCluster(nodes)
+			saved := f.snapshotAndRevoke()
+			stop() // nothing may depend on the operator's memory
+			f.rollBack(k, fmt.Sprintf("garage-storage-%d-0", nodes-1))
+			for name, credentials := range saved {
+				f.Expect(credentials.list()).To(beForbidden(), name)
+			}
+			f.Must(f.s3("kept", "photos").list())
+			f.Eventually(f.s3("rotated", "photos").list).Should(gomega.Succeed())
+			f.Expect(f.admin.GetKey(t.Context(), f.key("narrowed").AccessKeyID)).
+				To(gomega.HaveField("Permissions.CreateBucket", false))
+			if nodes == 1 {
+				f.awaitEvent("AccessRevokedAgain", saved["deleted"].AccessKey)
+			}
+		})
+	}
+}
+
+// snapshotAndRevoke returns credentials that are valid in a snapshot, and were then withdrawn in different ways.
+func (f *fixture) snapshotAndRevoke() map[string]s3Client {
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "kept", readOnly)
+	saved := map[string]s3Client{}
+	for name, spec := range map[string]string{
+		"deleted": "", "rotated": "", "expired": "", "narrowed": "permissions: {createBucket: true}",
+		"imported": fmt.Sprintf(inlineKey, "GK"+strings.Repeat("1", 24), strings.Repeat("2", 64)),
+	} {
+		f.ready(keyKind, name, readOnly+"%s", spec)
+		saved[name] = f.s3(name, "photos")
+		f.Eventually(saved[name].list).Should(gomega.Succeed())
+	}
+	f.Expect(f.admin.CreateMetadataSnapshot(f.Context())).NotTo(gomega.BeEmpty())
+	f.deleteAndWait(keyKind, "deleted")
+	f.deleteAndWait(keyKind, "imported")
+	f.ready(keyKind, "rotated", readOnly+`rotation: {revision: "2", overlapSeconds: 0}`)
+	f.ready(keyKind, "narrowed", "")
+	f.apply(keyKind, "expired", readOnly+`expiresAt: "2020-01-01T00:00:00Z"`)
+	f.await(keyKind, "expired", "KeyExpired")
+	for _, credentials := range saved {
+		f.Eventually(credentials.list).Should(beForbidden())
+	}
+	return saved
+}
+
+// rollBack restarts a Pod on its snapshot, starts an operator, and returns as soon as the Pod is in the S3 Service.
+func (f *fixture) rollBack(k *kubelet.Kubelet, name string) {
+	snapshots, _ := filepath.Glob(k.Dir(name, "/data/data/snapshots/*/db.lmdb"))
+	f.Expect(snapshots).To(gomega.HaveLen(1))
+	f.Must(os.Rename(snapshots[0], k.Dir(name, "/data/metadata/db.lmdb/data.mdb")))
+	before := env.Get(f, name, &corev1.Pod{})
+	f.Must(f.Client.Delete(f.Context(), before))
+	f.startOperator(nil, nil)
+	f.Eventually(func(g gomega.Gomega) {
+		var pod corev1.Pod
+		g.Expect(f.Client.Get(f.Context(), f.Key(name), &pod)).To(gomega.Succeed())
+		g.Expect(pod.UID).NotTo(gomega.Equal(before.UID))
+		g.Expect(pod.Labels).To(gomega.HaveKey(v1beta2.LabelS3Member))
+	}).WithPolling(10 * time.Millisecond).Should(gomega.Succeed())
+	f.useServer(&realgarage.Server{Admin: "http://" + k.Addr(name) + ":3903", S3: "http://" + k.Addr(name) + ":3900"})
+}
