@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
@@ -33,6 +34,9 @@ func Repair(ctx context.Context, s *kube.Session, ref string, o Options) (*Reque
 	}
 	if nats, is := cluster.Object.(*v1beta1.NatsCluster); is {
 		return r.repairServer(nats, member.Name, o)
+	}
+	if node, is := member.Object.(*garagev1beta1.GarageNode); is {
+		return r.repairGarageNode(node, o)
 	}
 	return nil, fmt.Errorf("%w: %s cannot be repaired with this command", ErrRefused, member.Name)
 }

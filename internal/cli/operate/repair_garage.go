@@ -12,6 +12,9 @@ import (
 
 // repairGarageNode requests a metadata repair. If that needs a snapshot, the operator's wait names it and the loss.
 func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Request, error) {
+	if len(o.Keep) > 0 {
+		return nil, fmt.Errorf("%w: --keep applies only to a NATS server", ErrRefused)
+	}
 	node := observe.Node{GarageNode: object}
 	request := node.RepairRequest()
 	r.Done = func(c *status.Cluster) (bool, error) {

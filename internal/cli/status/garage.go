@@ -73,6 +73,7 @@ func (c *Cluster) describeReplicas(m *Member, node v1beta1.GarageNodeStatus) {
 	case record.Backlog > 0:
 		m.Backlog = fmt.Sprintf("up to %d blocks", record.Backlog)
 	}
+	m.Snapshot = view.Age(ptr.Deref(node.LastSnapshotAt, metav1.Time{}).Time)
 	m.Scrubbed = view.Age(ptr.Deref(node.Scrub.CompletedAt, metav1.Time{}).Time)
 	if found := ptr.Deref(node.Scrub.CorruptBlocks, 0); found > 0 {
 		c.Warnings = append(c.Warnings,

@@ -100,11 +100,12 @@ func (c *Cluster) print(p *view.Printer) {
 	}
 	rows := [][]string{{
 		"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE", "BACKLOG", "LAST SCRUB",
+		"LAST SNAPSHOT",
 	}}
 	for _, m := range c.Members {
 		ready := map[bool]string{true: "yes", false: "no"}[m.Ready]
 		rows = append(rows, []string{
-			m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node, m.Backlog, m.Scrubbed,
+			m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node, m.Backlog, m.Scrubbed, m.Snapshot,
 		})
 	}
 	for _, problem := range mergeProblems(c.problems()) {

@@ -110,6 +110,8 @@ type Member struct {
 	// Backlog is what a Garage node may lack, and Scrubbed is the age of its last scrub.
 	Backlog  string `json:"backlog,omitempty"`
 	Scrubbed string `json:"scrubbed,omitempty"`
+	// Snapshot is the age of its last scheduled metadata snapshot.
+	Snapshot string `json:"snapshot,omitempty"`
 	// Problem explains why the member is not ready.
 	Problem string `json:"problem,omitempty"`
 

@@ -65,7 +65,7 @@ func checkSnapshot(directory string) (format, error) {
 	return format{}, errIncomplete
 }
 
-// isCompleteLMDB checks a compacted copy from a 64-bit machine. Its second page has the number of its last one, and each
+// isCompleteLMDB checks a compacted copy from a 64-bit machine. Its second page has the last page number, and each
 // page starts with its own number, unless it continues a large value.
 func isCompleteLMDB(file io.ReaderAt, size int64) bool {
 	const magic, magicAt, pageSizeAt, lastPageAt, flagsAt, spanAt, overflow = 0xBEEFC0DE, 16, 40, 136, 10, 12, 0x04

@@ -18,7 +18,6 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
@@ -26,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
@@ -73,7 +73,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 			Clock:        clock,
 			DefaultImage: settings.garage,
 			ScanImage:    settings.own,
-Durable: true,
+			Durable:      true,
 
 			ResyncPeriod: options.ResyncPeriod,
 			OwnerID:      options.OwnerID,

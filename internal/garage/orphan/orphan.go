@@ -1,6 +1,6 @@
 // Package orphan revokes the keys that carry this installation's marker, but that no GarageKey manages.
 //
-// It lists a cluster's keys when the operator first reaches the cluster, after a GarageKey is deleted or moved, and once
+// It lists a cluster's keys when the operator first reaches it, after a GarageKey is deleted or moved, and once
 // in each drift period. policy.DecideOrphan decides about each key. key.Auditor checks the same list for a rollback.
 //
 // # Crash safety
@@ -30,7 +30,6 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -39,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fair"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"

@@ -19,7 +19,9 @@ func TestDecideReturned(t *testing.T) {
 	now := time.Unix(1000, 0)
 	reading := func(buckets int) *v1beta1.GarageKey {
 		one := []v1beta1.BucketAccess{{BucketID: "a", Permissions: v1beta1.Permissions{Read: true}}}
-		return &v1beta1.GarageKey{Status: v1beta1.GarageKeyStatus{AccessKeyID: "k", ManagedGrants: slices.Repeat(one, buckets)}}
+		return &v1beta1.GarageKey{
+			Status: v1beta1.GarageKeyStatus{AccessKeyID: "k", ManagedGrants: slices.Repeat(one, buckets)},
+		}
 	}
 	expired, deleting := reading(0), reading(0)
 	expired.Status.ExpiresAt, deleting.DeletionTimestamp = &metav1.Time{Time: now}, &metav1.Time{Time: now}
@@ -29,19 +31,19 @@ func TestDecideReturned(t *testing.T) {
 		manager *v1beta1.GarageKey
 		want    Returned
 	}{
-		"awaiting its GarageKey": {marked: marker.Key{Grants: "a:r"}, records: records{{Grants: "a:r"}}},
-		"deleted":                {records: records{{Created: now}}, want: Returned{Expire: true}},
-		"deleted, and taken":     {records: records{{}}, manager: reading(1), want: Returned{Expire: true}},
-		"in a later cluster":     {records: records{{Created: LongAgo}}},
-		"disabled":               {records: records{{Holder: "h"}, {Holder: "g"}}, want: Returned{Disable: true}},
-		"disabled, and retained": {records: records{{Holder: "g"}}},
-		"disabled, and managed":  {records: records{{Holder: "h"}}, manager: reading(0)},
-		"expired":                {manager: expired, want: Returned{Disable: true}},
-		"being deleted":          {manager: deleting, want: Returned{Expire: true}},
-		"unchanged":              {marked: marker.Key{Grants: "a:r"}, manager: reading(1)},
-		"narrowed":               {marker.Key{Grants: "a:rw"}, nil, reading(1), Returned{Grants: "a:rw"}},
-		"createBucket":           {marker.Key{CreateBucket: true}, nil, reading(0), Returned{CreateBucket: true}},
-		"many buckets":           {marker.Key{Grants: "*:r"}, records{{Grants: "b:r"}}, reading(200), Returned{Grants: "b:r,"}},
+		"being restored":     {marked: marker.Key{Grants: "a:r"}, records: records{{Grants: "a:r"}}},
+		"deleted":            {records: records{{Created: now}}, want: Returned{Expire: true}},
+		"deleted, and taken": {records: records{{}}, manager: reading(1), want: Returned{Expire: true}},
+		"in a later cluster": {records: records{{Created: LongAgo}}},
+		"disabled":           {records: records{{Holder: "h"}, {Holder: "g"}}, want: Returned{Disable: true}},
+		"disabled, retained": {records: records{{Holder: "g"}}},
+		"disabled, managed":  {records: records{{Holder: "h"}}, manager: reading(0)},
+		"expired":            {manager: expired, want: Returned{Disable: true}},
+		"being deleted":      {manager: deleting, want: Returned{Expire: true}},
+		"unchanged":          {marked: marker.Key{Grants: "a:r"}, manager: reading(1)},
+		"narrowed":           {marker.Key{Grants: "a:rw"}, nil, reading(1), Returned{Grants: "a:rw"}},
+		"createBucket":       {marker.Key{CreateBucket: true}, nil, reading(0), Returned{CreateBucket: true}},
+		"many buckets":       {marker.Key{Grants: "*:r"}, records{{Grants: "b:r"}}, reading(200), Returned{Grants: "b:r,"}},
 	} {
 		c.marked.Holder = "h"
 		c.marked.Identity = owner.ID("").Of(v1beta1.KindGarageKey, &metav1.ObjectMeta{Namespace: "n", Name: "k"})

@@ -1,6 +1,6 @@
 // Package revoked records withdrawn Garage access outside Garage, so that a rollback of its metadata cannot erase that.
 //
-// Each GarageCluster has one ConfigMap. It has no owner, because it must last as long as the volumes and their snapshots.
+// Each GarageCluster has one ConfigMap. It has no owner, because it must last as long as any snapshot.
 package revoked
 
 import (

@@ -5,8 +5,15 @@
 package garagepower_test
 
 import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
@@ -35,8 +42,6 @@ func cutUnderLoad(t *testing.T, replace ...string) (f *garageenv.Test, load *led
 		cluster = f.Until(3*time.Minute, "ready", garageenv.Ready)
 	})
 	f.Without(serverNodes, func() { load = f.StartLoad(cluster, "--bound=1m") })
-	// Garage leaves its node key and its layout to the kernel, whatever the settings are.
-	f.Must(f.Cluster.FlushVolumes(serverNodes...))
 	f.Must(load.Mark(f.Context(), "power cut"))
 	f.UntilWritesProgress(load)
 	f.PowerCycle(serverNodes...)
@@ -54,4 +59,35 @@ func TestObjectsSurvivePowerCutOfAllNodes(t *testing.T) {
 func TestPowerCutLosesObjectsWithoutFsync(t *testing.T) {
 	f, load := cutUnderLoad(t, "  storage:\n", "  storage:\n    metadataFsync: false\n    dataFsync: false\n")
 	f.ExpectLoss(load)
+}
+
+// TestNewNodeSurvivesPowerCuts cuts the power when the node has just written its key, and when it has just become ready.
+func TestNewNodeSurvivesPowerCuts(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(shard.Start(t, framework.Garage()))
+	f.ApplyManifest("cluster.yaml", "  storage:\n    replicas: 3",
+		"  replication: {factor: 1}\n  storage:\n    nodeSelector: {kubernetes.io/hostname: node-0}\n    replicas: 1")
+	volumes, err := f.Cluster.VolumeDir("node-0", "*")
+	f.Must(err)
+	earlier, _ := filepath.Glob(volumes + "/data_layout")
+	var written string
+	f.Must(wait.PollUntilContextTimeout(f.Context(), 20*time.Millisecond, 2*time.Minute, true,
+		func(context.Context) (bool, error) {
+			found, err := filepath.Glob(volumes + "/data_layout")
+			written = cmp.Or(slices.DeleteFunc(found, func(file string) bool { return slices.Contains(earlier, file) })...)
+			return written != "", err
+		}))
+	f.Must(f.Cluster.CutPower(f.Context(), "node-0"))
+	f.Must(f.Cluster.StartNode(f.Context(), "node-0"))
+	key, err := os.ReadFile(filepath.Join(f.VolumeDir("metadata-garage-storage-0-0"), "node_key"))
+	t.Logf("after the first cut, node_key has %d bytes (%v)", len(key), err)
+	f.Until(4*time.Minute, "ready", garageenv.Ready)
+
+	before := f.Nodes()["garage-storage-0"].Status.Replication.Process
+	f.PowerCycle("node-0")
+	f.Until(3*time.Minute, "ready with the same ID", func(cluster *v1beta2.GarageCluster) (bool, string) {
+		ready, state := garageenv.Ready(cluster)
+		node := f.Nodes()["garage-storage-0"].Status
+		return ready && node.Phase == v1beta2.PhaseReady && node.Replication.Process != before, state
+	})
 }

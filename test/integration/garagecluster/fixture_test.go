@@ -4,6 +4,7 @@ package garagecluster
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -91,6 +93,11 @@ func newFixture(tb testing.TB) *fixture {
 
 // scanDisks stands in for the commands of disk-scan and task Pods.
 func scanDisks(args []string, folder func(string) (string, error)) (message string, code int32) {
+	if output, err := metadataTask(args, folder); err == nil {
+		return output, 0
+	} else if !errors.Is(err, metadatadir.ErrNoTask) {
+		return err.Error(), 1
+	}
 	if task := factor.Tasks[args[0]]; task != nil {
 		metadata, err := folder(args[1])
 		if err == nil {
@@ -134,6 +141,7 @@ type controllerOptions struct {
 	ownerID owner.ID
 	// stepTime is the lowest time limit of a reconcile's steps.
 	stepTime time.Duration
+	durable  bool
 }
 
 // startController runs the controller until stop is called, or the test ends.
@@ -148,7 +156,7 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 	}
 	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		reconciler := &garagecontroller.Reconciler{
-			Clock: o.clock, Transport: o.admin,
+			Clock: o.clock, Transport: o.admin, Durable: o.durable,
 			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
 		}
 		garageenv.Wire(reconciler, mgr)

@@ -18,11 +18,13 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -55,7 +57,10 @@ func (l *fixture) overwrite(file string, zeros int, nodes ...string) {
 // needsUser asserts that the node waits for the user with the reason, and returns the remedies.
 func (l *drainFixture) needsUser(g gomega.Gomega, node, reason string) []common.Remedy {
 	waits := kitwait.ForUser(l.getCluster(g).Status.Waits)
-	i := slices.IndexFunc(waits, func(w common.Wait) bool { return w.Reason == reason && slices.Contains(w.Members, node) })
+	i := slices.IndexFunc(
+		waits,
+		func(w common.Wait) bool { return w.Reason == reason && slices.Contains(w.Members, node) },
+	)
 	g.Expect(i).NotTo(gomega.Equal(-1), "no wait for %s with %s", node, reason)
 	return waits[i].Remedies
 }

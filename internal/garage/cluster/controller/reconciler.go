@@ -18,10 +18,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/monitoring"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
@@ -181,12 +181,12 @@ func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (rec
 type clusterMemory struct {
 	topology.Memory
 
-	uid      types.UID
-	factor   factor.Memory
-	limit    timeLimit
-	pools    nodepool.Memory
-	replicas replication.Memory
-	audit serving.Audit
+	uid       types.UID
+	factor    factor.Memory
+	limit     timeLimit
+	pools     nodepool.Memory
+	replicas  replication.Memory
+	audit     serving.Audit
 	snapshots durable.Snapshots
 	// ineffective is the last event about settings without effect.
 	ineffective string

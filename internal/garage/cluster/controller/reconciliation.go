@@ -7,9 +7,9 @@ import (
 
 	"k8s.io/utils/ptr"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
@@ -40,7 +40,7 @@ type reconciliation struct {
 	out          *reporter
 	memory       *clusterMemory
 	defaultImage string
-	durable bool
+	durable      bool
 
 	snap      observe.Snapshot
 	queryTime time.Duration

@@ -31,10 +31,10 @@ func durabilityOf(cluster *v1beta2.GarageCluster, own v1beta1.NodeStorage) durab
 	return durability{
 		engine: engine,
 		// With Fjall, Garage does not start if metadata_fsync is set.
-		metadataFsync: ptr.Deref(cmp.Or(own.MetadataFsync, group.MetadataFsync), engine != v1beta2.DatabaseFjall),
-		dataFsync:     ptr.Deref(cmp.Or(own.DataFsync, group.DataFsync), true),
+		metadataFsync:    ptr.Deref(cmp.Or(own.MetadataFsync, group.MetadataFsync), engine != v1beta2.DatabaseFjall),
+		dataFsync:        ptr.Deref(cmp.Or(own.DataFsync, group.DataFsync), true),
 		snapshotInterval: cmp.Or(own.MetadataAutoSnapshotInterval, group.MetadataAutoSnapshotInterval),
-		snapshotsDir: cmp.Or(own.MetadataSnapshotsDir, group.MetadataSnapshotsDir),
+		snapshotsDir:     cmp.Or(own.MetadataSnapshotsDir, group.MetadataSnapshotsDir),
 	}
 }
 

@@ -52,4 +52,3 @@ func memoryLimit(pod corev1.PodSpec) *resource.Quantity {
 	}
 	return &resource.Quantity{}
 }
-

@@ -85,4 +85,3 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 	return condition(v1beta2.ConditionDiskPressure, metav1.ConditionFalse, v1beta2.ReasonSufficientDiskSpace,
 		fmt.Sprintf("No node reports a volume that is %d%% full.", pressurePercent))
 }
-

@@ -32,7 +32,11 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		{cluster: "spec: {storage: {metadataAutoSnapshotInterval: never}}"},
 		{cluster: "spec: {storage: {metadataAutoSnapshotInterval: 1h}}"},
 	} {
-		node, process := observe.Node{GarageNode: &v1beta1.GarageNode{}}, observe.Process{Started: now.Add(c.later - minUptime)}
+		node, process := observe.Node{
+			GarageNode: &v1beta1.GarageNode{},
+		}, observe.Process{
+			Started: now.Add(c.later - minUptime),
+		}
 		snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{"": fact.Known(process)}}
 		for into, text := range map[any]string{snap.Cluster: c.cluster, node.GarageNode: c.node} {
 			if err := yaml.UnmarshalStrict([]byte("{"+text+"}"), into); err != nil {

@@ -2,7 +2,7 @@
 //
 // # Guarantees
 //
-// A repair starts only on request. The node keeps its ID, its layout and its blocks, and its database is set aside while
+// A repair starts only on request. The node keeps its ID, its layout and its blocks. Its database is set aside while
 // it is stopped. It starts empty if intact peers have every row. Otherwise the user chooses a snapshot that has passed
 // a check. It joins the S3 Service after its tables have caught up. Package replication then verifies its blocks.
 //

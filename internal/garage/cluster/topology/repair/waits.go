@@ -21,8 +21,8 @@ var (
 	gateRequest = wait.Gate{Name: "RepairRequestValid", Reason: v1beta2.ReasonRecoveryBlocked}
 	// gatePeers waits for the storage nodes that may have an intact replica of a database that is to be repaired.
 	gatePeers = wait.Gate{Name: "RepairPeersReady", Patience: wait.Startup, Reason: v1beta2.ReasonRepairingMetadata}
-	// GateSource waits for the user to choose a snapshot, because no intact replica of some metadata may remain.
-	GateSource = wait.Gate{Name: "SnapshotChosen", Reason: v1beta2.ReasonNoIntactMetadata}
+	// gateSource waits for the user to choose a snapshot, because no intact replica of some metadata may remain.
+	gateSource = wait.Gate{Name: "SnapshotChosen", Reason: v1beta2.ReasonNoIntactMetadata}
 	// gatePods waits for the Pods of a metadata repair to stop, start or connect.
 	gatePods = wait.Gate{Name: "RepairPodsReady", Patience: wait.Startup, Reason: v1beta2.ReasonRepairingMetadata}
 	// gateCopy waits for a metadata repair to check or copy a database.
@@ -83,10 +83,10 @@ func (s *subject) awaitTask() wait.Wait {
 func (s *subject) awaitConsent() wait.Wait {
 	cause, choices := "No intact replica may remain of some metadata of "+s.node.Name(), s.Choices()
 	if len(choices) == 1 {
-		return GateSource.Closed(cause + ", and it has no complete snapshot that is recent enough").With(
+		return gateSource.Closed(cause + ", and it has no complete snapshot that is recent enough").With(
 			s.consentTo(decision.NoSnapshot).Remedy("Unless you can restore its volume, start with an empty database"))
 	}
-	w := GateSource.Closed(cause)
+	w := gateSource.Closed(cause)
 	for _, name := range choices[:len(choices)-1] {
 		w = w.With(s.consentTo(name).Remedy("Restore the snapshot of " + name))
 	}

@@ -191,7 +191,7 @@ func (s *State) addMembers(nodes observe.Nodes) {
 			HadRole:  !observe.NeverInLayout(object.Status) || observe.RoleVersion(s.cluster, node) > 0,
 			Retiring: observe.IsSurplus(s.cluster, object), Lost: isLost(s.cluster, object),
 			Deleting: object.DeletionTimestamp != nil, Suspended: node.Suspended() != "",
-StoppedForRepair: node.StoppedForRepair(),
+			StoppedForRepair: node.StoppedForRepair(),
 		}
 	}
 }

@@ -19,14 +19,14 @@ func TestStart(t *testing.T) {
 		peer Peer
 		want Next
 	}{
-		"damage alone":             {Input{Crashing: true, Damaged: true, Factor: 3}, intact, AwaitRequest},
-		"lost":                     {Input{Requested: true, Lost: true, Factor: 3}, intact, AwaitRequest},
-		"working":                  {Input{Requested: true, Factor: 3}, intact, Begin},
-		"working, peer damaged":    {Input{Requested: true, Factor: 3}, damaged, AwaitPeers},
-		"working, peer behind":     {Input{Requested: true, Factor: 3}, behind, AwaitPeers},
-		"crashing, peer damaged":   {Input{Requested: true, Crashing: true, Factor: 3}, damaged, Begin},
-		"incomplete, peer behind":  {Input{Requested: true, Damaged: true, Factor: 3}, behind, Begin},
-		"peer unreachable":         {Input{Requested: true, Damaged: true, Factor: 2}, away, AwaitPeers},
+		"damage alone":              {Input{Crashing: true, Damaged: true, Factor: 3}, intact, AwaitRequest},
+		"lost":                      {Input{Requested: true, Lost: true, Factor: 3}, intact, AwaitRequest},
+		"working":                   {Input{Requested: true, Factor: 3}, intact, Begin},
+		"working, peer damaged":     {Input{Requested: true, Factor: 3}, damaged, AwaitPeers},
+		"working, peer behind":      {Input{Requested: true, Factor: 3}, behind, AwaitPeers},
+		"crashing, peer damaged":    {Input{Requested: true, Crashing: true, Factor: 3}, damaged, Begin},
+		"incomplete, peer behind":   {Input{Requested: true, Damaged: true, Factor: 3}, behind, Begin},
+		"peer unreachable":          {Input{Requested: true, Damaged: true, Factor: 2}, away, AwaitPeers},
 		"the peer is not a replica": {Input{Requested: true, Factor: 1}, away, Begin},
 	} {
 		if c.in.Peers = []Peer{intact, c.peer}; Decide(c.in) != c.want {

@@ -345,6 +345,7 @@ func TestAdmitPods(t *testing.T) {
 		"alone":           {func(*fixture, *Slot) {}, ungate},
 		"draining member": {func(_ *fixture, s *Slot) { s.Selected, s.Member = false, &Member{Retiring: true} }, ungate},
 		"recovering":      {func(_ *fixture, s *Slot) { s.Selected, s.PinnedID = false, "p" }, ungate},
+		"under repair":    {func(_ *fixture, s *Slot) { s.Member = &Member{StoppedForRepair: true} }, ""},
 		"unselected":      {func(_ *fixture, s *Slot) { s.Selected = false }, ""},
 		"inactive":        {func(_ *fixture, s *Slot) { s.Active = false }, ""},
 		"unclaimed":       {func(_ *fixture, s *Slot) { s.Claim = nil }, ""},
