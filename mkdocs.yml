@@ -79,6 +79,7 @@ nav:
           - how-to/garage-maintenance.md
           - how-to/garage-recovery.md
           - how-to/garage-backup.md
+          - how-to/migrate-from-minio.md
   - NATS:
       - Clusters:
           - concepts/nats.md

@@ -22,10 +22,12 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/controller"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 const program = "backup-controller"
@@ -49,14 +51,20 @@ func run(ctx context.Context, args []string) error {
 	}
 	options.Scheme = runtime.NewScheme()
 	kinds := runtime.NewSchemeBuilder(corev1.AddToScheme, batchv1.AddToScheme, v1alpha1.AddToScheme,
-		garagev1beta1.AddToScheme, v1beta2.AddToScheme, natsv1beta1.AddToScheme, authv1beta1.AddToScheme)
+		garagev1beta1.AddToScheme, v1beta2.AddToScheme, natsv1beta1.AddToScheme, authv1beta1.AddToScheme,
+		clusterv1beta1.AddToScheme)
 	if err := kinds.AddToScheme(options.Scheme); err != nil {
 		return err
 	}
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
+		cluster, err := owner.ReadCluster(ctx, mgr.GetAPIReader())
+		if err != nil {
+			return err
+		}
 		c := &controller.Controller{
-			Agent:   jobs.Agent{Image: *image, PullPolicy: corev1.PullPolicy(*pullPolicy)},
-			OwnerID: options.OwnerID, ResyncPeriod: options.ResyncPeriod, Registry: metrics.Registry, Clock: clock.RealClock{},
+			ClusterID: cluster,
+			Agent:     jobs.Agent{Image: *image, PullPolicy: corev1.PullPolicy(*pullPolicy)},
+			OwnerID:   options.OwnerID, ResyncPeriod: options.ResyncPeriod, Registry: metrics.Registry, Clock: clock.RealClock{},
 		}
 		return c.Setup(mgr, options.Controller())
 	})

@@ -13,7 +13,7 @@ rules:
       - jetstream.nats.mikluko.io
     resources: ["*"]
     verbs: [get, list, create, patch]
-  - {apiGroups: [backup.holdfast.dev], resources: [holdfastrestores], verbs: [delete]}
+  - {apiGroups: [backup.holdfast.dev], resources: [holdfastrestores, holdfastcopies], verbs: [delete]}
   - apiGroups: [""]
     resources: [configmaps, events, namespaces, nodes, persistentvolumeclaims, pods, services]
     verbs: [get, list]

@@ -8,6 +8,7 @@ spec:
   schedule: "0 2 * * *"
   timeZone: Europe/Berlin
   sources:
+    identities: true
     nats:
       - connectionRef: {name: demo}
     garage:

@@ -112,7 +112,7 @@ func (a *app) backupsCommand() *cobra.Command {
 		Long: `Without an argument, list what each schedule saw during its last backup: the runs, the last verified copy of
 each stream and bucket, and the expired copies that are held. With a schedule, or with a
 HoldfastRestore manifest that names a destination, a Job reads the runs there and the contents of one. That changes
-nothing at the destination.`,
+nothing at the destination. If the manifest has no path, the command lists the folders of all schedules.`,
 		Example: `  kubectl holdfast backups
   kubectl holdfast backups nightly --run 20300101T020000Z-1a2b3c4d
   kubectl holdfast backups -f restore.yaml`,
@@ -160,6 +160,9 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 	defer a.withdraw(ctx, s, restore)
 	job := backupJob{kind: v1alpha1.KindRestore, object: restore, status: &restore.Status.OperationStatus}
 	err := a.followJob(ctx, s, job, view.New(a.ErrOut))
+	if folders := restore.Status.Folders; len(folders) > 0 {
+		return a.print(backups.Folders(folders))
+	}
 	found := backups.Listing{
 		Title: "Runs of " + cmp.Or(restore.Spec.ScheduleName, restore.Spec.Path), Runs: restore.Status.Runs,
 		Run: restore.Status.Run, Total: restore.Status.Total, Items: restore.Status.Items, Missing: restore.Status.Missing,
@@ -180,11 +183,11 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 }
 
 // withdraw deletes a dry run or a blocked restore, also after an interrupt.
-func (a *app) withdraw(ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore) {
+func (a *app) withdraw(ctx context.Context, s *kube.Session, object client.Object) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	if err := s.Delete(ctx, restore, client.Preconditions{UID: &restore.UID}); client.IgnoreNotFound(err) != nil {
-		a.warn(fmt.Sprintf("cannot delete %s %s: %v", v1alpha1.KindRestore, restore.Name, err))
+	if err := s.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}); client.IgnoreNotFound(err) != nil {
+		a.warn(fmt.Sprintf("cannot delete %s: %v", object.GetName(), err))
 	}
 }
 
@@ -367,7 +370,11 @@ func (a *app) acknowledge(
 		return false, fmt.Errorf("%w: not confirmed, so the restore was cancelled; in a script, add %s", operate.ErrRefused,
 			msgfmt.Clauses(flags))
 	}
-	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`,
-		restore.UID, v1alpha1.AnnotationOverwrite, token)
-	return true, s.Patch(ctx, restore, client.RawPatch(types.MergePatchType, patch))
+	return true, annotate(ctx, s, restore, v1alpha1.AnnotationOverwrite, token)
+}
+
+// annotate sets an annotation on this incarnation of an object.
+func annotate(ctx context.Context, s *kube.Session, object client.Object, key, value string) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`, object.GetUID(), key, value)
+	return s.Patch(ctx, object, client.RawPatch(types.MergePatchType, patch))
 }

@@ -105,7 +105,8 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
 		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.repairCommand(),
 		a.takeoverCommand(),
-		a.backupCommand(), a.backupsCommand(), a.restoreCommand(), a.versionCommand())
+		a.backupCommand(), a.backupsCommand(), a.restoreCommand(),
+		a.recoverCommand(), a.copyCommand(), a.versionCommand())
 	for _, command := range root.Commands() {
 		check := command.Args
 		command.Args = func(c *cobra.Command, args []string) error { return usageError(c, check(c, args)) }

@@ -38,6 +38,13 @@ func (c *Cluster) Listen(ctx context.Context) (net.Listener, error) {
 	})
 }
 
+// ListenForPods listens on an address that Pods can reach, and that is the same in every cluster.
+func (c *Cluster) ListenForPods(ctx context.Context, port string) (net.Listener, error) {
+	return inNetworkOf(c.state.HubPID, func() (net.Listener, error) {
+		return (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(layout.HubIP, port))
+	})
+}
+
 // dialIn connects from the network namespace of a process. The address must be numeric, because name resolution runs on
 // other threads.
 func dialIn(ctx context.Context, pid int, network, address string) (net.Conn, error) {

@@ -62,7 +62,10 @@ var operators = []operator{
 	{
 		system: "backup", minKubernetes: "1.29.0", addOn: true,
 		controllers: []controller{{"backup-controller", "controller"}, {"backup-agent", "agent"}},
-		managedCRDs: []string{"holdfastbackupschedules.backup.holdfast.dev", "holdfastrestores.backup.holdfast.dev"},
+		managedCRDs: []string{
+			"holdfastbackupschedules.backup.holdfast.dev", "holdfastrestores.backup.holdfast.dev",
+			"holdfastcopies.backup.holdfast.dev",
+		},
 	},
 }
 

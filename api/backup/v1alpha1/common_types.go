@@ -72,8 +72,17 @@ type Destination struct {
 	Encryption Encryption `json:"encryption,omitzero"`
 }
 
-// S3Destination is a bucket at any S3 endpoint.
+// S3Destination is a bucket that stores backups.
 type S3Destination struct {
+	S3Bucket `json:",inline"`
+	// objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
+	// files that it inherits, and pruning leaves locked files alone.
+	// +optional
+	ObjectLock bool `json:"objectLock,omitempty"`
+}
+
+// S3Bucket is a bucket at any S3 endpoint.
+type S3Bucket struct {
 	// endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
 	// +required
 	// +kubebuilder:validation:MinLength=1
@@ -108,10 +117,6 @@ type S3Destination struct {
 	// virtualHosted puts the bucket's name in the host name instead of the path.
 	// +optional
 	VirtualHosted bool `json:"virtualHosted,omitempty"`
-	// objectLock declares that the bucket has a default Object Lock retention. A backup then extends the retention of the
-	// files that it inherits, and pruning leaves locked files alone.
-	// +optional
-	ObjectLock bool `json:"objectLock,omitempty"`
 }
 
 // VolumeDestination is a PVC.
@@ -248,6 +253,11 @@ type OperationStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	Runs []Run `json:"runs,omitempty"`
+	// heldBy is the Kubernetes cluster that had written the newest run when the operation began.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=8
+	HeldBy string `json:"heldBy,omitempty"`
 	// failure is why the operation failed.
 	// +optional
 	Failure Failure `json:"failure,omitzero"`
@@ -295,9 +305,9 @@ type Totals struct {
 
 // Item is one stream or bucket.
 type Item struct {
-	// kind is Stream or Bucket. Key-value buckets and object stores are streams.
+	// kind is Stream, Bucket or Secrets. Key-value buckets and object stores are streams.
 	// +required
-	// +kubebuilder:validation:Enum=Stream;Bucket
+	// +kubebuilder:validation:Enum=Stream;Bucket;Secrets
 	Kind string `json:"kind,omitempty"`
 	// source is the name of its source in the backup.
 	// +required

@@ -10,7 +10,7 @@ const (
 	AnnotationScheduleUID = "backup.holdfast.dev/schedule-uid"
 	// AnnotationRanAs is the UID of a backup or a restore whose first Job has ended. A copy with it does not run.
 	AnnotationRanAs = "backup.holdfast.dev/ran-as"
-	// AnnotationOverwrite is set by the user on a HoldfastRestore, to its status.overwriteToken.
+	// AnnotationOverwrite is set by the user on a HoldfastRestore or a HoldfastCopy, to its status.overwriteToken.
 	AnnotationOverwrite = "backup.holdfast.dev/overwrite"
 	// AnnotationAdoptRuns is set by the user on a schedule, to the value in its Pruned condition. Its retention rules
 	// then also remove the runs that other schedules have written to its folder until then.
@@ -82,5 +82,7 @@ const (
 	ReasonRunNotFound       = "RunNotFound"
 	ReasonInterrupted       = "Interrupted"
 	ReasonTimedOut          = "TimedOut"
+	ReasonNotRestored       = "NotRestored"
+	ReasonNoRoom            = "NoRoom"
 	ReasonJobFailed         = "JobFailed"
 )

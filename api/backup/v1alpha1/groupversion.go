@@ -18,6 +18,7 @@ const (
 	KindSchedule = "HoldfastBackupSchedule"
 	KindBackup   = "HoldfastBackup"
 	KindRestore  = "HoldfastRestore"
+	KindCopy     = "HoldfastCopy"
 )
 
 // AddToScheme registers the kinds of this package with scheme.
@@ -26,6 +27,7 @@ func AddToScheme(scheme *runtime.Scheme) error {
 		&HoldfastBackupSchedule{}, &HoldfastBackupScheduleList{},
 		&HoldfastBackup{}, &HoldfastBackupList{},
 		&HoldfastRestore{}, &HoldfastRestoreList{},
+		&HoldfastCopy{}, &HoldfastCopyList{},
 	)
 	metav1.AddToGroupVersion(scheme, GroupVersion)
 	return nil

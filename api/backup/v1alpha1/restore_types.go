@@ -38,7 +38,7 @@ type HoldfastRestoreList struct {
 // HoldfastRestoreSpec is the desired state of a restore. Without nats and garage, every source in the run is restored
 // through the NatsConnection or GarageCluster of the same name in the schedule's sources, or else in this namespace.
 // +kubebuilder:validation:XValidation:rule="has(self.scheduleName) != has(self.destination)",message="exactly one of scheduleName and destination must be set"
-// +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination)",message="path and destination must be set together"
+// +kubebuilder:validation:XValidation:rule="has(self.path) == has(self.destination) || !has(self.path) && has(self.dryRun) && self.dryRun",message="path and destination must be set together"
 // +kubebuilder:validation:XValidation:rule="!has(self.run) || !has(self.copies)",message="run and copies exclude each other"
 type HoldfastRestoreSpec struct {
 	// scheduleName names the HoldfastBackupSchedule in this namespace whose destination has the run.
@@ -51,7 +51,7 @@ type HoldfastRestoreSpec struct {
 	// +optional
 	Destination Destination `json:"destination,omitzero"`
 	// path is the schedule's folder below the destination's prefix, as in its status.path: `<owner
-	// ID>/<namespace>/<schedule name>`.
+	// ID>/<namespace>/<schedule name>`. A dry run without it lists the folders.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
@@ -151,7 +151,25 @@ type Rename struct {
 // HoldfastRestoreStatus is the observed state of a restore.
 type HoldfastRestoreStatus struct {
 	OperationStatus `json:",inline"`
-	// conflicts lists the streams and buckets whose data the restore would overwrite, and its other effects.
+	ConflictStatus  `json:",inline"`
+	// folders lists up to 256 values for spec.path, after a dry run without one.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=256
+	Folders []string `json:"folders,omitempty"`
+	// contentsSecretName names the Secret in which the restore keeps the list of all copies. After a dry run it also has
+	// the backup's identities, for kubectl holdfast recover. It is deleted with the restore.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	ContentsSecretName string `json:"contentsSecretName,omitempty"`
+}
+
+// ConflictStatus has what a restore or a copy needs consent for.
+type ConflictStatus struct {
+	// conflicts lists the streams and buckets whose data would be overwritten, and other effects.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4096

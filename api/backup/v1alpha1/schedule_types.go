@@ -42,6 +42,7 @@ type HoldfastBackupScheduleList struct {
 
 // HoldfastBackupScheduleSpec is the desired state of a schedule. Every field is mutable.
 // +kubebuilder:validation:XValidation:rule="!has(self.timeZone) || has(self.schedule)",message="timeZone requires schedule"
+// +kubebuilder:validation:XValidation:rule="!has(self.sources.identities) || !self.sources.identities || has(self.destination.encryption)",message="sources.identities requires destination.encryption"
 type HoldfastBackupScheduleSpec struct {
 	// schedule is a cron expression with five fields, or a macro such as @daily. A run that is due during another one
 	// starts after it. Without a schedule, a backup runs only when you create a HoldfastBackup.
@@ -75,7 +76,7 @@ type HoldfastBackupScheduleSpec struct {
 }
 
 // Sources lists what a schedule backs up.
-// +kubebuilder:validation:XValidation:rule="has(self.nats) && size(self.nats) > 0 || has(self.garage) && size(self.garage) > 0",message="at least one source is required"
+// +kubebuilder:validation:XValidation:rule="has(self.nats) && size(self.nats) > 0 || has(self.garage) && size(self.garage) > 0 || has(self.identities) && self.identities",message="at least one source is required"
 type Sources struct {
 	// nats selects streams with their consumers, key-value buckets and object stores.
 	// +optional
@@ -87,6 +88,10 @@ type Sources struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	Garage []GarageSource `json:"garage,omitempty"`
+	// identities includes the Secrets that Holdfast has generated in this namespace: NATS seeds and records, and the
+	// credentials of NatsUsers and GarageKeys. It requires destination.encryption.
+	// +optional
+	Identities bool `json:"identities,omitempty"`
 }
 
 // NATSSource selects the streams behind one or more NatsConnections. In a backup, each source has the name of its

@@ -75,9 +75,9 @@ func tuneRuntime() {
 
 type agent struct {
 	task.Task
-	repo        *repository.Repository
-	slots       buckets.Slots
-	done, total atomic.Int64
+	repo                *repository.Repository
+	slots               buckets.Slots
+	done, total, copied atomic.Int64
 
 	mutex  sync.Mutex
 	result task.Result
@@ -92,7 +92,7 @@ func Run(ctx context.Context, t task.Task, out io.Writer) error {
 	if !t.Expires.IsZero() && time.Now().After(t.Expires) {
 		err = failure.New(task.Interrupted, "the task expired at %s, before its Pod started. If that is in the future, "+
 			"correct the Node's clock", t.Expires.UTC().Format(time.RFC3339))
-	} else if a.repo, err = repository.Open(ctx, t.Destination, cmp.Or(t.ScratchDir, os.TempDir())); err == nil {
+	} else if err = a.open(ctx); err == nil {
 		stop := a.reportProgress(out)
 		err = cmp.Or(a.operate(ctx), a.incomplete())
 		stop()
@@ -107,7 +107,27 @@ func Run(ctx context.Context, t task.Task, out io.Writer) error {
 	return errors.Join(err, task.Write(out, task.Report{Result: &a.result}))
 }
 
-func (a *agent) operate(ctx context.Context) error {
+// open connects to the destination, and checks that no other Kubernetes cluster holds the folder.
+func (a *agent) open(ctx context.Context) (err error) {
+	if a.Operation == task.Copy {
+		return nil
+	}
+	if a.repo, err = repository.Open(ctx, a.Destination, cmp.Or(a.ScratchDir, os.TempDir())); err != nil {
+		return err
+	}
+	if len(a.Clusters) > 0 || a.Operation == task.Inspect {
+		a.result.HeldBy, err = a.repo.Holder(ctx)
+	}
+	if holder := a.result.HeldBy; holder != "" && len(a.Clusters) > 0 && !slices.Contains(a.Clusters, holder) {
+		return failure.New(task.HeldByOtherCluster, "Kubernetes cluster %.8s holds the folder at the destination", holder)
+	}
+	return err
+}
+
+func (a *agent) operate(ctx context.Context) (err error) {
+	for _, source := range a.Unavailable {
+		a.fail(source, failure.New(task.SourceFailed, "%s", source.Problem))
+	}
 	switch a.Operation {
 	case task.Backup:
 		return a.backup(ctx)
@@ -119,6 +139,11 @@ func (a *agent) operate(ctx context.Context) error {
 		return a.inspect(ctx)
 	case task.Restore:
 		return a.restore(ctx)
+	case task.List:
+		a.result.Folders, err = a.repo.Folders(ctx, "", 3)
+		return err
+	case task.Copy:
+		return a.copyIn(ctx)
 	}
 	return fmt.Errorf("unknown operation %q: use the agent image of the controller's version", a.Operation)
 }
@@ -135,7 +160,10 @@ func (a *agent) reportProgress(out io.Writer) (stop func()) {
 				running = false
 			case <-time.After(progressInterval):
 			}
-			now := task.Progress{Done: int(a.done.Load()), Total: int(a.total.Load()), Bytes: a.repo.Transferred()}
+			now := task.Progress{Done: int(a.done.Load()), Total: int(a.total.Load()), Bytes: a.copied.Load()}
+			if a.repo != nil {
+				now.Bytes = a.repo.Transferred()
+			}
 			if now != last {
 				last = now
 				_ = task.Write(out, task.Report{Progress: &now}) // writing the result reports a broken output

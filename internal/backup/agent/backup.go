@@ -16,16 +16,17 @@ import (
 type copier func(context.Context, *repository.Draft, repository.Item) (*repository.Item, error)
 
 func (a *agent) backup(ctx context.Context) error {
-	for _, source := range a.Unavailable {
-		a.fail(source, failure.New(task.SourceFailed, "%s", source.Problem))
-	}
 	var items []task.Item
 	var copiers []copier
+	if a.Identities != nil {
+		items, copiers = append(items, *a.Identities), append(copiers, storeIdentities)
+	}
 	for _, source := range a.NATS {
 		var names []string
 		client, err := streams.Dial(ctx, source.Connection)
 		if err == nil {
 			defer client.Close()
+			client.CheckReplicas(source.Damaged)
 			names, err = client.Names(ctx)
 		}
 		a.fail(task.Item{Kind: task.Stream, Source: source.Source, Name: task.Any}, err)

@@ -54,6 +54,9 @@ func (a *agent) inspect(ctx context.Context) error {
 			}
 			c.Settings = record.Settings
 		}
+		if c.Kind == task.Secrets && a.ReportKey != nil {
+			a.fail(c.Item, a.reportIdentities(ctx, c.Item))
+		}
 		a.succeed(c.Item)
 	}
 	return nil

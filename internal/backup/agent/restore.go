@@ -115,7 +115,7 @@ func (a *agent) apply(ctx context.Context, steps []*step) error {
 		*s.record, err = a.repo.Record(ctx, s.name)
 		return err
 	})
-	if err := a.checkConflicts(ctx, steps); err != nil {
+	if err := cmp.Or(a.checkOtherAccounts(ctx, steps), a.checkConflicts(ctx, steps)); err != nil {
 		return err
 	}
 	ordered, cyclic := waves(steps)
@@ -138,6 +138,28 @@ func (a *agent) apply(ctx context.Context, steps []*step) error {
 		}
 	}
 	return a.each(ctx, namesOf(steps), func(i int) error { return a.readBack(ctx, steps[i]) })
+}
+
+// checkOtherAccounts predicts the effects on the backup's streams that follow a target from another account or domain.
+// The Job cannot ask their servers, and a link does not show its account, so the origin's name is enough.
+func (a *agent) checkOtherAccounts(ctx context.Context, steps []*step) error {
+	if len(a.NATS) == 0 {
+		return nil
+	}
+	catalog, err := a.repo.Catalog(ctx)
+	for _, follower := range catalog.Latest() {
+		for _, s := range steps {
+			origin, is := s.restorer.(*streams.Restore)
+			if is && s.err == nil && slices.Contains(follower.Follows, origin.Target.As) && !s.name.Covers(follower.Item) &&
+				!catalog[len(catalog)-1].Omits(follower.Folder()) {
+				effect := follower.Failed("it follows a stream %s of another account or domain, and can repeat or skip its "+
+					"messages", origin.Target.As)
+				effect.Effect = task.Replication
+				a.addConflicts(effect)
+			}
+		}
+	}
+	return err
 }
 
 // noteOlderCopy names the run that overwrites a target if that is not the newest one, which the consent names.

@@ -73,6 +73,8 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 	case err != nil:
 	case item.Kind == task.Bucket:
 		err = v.checkBucket(ctx, c, item, rotation)
+	case item.Kind == task.Secrets:
+		_, err = v.readIdentities(ctx, c.Item)
 	case item.LostBy != "" && item.Lacks > 0:
 		return failure.New(task.SourceFailed, "%s", item.Problem)
 	default:
@@ -144,7 +146,9 @@ func (v verifier) checkBucket(
 			return err
 		}
 	}
-	verification := buckets.Verification{Repository: v.repo, Slots: v.slots, Entry: c, Item: item}
+	verification := buckets.Verification{
+		Repository: v.repo, Slots: v.slots, Entry: c, Item: item, Corrupt: map[string]string{},
+	}
 	verification.Skips = func(o repository.Object) bool {
 		isNotDue := !o.Unchecked && v.exists(item.ObjectPath(o), o.Size) && rotation.Skips(o.Key)
 		skips := isNotDue || o.Key <= checked
@@ -159,7 +163,21 @@ func (v verifier) checkBucket(
 	if len(damaged) > 0 && hasSkipped {
 		err = v.findAllDamage(ctx, verification, damaged)
 	}
-	return errors.Join(cause, err)
+	return errors.Join(cause, err, v.markSharing(ctx, item, verification.Corrupt))
+}
+
+// markSharing withdraws the verification of the earlier copies that have one of the damaged files.
+func (v verifier) markSharing(ctx context.Context, item repository.Item, files map[string]string) (failed error) {
+	for _, run := range v.earlier {
+		if c := run.Copy(item.Folder()); c != nil && c.IsVerified() && len(files) > 0 {
+			shares, err := v.repo.Shares(ctx, c, files)
+			if shares || failure.Reason(err) == task.Corrupt {
+				err = v.repo.AddNote(ctx, c, repository.Damaged, nil)
+			}
+			failed = cmp.Or(failed, err)
+		}
+	}
+	return failed
 }
 
 func (v verifier) findAllDamage(ctx context.Context, verification buckets.Verification, known []string) error {

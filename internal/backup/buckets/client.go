@@ -1,4 +1,4 @@
-// Package buckets backs up, verifies and restores the objects of S3 buckets.
+// Package buckets backs up, verifies, restores and copies the objects of S3 buckets.
 //
 // It uses the AWS SDK for the buckets themselves. rclone hides multipart ETags, skips keys that end in a slash and adds
 // metadata, so it could neither notice every change nor restore a bucket exactly.
@@ -10,12 +10,15 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
+	"net/http"
 	"net/url"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -31,19 +34,34 @@ func NewClient(ctx context.Context, config task.S3) *Client {
 	return &Client{repository.NewS3(ctx, config)}
 }
 
-// list yields the key, size, ETag and modification time of each object, in the order of the keys.
+// list is like listUnordered, but fails unless the keys ascend.
 func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[repository.Object, error] {
+	return func(yield func(repository.Object, error) bool) {
+		previous := ""
+		for object, err := range c.listUnordered(ctx, bucket) {
+			if err == nil && object.Key <= previous {
+				err = failure.New(task.SourceFailed, "listing the bucket: the key %q is out of order", object.Key)
+			}
+			if previous = object.Key; !yield(object, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// listUnordered yields the key, size, ETag and modification time of each object. Not every S3 service sorts them.
+func (c *Client) listUnordered(ctx context.Context, bucket string) iter.Seq2[repository.Object, error] {
 	return func(yield func(repository.Object, error) bool) {
 		pages := s3.NewListObjectsV2Paginator(c.s3,
 			&s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
-		for previous := ""; pages.HasMorePages(); {
-			objects, err := nextPage(ctx, pages, previous)
+		for pages.HasMorePages() {
+			objects, err := nextPage(ctx, pages)
 			if err != nil {
 				yield(repository.Object{}, failure.New(task.SourceFailed, "listing the bucket: %w", err))
 				return
 			}
 			for _, object := range objects {
-				if previous = object.Key; !yield(object, nil) {
+				if !yield(object, nil) {
 					return
 				}
 			}
@@ -51,7 +69,7 @@ func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[repository.O
 	}
 }
 
-func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator, previous string) ([]repository.Object, error) {
+func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]repository.Object, error) {
 	var page *s3.ListObjectsV2Output
 	err := failure.Retry(ctx, func() (err error) {
 		page, err = pages.NextPage(ctx)
@@ -62,11 +80,12 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator, previous st
 	}
 	objects := make([]repository.Object, len(page.Contents))
 	for i, listed := range page.Contents {
-		key, err := url.QueryUnescape(aws.ToString(listed.Key))
-		if err != nil || key <= previous {
-			return nil, fmt.Errorf("the key %q is malformed or out of order", aws.ToString(listed.Key))
+		key := aws.ToString(listed.Key)
+		if page.EncodingType == types.EncodingTypeUrl {
+			if key, err = url.QueryUnescape(key); err != nil {
+				return nil, err
+			}
 		}
-		previous = key
 		objects[i] = repository.Object{
 			Key: key, Digest: repository.Digest{Size: aws.ToInt64(listed.Size)}, ETag: aws.ToString(listed.ETag),
 			Modified: aws.ToTime(listed.LastModified),
@@ -84,17 +103,49 @@ func (c *Client) get(ctx context.Context, bucket, key string) (repository.Object
 	if err != nil {
 		return repository.Object{}, nil, failure.Wrap(task.SourceFailed, err)
 	}
-	headers := map[string]string{
-		"cache-control": aws.ToString(out.CacheControl), "content-disposition": aws.ToString(out.ContentDisposition),
-		"content-encoding": aws.ToString(out.ContentEncoding), "content-language": aws.ToString(out.ContentLanguage),
-		"content-type": aws.ToString(out.ContentType), "expires": aws.ToString(out.ExpiresString),
-		"x-amz-website-redirect-location": aws.ToString(out.WebsiteRedirectLocation),
+	return objectOf(key, out.ContentLength, out.Metadata, out.ResultMetadata), out.Body, nil
+}
+
+// head is like get. It returns nil if the object does not exist.
+func (c *Client) head(ctx context.Context, bucket, key string) (*repository.Object, error) {
+	out, err := c.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
+	if failure.Status(err) == http.StatusNotFound {
+		return nil, nil
+	} else if err != nil {
+		return nil, failure.Wrap(task.SourceFailed, err)
 	}
-	maps.DeleteFunc(headers, func(_, value string) bool { return value == "" })
-	return repository.Object{
-		Key: key, Digest: repository.Digest{Size: aws.ToInt64(out.ContentLength)}, ETag: aws.ToString(out.ETag),
-		Headers: headers, Metadata: out.Metadata,
-	}, out.Body, nil
+	return new(objectOf(key, out.ContentLength, out.Metadata, out.ResultMetadata)), nil
+}
+
+var keptHeaders = []string{
+	"cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires",
+	"x-amz-website-redirect-location",
+}
+
+func objectOf(key string, size *int64, metadata map[string]string, result middleware.Metadata) repository.Object {
+	header := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response).Header
+	object := repository.Object{Key: key, ETag: header.Get("ETag"), Headers: map[string]string{}, Metadata: metadata}
+	object.Size = aws.ToInt64(size)
+	object.Modified, _ = http.ParseTime(header.Get("Last-Modified")) // Garage always sends it
+	for _, name := range keptHeaders {
+		if value := header.Get(name); value != "" {
+			object.Headers[name] = value
+		}
+	}
+	return object
+}
+
+// digest reads an object, and returns it with its hash. It is zero if the object does not exist.
+func (c *Client) digest(ctx context.Context, bucket, key string) (repository.Object, error) {
+	object, body, err := c.get(ctx, bucket, key)
+	if body == nil {
+		return object, err
+	}
+	defer body.Close()
+	digester := repository.NewDigester(body)
+	_, err = io.Copy(io.Discard, digester)
+	object.Digest = digester.Digest()
+	return object, failure.Wrap(task.SourceFailed, err)
 }
 
 // A cursor looks up ascending keys in a sorted sequence of objects.

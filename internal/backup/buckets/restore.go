@@ -8,13 +8,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -199,31 +197,18 @@ func (r Restore) checkUnwritten(ctx context.Context, object repository.Object) e
 	if r.Target.Overwrite {
 		return nil
 	}
-	head, err := r.Client.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &r.Target.As, Key: &object.Key})
-	if failure.Status(err) == http.StatusNotFound {
-		return nil
-	}
+	existing, err := r.Client.head(ctx, r.Target.As, object.Key)
 	if err == nil {
-		_, err = r.needsUpload(ctx, object, &repository.Object{
-			Digest: repository.Digest{Size: aws.ToInt64(head.ContentLength)}, ETag: aws.ToString(head.ETag),
-		})
+		_, err = r.needsUpload(ctx, object, existing)
 	}
-	return failure.Wrap(task.SourceFailed, err)
+	return err
 }
 
 // isRestored compares the target's object by content, because an ETag also depends on how the object was uploaded.
 func (r Restore) isRestored(ctx context.Context, object repository.Object) (bool, error) {
-	current, body, err := r.Client.get(ctx, r.Target.As, object.Key)
-	if body == nil {
-		return false, err
-	}
-	defer body.Close()
-	digester := repository.NewDigester(body)
-	if _, err := io.Copy(io.Discard, digester); err != nil {
-		return false, failure.Wrap(task.SourceFailed, err)
-	}
+	current, err := r.Client.digest(ctx, r.Target.As, object.Key)
 	sameHeaders := maps.Equal(current.Headers, object.Headers) && maps.Equal(current.Metadata, object.Metadata)
-	return digester.Digest() == object.Digest && (sameHeaders || !r.Target.Overwrite), nil
+	return current.Digest == object.Digest && (sameHeaders || !r.Target.Overwrite), err
 }
 
 const (
@@ -238,24 +223,33 @@ func (r Restore) upload(ctx context.Context, object repository.Object) error {
 		return err
 	}
 	defer body.Close()
+	return r.Client.put(ctx, r.Target.As, object, body, func() error { return r.checkUnwritten(ctx, object) })
+}
+
+// put writes an object. It calls check after it has read the body, just before the object becomes visible.
+func (c *Client) put(
+	ctx context.Context, bucket string, object repository.Object, body io.Reader, check func() error,
+) (err error) {
 	if object.Size > partSize {
-		return failure.Wrap(task.SourceFailed, r.uploadParts(ctx, object, body))
+		return failure.Wrap(task.SourceFailed, c.putParts(ctx, &bucket, object, body, check))
 	}
 	content := bytes.NewBuffer(make([]byte, 0, object.Size+bytes.MinRead))
 	if _, err := content.ReadFrom(body); err != nil {
 		return err
 	}
-	if err := r.checkUnwritten(ctx, object); err != nil {
+	if err := check(); err != nil {
 		return err
 	}
-	_, err = r.Client.s3.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &r.Target.As, Key: &object.Key, Body: bytes.NewReader(content.Bytes()), Metadata: object.Metadata,
+	_, err = c.s3.PutObject(ctx, &s3.PutObjectInput{
+		Bucket: &bucket, Key: &object.Key, Body: bytes.NewReader(content.Bytes()), Metadata: object.Metadata,
 	}, withHeaders(object))
 	return failure.Wrap(task.SourceFailed, err)
 }
 
-func (r Restore) uploadParts(ctx context.Context, object repository.Object, body io.Reader) (err error) {
-	client, bucket, key := r.Client.s3, &r.Target.As, &object.Key
+func (c *Client) putParts(
+	ctx context.Context, bucket *string, object repository.Object, body io.Reader, check func() error,
+) (err error) {
+	client, key := c.s3, &object.Key
 	upload, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
 		Bucket: bucket, Key: key, Metadata: object.Metadata,
 	}, withHeaders(object))
@@ -289,7 +283,7 @@ func (r Restore) uploadParts(ctx context.Context, object repository.Object, body
 		}
 		parts = append(parts, types.CompletedPart{ETag: part.ETag, PartNumber: new(number)})
 	}
-	if err := r.checkUnwritten(ctx, object); err != nil {
+	if err := check(); err != nil {
 		return err
 	}
 	_, err = client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{

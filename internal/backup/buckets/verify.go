@@ -30,6 +30,8 @@ type Verification struct {
 	Item       repository.Item
 	// Skips reports whether an object need not be read.
 	Skips func(repository.Object) bool
+	// Corrupt receives the run of each key whose file is damaged.
+	Corrupt map[string]string
 }
 
 // Run returns, with an error, what the next run must copy again in the form of repository.Damaged, or nil.
@@ -39,7 +41,7 @@ func (v Verification) Run(ctx context.Context) (damaged []string, err error) {
 		return nil, err
 	}
 	defer index.Close()
-	var found findings
+	found := findings{files: v.Corrupt}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return v.scan(groupCtx, group, index, &found) })
 	err = group.Wait()
@@ -65,7 +67,7 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, index *re
 			err = v.Slots.start(ctx, group, object.Key, func() error {
 				defer reading.Done()
 				err := failure.Retry(ctx, func() error { return readBack(ctx, v.Repository, v.Item, object) })
-				return found.add(ctx, object.Key, err)
+				return found.add(ctx, object, err)
 			})
 		}
 		if err == nil && cost >= noteEvery {
@@ -94,6 +96,7 @@ func readBack(ctx context.Context, repo *repository.Repository, item repository.
 type findings struct {
 	mutex sync.Mutex
 	keys  []string
+	files map[string]string
 	// corrupt and unreadable are the first errors of their kinds.
 	corrupt, unreadable error
 	// inARow counts the unreadable objects since the destination last delivered one.
@@ -103,17 +106,19 @@ type findings struct {
 
 // add records the result for one object, and returns an error if verification should stop. An unreadable object counts
 // as damaged too, because some S3 services report a lost block by breaking the connection.
-func (f *findings) add(ctx context.Context, key string, err error) error {
+func (f *findings) add(ctx context.Context, object repository.Object, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
 	f.mutex.Lock()
 	defer f.mutex.Unlock()
+	key := object.Key
 	switch {
 	case err == nil:
 		f.inARow = 0
 		return nil
 	case failure.Reason(err) == task.Corrupt:
+		f.files[key] = object.Run
 		f.corrupt = cmp.Or(f.corrupt, fmt.Errorf("%q: %w", key, err))
 	default:
 		f.inARow++

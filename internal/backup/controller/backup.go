@@ -141,7 +141,7 @@ func (b *backup) backUp(ctx context.Context) error {
 		b.object.Status.Destination = b.of.Spec.Destination
 	}
 	result, err := b.run(ctx, b.job(task.Backup, b.addSources))
-	if result == nil {
+	if result == nil || b.isRefused(result, b.of) {
 		return err
 	}
 	if isPartial := len(result.Items) > 0 && !wasStopped(result); isPartial || result.Failure == nil {
@@ -182,21 +182,18 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 			return err
 		}
 	}
-	if len(t.NATS)+len(t.Garage) == 0 {
+	if len(t.NATS)+len(t.Garage) == 0 && t.Identities == nil {
 		b.Status.Job.WaitingSince = nil // the first source that returns is usually followed by the others
 		return cmp.Or(cmp.Or(problems...), nothingSelected(b.of))
 	}
-	if state := &b.Status.Job; len(problems) > 0 {
-		if state.WaitingSince = cmp.Or(state.WaitingSince, b.now()); b.Clock.Since(state.WaitingSince.Time) < sourcePatience {
-			return resource.Blocked(gateOtherSources.Closed(task.Problems(t.Unavailable)).
-				With(wait.Do("Otherwise the backup starts without them"))).After(queuePoll)
-		}
+	if err := b.awaitRemaining(t); err != nil {
+		return err
 	}
 	b.WarnOfSettings(sources.FitSettings(t))
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
 	b.Status.StartedAt = b.now()
 	t.Run = b.Status.StartedAt.UTC().Format("20060102T150405Z") + "-" + digest.Of(b.Status.Job.Name)[:8]
-	b.Status.Run, t.Writer = t.Run, string(b.of.UID)
+	b.Status.Run, t.Writer, t.Clusters = t.Run, string(b.of.UID), admitted(b.ClusterID, b.of)
 	return nil
 }
 
@@ -216,9 +213,7 @@ func (b *backup) issueCredentials(ctx context.Context, t *task.Task) (problems [
 	}
 	for _, account := range accounts {
 		if name := account.Name.Name; works(task.Stream, name, account.Err) {
-			if connection, err := b.Login(ctx, account, nil); works(task.Stream, name, err) {
-				t.NATS = append(t.NATS, task.NATS{Source: name, Connection: connection, Select: account.Select})
-			}
+			works(task.Stream, name, b.addAccount(ctx, t, account))
 		}
 	}
 	for i, cluster := range clusters {
@@ -226,7 +221,20 @@ func (b *backup) issueCredentials(ctx context.Context, t *task.Task) (problems [
 			works(task.Bucket, name, addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i]))
 		}
 	}
+	if b.of.Spec.Sources.Identities {
+		works(task.Secrets, b.of.Namespace, b.AddIdentities(ctx, t, b.of.Spec.Destination))
+	}
 	return problems
+}
+
+func (b *backup) addAccount(ctx context.Context, t *task.Task, account sources.Account) (err error) {
+	source := task.NATS{Source: account.Name.Name, Select: account.Select}
+	if source.Connection, err = b.Login(ctx, account, nil); err != nil {
+		return err
+	}
+	source.Damaged, err = b.DamagedReplicas(ctx, account)
+	t.NATS = append(t.NATS, source)
+	return err
 }
 
 func addBuckets(ctx context.Context, t *task.Task, cluster *sources.Cluster, source v1alpha1.GarageSource) error {
@@ -267,7 +275,7 @@ func (b *backup) prune(ctx context.Context) error {
 		policy = task.Retention{Writer: policy.Writer}
 	}
 	job := b.job(task.Prune, func(_ context.Context, t *task.Task) error {
-		t.Run, t.Retention = b.Status.Run, policy
+		t.Run, t.Retention, t.Clusters = b.Status.Run, policy, admitted(b.ClusterID, b.of)
 		return nil
 	})
 	if secret != "" && !policy.KeepsAll() {

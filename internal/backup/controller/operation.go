@@ -86,7 +86,11 @@ func (o *operation) conclude(ctx context.Context, p procedure) error {
 		o.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonCompleted, p.summary())
 		return nil
 	}
-	failed := gateFailed.Closed(outcome(o.Status)).With(wait.Do(advice[failure.Reason]))
+	next := advice[failure.Reason]
+	if o.Kind == v1alpha1.KindCopy {
+		next = cmp.Or(copyAdvice[failure.Reason], next)
+	}
+	failed := gateFailed.Closed(outcome(o.Status)).With(wait.Do(next))
 	if failure.Reason == v1alpha1.ReasonSkipped || p.isSuperseded(ctx) {
 		o.SetCondition(v1alpha1.ConditionReady, false, failure.Reason, wait.Describe(failed))
 		return nil
@@ -189,6 +193,17 @@ func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, erro
 	}
 	state.Interruptions = 0
 	return &result, nil
+}
+
+// awaitRemaining delays a Job for a while if some of its sources or targets are unavailable.
+func (o *operation) awaitRemaining(t *task.Task) error {
+	if state := &o.Status.Job; len(t.Unavailable) > 0 {
+		if state.WaitingSince = cmp.Or(state.WaitingSince, o.now()); o.Clock.Since(state.WaitingSince.Time) < sourcePatience {
+			return resource.Blocked(gateOtherSources.Closed(task.Problems(t.Unavailable)).
+				With(wait.Do("Otherwise the Job starts without them"))).After(queuePoll)
+		}
+	}
+	return nil
 }
 
 func (o *operation) now() *metav1.Time { return timeOf(o.Clock.Now()) }

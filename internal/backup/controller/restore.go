@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -95,31 +96,59 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 	}
 	job.Operation, job.Complete = task.Inspect, func(_ context.Context, t *task.Task) error {
 		t.Run, t.Until, t.Choice, t.Writer = spec.Run, r.Status.Run, task.Choice(spec.Copies), string(schedule.UID)
+		switch {
+		case spec.ScheduleName != "": // a path, unlike a schedule's name, says whose backups the user wants
+			t.Clusters = admitted(r.ClusterID, schedule)
+		case spec.Path == "":
+			t.Operation = task.List
+		case spec.DryRun:
+			t.ReportKey = make([]byte, 32)
+			_, _ = rand.Read(t.ReportKey) // it never fails
+		}
 		return nil
 	}
-	before := r.Status.Job
+	before := r.Status.DeepCopy()
 	result, err := r.run(ctx, job)
-	if result == nil {
+	if result == nil || r.isRefused(result, schedule) {
 		return err
 	}
 	for i, item := range result.Items { // the later phases then no longer depend on the schedule's sources
-		result.Items[i].Namespace = namespaceOf(item, schedule.Spec.Sources)
-	}
-	if r.choose(result); r.Status.Phase.IsFinal() {
-		return nil
-	}
-	encoded, err := task.Encode(*result)
-	if err := cmp.Or(err, r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)); err != nil {
-		r.Status.Job = before
-		return err
+		result.Items[i].Namespace = sources.NamespaceOf(item, schedule.Spec.Sources)
 	}
 	r.Status.Phase = v1alpha1.PhaseRunning
-	return nil
+	if r.choose(result); r.Status.Phase != v1alpha1.PhaseFailed {
+		err = r.keep(ctx, before.Job.Name, result)
+	}
+	if err != nil {
+		*r.Status = *before // the next reconcile reads the result again
+	}
+	return err
+}
+
+// keep stores the result of the Job that has inspected the destination.
+func (r *restore) keep(ctx context.Context, job string, result *task.Result) error {
+	if result.Sealed != nil {
+		if err := r.Unseal(ctx, job, result); err != nil {
+			return fmt.Errorf("reading the identities: %w", err)
+		}
+	}
+	r.object.Status.Folders = nil
+	for _, folder := range result.Folders[:min(len(result.Folders), v1alpha1.MaxItems)] {
+		r.object.Status.Folders = append(r.object.Status.Folders, fmt.Sprintf("%.256s", folder))
+	}
+	r.object.Status.ContentsSecretName = r.Name("run")
+	encoded, err := task.Encode(*result)
+	return cmp.Or(err, r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded))
 }
 
 // choose records the selected copies. It finishes the restore if it cannot or need not continue.
 func (r *restore) choose(found *task.Result) {
 	spec := r.object.Spec
+	if !spec.DryRun { // the plugin restores identities, with the user's own permissions
+		isIdentities := func(item task.Item) bool { return item.Kind == task.Secrets }
+		found.Items = slices.DeleteFunc(found.Items, isIdentities)
+		found.Missing = slices.DeleteFunc(found.Missing, isIdentities)
+	}
 	r.Status.Runs, found.Missing = convertRuns(found.Runs, v1alpha1.MaxRuns), lacking(spec, found.Missing)
 	r.recordItems(found.Items)
 	r.recordFailure(found)
@@ -248,10 +277,9 @@ func (r *restore) awaitConsent() error {
 	return nil
 }
 
-// addTargets resolves every target before it issues any credential. Only acknowledged conflicts may be overwritten.
+// addTargets completes the task. Only acknowledged conflicts may be overwritten.
 func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
 	t.Run, t.RestoreID, t.Resume = r.Status.Run, string(r.object.UID), r.Status.Job.Interruptions > 0
-	var issue []func() error
 	var overwritten []task.Item
 	isAcknowledged := r.consent().Given()
 	for _, c := range r.object.Status.Conflicts {
@@ -269,18 +297,39 @@ func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) 
 			item := task.Item{Kind: route.kind, Source: route.source, Name: target.As}
 			route.targets[i].Overwrite = slices.ContainsFunc(overwritten, item.Covers)
 		}
-		add, err := r.resolve(ctx, t, route)
-		if err != nil {
-			return err
-		}
-		issue = append(issue, add)
 	}
-	for _, add := range issue {
-		if err := add(); err != nil {
-			return err
+	return r.issueCredentials(ctx, t, routes)
+}
+
+// issueCredentials resolves every target before it issues any credential. One that is unavailable delays the others
+// only briefly.
+func (r *restore) issueCredentials(ctx context.Context, t *task.Task, routes []route) error {
+	issue, problems := make([]func() error, len(routes)), make([]error, len(routes))
+	isFatal := func(err error) bool {
+		passing := []string{v1alpha1.ReasonSourceNotReady, v1alpha1.ReasonJobPending}
+		return err != nil && !slices.Contains(passing, resource.ReasonOf(err))
+	}
+	for i, route := range routes {
+		if issue[i], problems[i] = r.resolve(ctx, t, route); isFatal(problems[i]) {
+			return problems[i]
 		}
 	}
-	return nil
+	for i, route := range routes {
+		if problems[i] == nil {
+			problems[i] = issue[i]()
+		}
+		if err := problems[i]; isFatal(err) {
+			return err
+		} else if err != nil {
+			all := task.Item{Kind: route.kind, Source: route.source, Name: task.Any}
+			t.Unavailable = append(t.Unavailable, all.Failed("%v", err))
+		}
+	}
+	if len(t.Unavailable) == len(routes) {
+		r.Status.Job.WaitingSince = nil
+		return cmp.Or(problems...)
+	}
+	return r.awaitRemaining(t)
 }
 
 // resolve checks that the route is permitted, and returns the function that adds it to the task.
@@ -289,14 +338,18 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 		account, err := r.Account(ctx, route.to)
 		return func() error {
 			connection, err := r.Login(ctx, account, route.targets)
-			t.NATS = append(t.NATS, task.NATS{Source: route.source, Connection: connection, Streams: route.targets})
+			if err == nil {
+				t.NATS = append(t.NATS, task.NATS{Source: route.source, Connection: connection, Streams: route.targets})
+			}
 			return err
 		}, err
 	}
 	cluster, buckets, err := r.buckets(ctx, route)
 	return func() error {
 		key, err := cluster.Key(ctx, buckets, true)
-		t.Garage = append(t.Garage, task.Garage{Source: route.source, S3: key, Buckets: sources.Targets(buckets)})
+		if err == nil {
+			t.Garage = append(t.Garage, task.Garage{Source: route.source, S3: key, Buckets: sources.Targets(buckets)})
+		}
 		return err
 	}, err
 }

@@ -41,7 +41,8 @@ func (r revoker) setup(mgr ctrlmanager.Manager, options controller.Options) erro
 		SkipNameValidation: options.SkipNameValidation, MaxConcurrentReconciles: options.MaxConcurrentReconciles,
 	}, func(o orphan) fair.Lane { return fair.Lane{Group: o.source, Tenant: o.object.GetNamespace()} })
 	return builder.TypedControllerManagedBy[orphan](mgr).Named("backup-credentials").WithOptions(workers).
-		Watches(&v1alpha1.HoldfastBackup{}, deletions).Watches(&v1alpha1.HoldfastRestore{}, deletions).Complete(r)
+		Watches(&v1alpha1.HoldfastBackup{}, deletions).Watches(&v1alpha1.HoldfastRestore{}, deletions).
+		Watches(&v1alpha1.HoldfastCopy{}, deletions).Complete(r)
 }
 
 func enqueueOrphan(_ context.Context, deleted event.DeleteEvent, queue workqueue.TypedRateLimitingInterface[orphan]) {
@@ -50,6 +51,8 @@ func enqueueOrphan(_ context.Context, deleted event.DeleteEvent, queue workqueue
 	case *v1alpha1.HoldfastBackup:
 		o = orphan{object: object, status: &object.Status.OperationStatus}
 	case *v1alpha1.HoldfastRestore:
+		o = orphan{object: object, status: &object.Status.OperationStatus}
+	case *v1alpha1.HoldfastCopy:
 		o = orphan{object: object, status: &object.Status.OperationStatus}
 	default:
 		return

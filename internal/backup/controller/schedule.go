@@ -68,7 +68,7 @@ func (s *scheduler) sync(ctx context.Context) error {
 	if overdue.After(s.Clock.Now()) {
 		s.RequeueAfter(overdue.Sub(s.Clock.Now()))
 	}
-	s.AddWaits(scheduleWaits(s.object, !overdue.IsZero() && !overdue.After(s.Clock.Now()), backups...)...)
+	s.addWaits(!overdue.IsZero() && !overdue.After(s.Clock.Now()), backups)
 	s.gauges.record(client.ObjectKeyFromObject(s.object), status, overdue)
 	if err := cmp.Or(invalid, err, s.trimHistory(ctx, backups), s.check(ctx)); err != nil {
 		return err
@@ -82,6 +82,16 @@ func (s *scheduler) sync(ctx context.Context) error {
 		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonScheduled, "Backups run on schedule.")
 	}
 	return nil
+}
+
+func (s *scheduler) addWaits(isOverdue bool, backups []v1alpha1.HoldfastBackup) {
+	if last := len(backups) - 1; last >= 0 && backups[last].Status.Destination == s.object.Spec.Destination {
+		if refusal := checkHolder(s.ClusterID, s.object, &backups[last].Status.OperationStatus); refusal.Blocks() {
+			s.AddWaits(refusal)
+			return
+		}
+	}
+	s.AddWaits(scheduleWaits(s.object, isOverdue, backups...)...)
 }
 
 // parseSchedule returns the function that gives the first run after a time, or nil if the spec has no schedule.
@@ -252,7 +262,7 @@ func (s *scheduler) check(ctx context.Context) error {
 	for _, account := range accounts[:min(len(accounts), v1alpha1.MaxItems-len(clusters))] {
 		add("NatsConnection", account.Name, account.Err)
 	}
-	if len(status.Sources) == 0 {
+	if len(status.Sources) == 0 && !spec.Sources.Identities {
 		return cmp.Or(unavailable, nothingSelected(s.object))
 	}
 	_, err := s.Destination(ctx, spec.Destination, status.Path)

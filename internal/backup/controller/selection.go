@@ -60,21 +60,6 @@ func lacking(spec v1alpha1.HoldfastRestoreSpec, missing []task.Item) []task.Item
 	})
 }
 
-// namespaceOf returns the namespace in which a schedule has the item's source, or "" for its own.
-func namespaceOf(item task.Item, sources v1alpha1.Sources) string {
-	for _, source := range sources.NATS {
-		if item.Kind == task.Stream && source.ConnectionRef.Name == item.Source {
-			return source.ConnectionRef.Namespace
-		}
-	}
-	for _, source := range sources.Garage {
-		if item.Kind == task.Bucket && source.ClusterRef.Name == item.Source {
-			return source.ClusterRef.Namespace
-		}
-	}
-	return ""
-}
-
 // planRestore returns the routes with their targets, and the selected items. An entry of the spec that selects nothing
 // is an error, because the restore would look complete without the data that the user expects.
 func planRestore(

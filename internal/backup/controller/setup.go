@@ -1,5 +1,5 @@
-// Package controller reconciles HoldfastBackupSchedules, HoldfastBackups and HoldfastRestores. It never touches the
-// data or the destination: package jobs runs the agent for that.
+// Package controller reconciles HoldfastBackupSchedules, HoldfastBackups, HoldfastRestores and HoldfastCopies. It never
+// touches the data or the destination: package jobs runs the agent for that.
 package controller
 
 import (
@@ -44,16 +44,20 @@ func ManagerOptions() manager.Options {
 		FieldOwner:  Owner,
 		AccessProbe: v1alpha1.GroupVersion.WithResource("holdfastbackupschedules").GroupResource(),
 		Cached: manager.Cached(v1alpha1.LabelOperation,
-			[]client.Object{&v1alpha1.HoldfastBackupSchedule{}, &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{}},
+			[]client.Object{
+				&v1alpha1.HoldfastBackupSchedule{}, &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{},
+				&v1alpha1.HoldfastCopy{},
+			},
 			[]client.Object{&batchv1.Job{}, &corev1.Pod{}}),
 	}
 }
 
-// A Controller reconciles the three kinds.
+// A Controller reconciles the four kinds.
 type Controller struct {
 	// Agent.Logs defaults to the API server.
 	Agent        jobs.Agent
 	OwnerID      owner.ID
+	ClusterID    owner.Cluster
 	ResyncPeriod time.Duration
 	Registry     prometheus.Registerer
 	Clock        clock.PassiveClock
@@ -77,7 +81,7 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	}
 	c.pool, c.gauges = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), nil), newGauges(c.Registry)
 	env := resource.Env{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: c.Clock, OwnerID: c.OwnerID,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: c.Clock, OwnerID: c.OwnerID, ClusterID: c.ClusterID,
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
 		Metrics:      metrics.New(c.Registry, "holdfast_backup"),
 		ResyncPeriod: c.ResyncPeriod, RetryPeriod: min(c.ResyncPeriod, retryPeriod),
@@ -89,7 +93,7 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 			For(kind, builder.WithPredicates(manager.IgnoreStatusUpdates))
 	}
 	schedule := &v1alpha1.HoldfastBackupSchedule{}
-	backup, restore := &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{}
+	backup, restore, copied := &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{}, &v1alpha1.HoldfastCopy{}
 	return errors.Join(
 		watch(schedule).Watches(backup, handler.EnqueueRequestsFromMapFunc(scheduleOf)).
 			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackupSchedule]{
@@ -103,6 +107,10 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		watch(restore).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindRestore)).
 			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastRestore]{
 				Name: v1alpha1.KindRestore, Object: restore, Start: c.startRestore, Finalizer: v1alpha1.Finalizer,
+			})),
+		watch(copied).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindCopy)).
+			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastCopy]{
+				Name: v1alpha1.KindCopy, Object: copied, Start: c.startCopy, Finalizer: v1alpha1.Finalizer,
 			})),
 		revoker{env: env, pool: c.pool}.setup(mgr, options),
 	)

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -21,7 +22,7 @@ var (
 	gateSchedule = wait.Gate{Name: v1alpha1.ReasonScheduleNotFound, Patience: resource.Patience}
 	// gateSelection waits for a NatsConnection or a bucket that the schedule selects.
 	gateSelection = wait.Gate{Name: v1alpha1.ReasonNothingSelected, Patience: resource.Patience}
-	// gateOtherSources waits up to a minute for the remaining sources of a backup, which then starts without them.
+	// gateOtherSources waits up to a minute for the remaining sources or targets. The Job then starts without them.
 	gateOtherSources = wait.Gate{Name: "RemainingSources", Patience: wait.Brief, Reason: v1alpha1.ReasonJobPending}
 	// gateQueue waits for another backup of the same schedule to end.
 	gateQueue = wait.Gate{Name: v1alpha1.ReasonQueued, Patience: wait.Unlimited}
@@ -53,6 +54,15 @@ var advice = map[string]string{
 	v1alpha1.ReasonTimedOut:          "Raise spec.job.timeoutMinutes, or check why the Pod is slow or does not start",
 	v1alpha1.ReasonNothingSelected:   "Correct the selectors or names",
 	v1alpha1.ReasonJobFailed:         "Use the same version for the controller and the agent",
+	v1alpha1.ReasonNotRestored:       "Restore it. If it is meant to be empty, exclude it until it has data",
+	v1alpha1.ReasonNoRoom:            "Raise the GarageBucket's quota, or add storage to the GarageCluster",
+	owner.ReasonHeldByOtherCluster:   "After the loss of a Kubernetes cluster, use kubectl holdfast recover",
+}
+
+// copyAdvice overrides advice for a HoldfastCopy.
+var copyAdvice = map[string]string{
+	v1alpha1.ReasonSourceFailed: "Check spec.source, and that the Job can reach both buckets",
+	v1alpha1.ReasonDiffers:      "Stop the writers and copy again. spec.deleteExtra removes what only the target has",
 }
 
 func nothingSelected(schedule *v1alpha1.HoldfastBackupSchedule) error {

@@ -190,6 +190,19 @@ func (r Runner) Store(ctx context.Context, metadata metav1.ObjectMeta, value []b
 	return r.Client.Create(ctx, secret)
 }
 
+// Unseal opens the identities in the result of the named Job, with the key in that Job's task.
+func (r Runner) Unseal(ctx context.Context, job string, result *task.Result) error {
+	var secret corev1.Secret
+	readErr := r.Live.Get(ctx, client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: job}, &secret)
+	t, decodeErr := task.Decode[task.Task](ctx, secret.Data[TaskKey])
+	cipher, err := t.Cipher()
+	if err = cmp.Or(readErr, decodeErr, err); err == nil {
+		result.Identities, err = cipher.Open(nil, nil, result.Sealed, nil)
+	}
+	result.Sealed = nil
+	return err
+}
+
 func (r Runner) deleteSecret(ctx context.Context, name string) error {
 	secret := &corev1.Secret{}
 	err := r.Live.Get(ctx, client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: name}, secret)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
@@ -33,8 +34,12 @@ type Summary struct {
 	task.Item
 	// Weight is retention.Copy.Weight.
 	Weight int64 `json:"weight,omitempty"`
-	// HasGap is true while a stream lacks messages that a server may have lost, even if that fails no backup.
+	// HasGap is true while a stream lacks messages that a server has lost, even if that no longer fails a backup.
 	HasGap bool `json:"hasGap,omitempty"`
+	// Gaps is retention.Copy.Gaps.
+	Gaps int `json:"gaps,omitempty"`
+	// Follows names the origins of a stream that are in other accounts or domains.
+	Follows []string `json:"follows,omitempty"`
 	// StoredIn is the run that has a stream's files.
 	StoredIn string `json:"storedIn,omitempty"`
 }
@@ -71,12 +76,10 @@ func (i Summary) Folder() string {
 		}
 		return hashOf([]byte(name))
 	}
-	kind := "streams"
-	if i.Kind == task.Bucket {
-		kind = "buckets"
-	}
-	return path.Join(kind, segment(i.Source), segment(i.Name))
+	return path.Join(kindFolders[i.Kind], segment(i.Source), segment(i.Name))
 }
+
+var kindFolders = map[task.Kind]string{task.Stream: "streams", task.Bucket: "buckets", task.Secrets: "secrets"}
 
 // Path returns the path of one of the item's files in a run.
 func (i Summary) Path(run, file string) string {
@@ -88,6 +91,7 @@ func hashOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) 
 // A Manifest describes a run. Its start marker has the same form.
 type Manifest struct {
 	Writer  string    `json:"writer,omitempty"`
+	Cluster string    `json:"cluster,omitempty"`
 	Started time.Time `json:"started"`
 	// Deadline is when the backup has ended at the latest.
 	Deadline time.Time `json:"deadline"`
@@ -154,6 +158,36 @@ func (r *Repository) Catalog(ctx context.Context) (Catalog, error) {
 		group.Go(func() error { return r.describe(ctx, runs[name]) })
 	}
 	return catalog, group.Wait()
+}
+
+// Holder returns the Kubernetes cluster that wrote the newest run with an intact manifest or start marker, or "".
+func (r *Repository) Holder(ctx context.Context) (string, error) {
+	names, err := r.list(ctx, catalogFolder)
+	for _, name := range slices.Backward(names) {
+		if run := (Run{Name: name}); task.IsRunName(name) {
+			if err := r.describe(ctx, &run); err != nil || !run.Started.IsZero() {
+				return run.Cluster, err
+			}
+		}
+	}
+	return "", err
+}
+
+// Folders returns the folders that are some levels below one. Their names are not encrypted.
+func (r *Repository) Folders(ctx context.Context, below string, levels int) (folders []string, _ error) {
+	names, err := r.listStored(ctx, below)
+	if errors.Is(err, syscall.ENOTDIR) || below != "" && errors.Is(err, syscall.EACCES) { // such as lost+found
+		return nil, nil
+	}
+	if levels == 0 && (slices.Contains(names, catalogFolder) || slices.ContainsFunc(names, encryptedCatalog.MatchString)) {
+		return []string{below}, nil
+	}
+	for i := 0; levels > 0 && err == nil && i < len(names); i++ {
+		var found []string
+		found, err = r.Folders(ctx, path.Join(below, names[i]), levels-1)
+		folders = append(folders, found...)
+	}
+	return folders, err
 }
 
 func (run *Run) add(folder, file string) {
@@ -251,8 +285,8 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 	for _, run := range catalog {
 		state := retention.Copy{Run: run.Name, Started: run.Started, Writer: run.Writer}
 		if c := run.Copy(folder); c != nil {
-			state.Verified, state.Damaged = c.IsVerified(), c.IsDamaged()
-			state.Partial, state.Weight = c.Lacks > 0 || c.HasGap, c.Weight
+			state.Verified, state.Damaged, state.WasVerified = c.IsVerified(), c.IsDamaged(), len(c.Notes(Verified)) > 0
+			state.Partial, state.Weight, state.Gaps = c.Lacks > 0 || c.HasGap, c.Weight, c.Gaps
 			history = append(history, state)
 		} else if run.Omits(folder) {
 			state.Verified, state.Absent = true, true

@@ -133,3 +133,22 @@ func (r *Repository) CheckList(ctx context.Context, item Item) error {
 	}
 	return file.Close()
 }
+
+// Shares reports whether a bucket's copy has one of the objects, given as the run of each key's file.
+func (r *Repository) Shares(ctx context.Context, c *Copy, files map[string]string) (bool, error) {
+	record, err := r.Record(ctx, c.Item)
+	if err != nil {
+		return false, err
+	}
+	index, err := r.Index(ctx, record)
+	if err != nil {
+		return false, err
+	}
+	defer index.Close()
+	for object, err := range index.Objects() {
+		if err != nil || files[object.Key] == object.Run {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}

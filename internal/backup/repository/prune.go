@@ -263,7 +263,7 @@ func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name stri
 		return nil
 	}
 	var record Item
-	if err := r.load(ctx, c.file(recordFile), &record); err != nil {
+	if err := r.load(ctx, c.file(recordFile), &record); err != nil || record.Kind == task.Secrets {
 		return err
 	}
 	index, err := r.Index(ctx, record)

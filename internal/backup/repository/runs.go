@@ -35,6 +35,7 @@ func (r *Repository) Begin(ctx context.Context, t task.Task, planned []task.Item
 	now, marker := time.Now().UTC(), path.Join(catalogFolder, t.Run, startedFile)
 	d := &Draft{Repository: r, Run: t.Run, manifest: Manifest{
 		Writer: t.Writer, Started: now, Deadline: cmp.Or(t.Expires, now.Add(pinLifetime)), Items: map[string]*Summary{},
+		Cluster: cmp.Or(t.Clusters...),
 	}}
 	for _, item := range planned {
 		d.manifest.Missing = append(d.manifest.Missing, item.Failed("the run did not end"))
@@ -66,6 +67,17 @@ func (d *Draft) Earlier(item Item) (base *Copy, unfinished []*Copy) {
 	return base, unfinished
 }
 
+// HasOneArchive reports whether a stream has three or more copies, which the damage of one file would all destroy.
+func (d *Draft) HasOneArchive(item Item) bool {
+	var archives []string
+	for _, run := range d.earlier {
+		if c := run.Copy(item.Folder()); c != nil && !c.IsDamaged() {
+			archives = append(archives, c.StoredIn)
+		}
+	}
+	return len(archives) >= 3 && len(slices.Compact(archives)) == 1
+}
+
 // Base returns the record of a copy from which to inherit. It is zero if there is no copy, or no intact record.
 func (d *Draft) Base(ctx context.Context, c *Copy) (record Item, err error) {
 	if c != nil {
@@ -77,8 +89,14 @@ func (d *Draft) Base(ctx context.Context, c *Copy) (record Item, err error) {
 // Entry returns the item's new entry in the catalog.
 func (d *Draft) Entry(item Item) *Copy { return &Copy{run: d.Run, folder: item.Folder()} }
 
-// Commit completes the copy of one item.
+// Commit completes the copy of one item. It refuses that of a server that was rebuilt and awaits its restore.
 func (d *Draft) Commit(ctx context.Context, item Item) error {
+	base, _ := d.Earlier(item)
+	isUnused := item.Entries+item.Lacks == 0 && item.LastSequence == 0
+	if isUnused && base != nil && base.Entries > 0 && d.earlier.Find(base.Run).Writer != d.manifest.Writer {
+		return failure.New(task.NotRestored, "it is empty, but an earlier schedule has backed up %d entries in run %s",
+			base.Entries, base.Run)
+	}
 	item.Finished = time.Now().UTC()
 	return d.publish(ctx, d.Entry(item).file(recordFile), item)
 }

@@ -26,7 +26,7 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 		return verified[earlier].Run, checkWriter(verified[earlier:], own), false
 	}
 	doubts := []string{why, checkWriter(verified, own)}
-	if copies[0].Damaged { // the two can share the damaged file
+	if copies[0].Damaged {
 		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is damaged, but may have more")
 	}
 	doubt = strings.Join(slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" }), ", and ")
@@ -46,8 +46,8 @@ func beforeLoss(verified []Copy, vanished bool) (int, string) {
 	if i := slices.IndexFunc(verified, func(c Copy) bool { return c.Weight > factor*newest.Weight }); i != -1 {
 		return i, "its newest copy has less than half the entries of that in " + verified[i].Run
 	}
-	i := slices.IndexFunc(verified, func(c Copy) bool { return !c.Partial })
-	if i <= 0 {
+	i := slices.IndexFunc(verified, func(c Copy) bool { return !c.Partial && (newest.Partial || c.Gaps < newest.Gaps) })
+	if i == -1 {
 		return 0, ""
 	}
 	why := "its last complete copy is in " + verified[i].Run

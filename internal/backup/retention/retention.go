@@ -2,6 +2,7 @@
 package retention
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -23,6 +24,11 @@ type Copy struct {
 	Absent bool
 	// Partial means that the copy lacks entries that could not be read, and Damaged that it has failed verification.
 	Partial, Damaged bool
+	// WasVerified is true if the copy has ever passed a verification. One damaged file leaves the rest of it usable.
+	WasVerified bool
+	// Gaps counts the messages that are missing within a stream for no reason in its configuration. A client may have
+	// deleted them, but a server that drops a damaged block while it starts leaves no other trace.
+	Gaps int
 	// Pinned is true while a restore reads the copy. Released is true if the user has given up its hold.
 	Pinned, Released bool
 	// Weight falls when the item loses data. It is usually the number of entries.
@@ -33,7 +39,7 @@ type Copy struct {
 const (
 	// BeforeLoss is one of the last copies from before the item vanished or was emptied.
 	BeforeLoss = "BeforeLoss"
-	// LastComplete is the last verified copy that lacks nothing.
+	// LastComplete is the last verified copy that lacks nothing, or the last from before a gap appeared.
 	LastComplete = "LastComplete"
 	// Locked is a copy that Object Lock retains. Only the destination shows that.
 	Locked = "Locked"
@@ -92,7 +98,7 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now time.Time) {
 	newer := 0
 	for _, c := range newestFirst {
-		isCounted := c.Verified && newer < policy.KeepLast
+		isCounted := (c.Verified || c.WasVerified) && newer < policy.KeepLast
 		isRecent := policy.KeepFor > 0 && now.Sub(c.Started) <= policy.KeepFor
 		if newer == 0 || isCounted || isRecent || c.Pinned {
 			kept[c.Run] = true
@@ -105,7 +111,12 @@ func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now t
 
 // hold includes unverified copies from before a loss: verification may have failed only as long as the data was there.
 func hold(reasons map[string]string, newestFirst []Copy, count int) {
+	usable := slices.DeleteFunc(slices.Clone(newestFirst), func(c Copy) bool { return !c.Verified && !c.WasVerified })
+	if i := slices.IndexFunc(usable, func(c Copy) bool { return !c.Partial }); i != -1 {
+		reasons[usable[i].Run] = LastComplete
+	}
 	verified := onlyVerified(newestFirst)
+	holdBeforeGaps(reasons, verified)
 	complete := slices.DeleteFunc(slices.Clone(verified), func(c Copy) bool { return c.Partial })
 	if len(complete) > 0 {
 		reasons[complete[0].Run] = LastComplete
@@ -114,6 +125,26 @@ func hold(reasons map[string]string, newestFirst []Copy, count int) {
 	holdBeforeCollapse(reasons, verified, count)
 	if newest := slices.IndexFunc(newestFirst, func(c Copy) bool { return c.Verified }); newest != -1 {
 		holdBeforeCollapse(reasons, newestFirst[newest:], count)
+	}
+}
+
+// maxGapHolds bounds the holds for a stream whose clients delete messages all the time.
+const maxGapHolds = 3
+
+// holdBeforeGaps holds the copies after which the gaps grew most, until the stream is as complete again.
+func holdBeforeGaps(reasons map[string]string, newestFirst []Copy) {
+	growth := map[string]int{}
+	for i := 1; i < len(newestFirst); i++ {
+		c := newestFirst[i]
+		replaces := func(newer Copy) bool { return newer.Gaps <= c.Gaps && c.Weight <= collapse*newer.Weight }
+		if more := newestFirst[i-1].Gaps - c.Gaps; more > 0 && !slices.ContainsFunc(newestFirst[:i], replaces) {
+			growth[c.Run] = more
+		}
+	}
+	runs := slices.Sorted(maps.Keys(growth))
+	slices.SortStableFunc(runs, func(a, b string) int { return cmp.Compare(growth[b], growth[a]) })
+	for _, run := range runs[:min(len(runs), maxGapHolds)] {
+		reasons[run] = LastComplete
 	}
 }
 

@@ -18,15 +18,17 @@ var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // daily returns one copy per word, in the runs a, b, c and so on. The last started now. A word is a weight, or "-" for
 // an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, "x"
-// a damaged one, and "*" one of another writer, which differs for each number of asterisks.
+// a damaged one, and "*" one of another writer, which differs for each number of asterisks. "v" marks one that was
+// verified earlier, and each "_" is a gap.
 func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
-		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*x"), 10, 64)
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xv_"), 10, 64)
 		copies = append(copies, Copy{
 			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
 			Verified: !has("?"), Pinned: has("!"), Partial: has("~"), Released: has("^"), Absent: has("-"),
+			WasVerified: has("v"), Gaps: strings.Count(word, "_"),
 			Damaged: has("x"), Writer: strings.Repeat("*", strings.Count(word, "*")),
 		})
 	}
@@ -80,6 +82,16 @@ func TestExpired(t *testing.T) {
 		"released":                            {"5^ 5 - -", last(2), "a"},
 		"a release overrides no rule":         {"5^! 5^* 5^", last(1), ""},
 		"the last complete copy":              {"5 5 5? 5~ 5~", last(1), "acd"},
+		"one damaged file ends no history":    {"5?v 5?v 5? 5", last(2), "c"},
+		"damaged copies expire in time":       {"5?v 5 5", last(2), "a"},
+		"damaged copies push out no others":   {"5 5?v 5?v 5", last(2), ""},
+		"complete but for a damaged file":     {"5?v 5?v 5~", last(1), "a"},
+		"complete, and without the damage":    {"5 5?v 5~", last(1), ""},
+		"before a gap":                        {"5 5 5_ 5_", last(1), "ac"},
+		"a loss after a deleted message":      {"5_ 9_ 9_ 6____ 6____", last(1), "abd"},
+		"the three largest gaps":              {"5 5_ 5__ 5___ 5____ 5______", last(1), "cd"},
+		"the gap is closed":                   {"50 50_ 5", last(1), "ab"},
+		"a gap, then recreated":               {"51 51_ 51_ 5", last(1), "b"},
 		"complete again":                      {"5 5~ 5", last(1), "ab"},
 		"damaged, then deleted":               {"15 12~ 12~ - -", last(2), ""},
 		"damaged, then recreated":             {"15 12~ 12~ 0 0", last(2), ""},
@@ -170,6 +182,8 @@ func TestChoose(t *testing.T) {
 		{copies: "15 12~", run: "b", doubt: "last complete copy is in a"},
 		{copies: "15 12~", choice: task.BeforeLoss, run: "a"},
 		{copies: "15 15~", choice: task.BeforeLoss, run: "b"},
+		{copies: "9 15_ 12__", choice: task.BeforeLoss, run: "b"},
+		{copies: "15_ 12_", run: "b"},
 		{copies: "15~ 12~", run: "b"},
 		{copies: "5 9?x", run: "a", doubt: "in b is damaged"},
 		{copies: "5 1*", run: "b", doubt: foreign},

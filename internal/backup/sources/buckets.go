@@ -419,6 +419,10 @@ func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) 
 	if b.As != b.Name {
 		saved = settings{Quotas: saved.Quotas}
 	}
+	// The manifests decide whether a bucket is still public, if they did so before.
+	if slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite) {
+		saved.Website = adminapi.Website{}
+	}
 	update.Quotas = ifMissing(saved.Quotas, saved.Quotas != adminapi.Quotas{},
 		b.declared.Quotas != nil || has.Quotas != adminapi.Quotas{})
 	update.Website = ifMissing(saved.Website, saved.Website.Enabled, b.declared.Website != nil || has.Website.Enabled)

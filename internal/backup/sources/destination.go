@@ -22,7 +22,7 @@ var gateDestination = wait.Gate{Name: v1alpha1.ReasonDestinationNotReady, Patien
 
 func missing(format string, args ...any) error {
 	return resource.Blocked(gateDestination.Closedf(format, args...).
-		With(wait.Do("Create it, or correct spec.destination")))
+		With(wait.Do("Create it, or correct its name in the spec")))
 }
 
 // Destination reads the Secrets of a destination, in which folder is a schedule's. The caller mounts a PVC.

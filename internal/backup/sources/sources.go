@@ -125,6 +125,21 @@ func (a Access) Unmatched(ctx context.Context, sources v1alpha1.Sources, items [
 	return fields
 }
 
+// NamespaceOf returns the namespace in which a schedule has the item's source, or "" for its own.
+func NamespaceOf(item task.Item, sources v1alpha1.Sources) string {
+	for _, source := range sources.NATS {
+		if item.Kind == task.Stream && source.ConnectionRef.Name == item.Source {
+			return source.ConnectionRef.Namespace
+		}
+	}
+	for _, source := range sources.Garage {
+		if item.Kind == task.Bucket && source.ClusterRef.Name == item.Source {
+			return source.ClusterRef.Namespace
+		}
+	}
+	return ""
+}
+
 func namesOf(items []task.Item, kind task.Kind, sources ...v1alpha1.ObjectReference) (names []string) {
 	for _, item := range items {
 		isSource := func(ref v1alpha1.ObjectReference) bool { return ref.Name == item.Source }

@@ -34,7 +34,9 @@ func TestLocality(t *testing.T) {
 
 		"http://demo.storage.svc.cluster.local:3900": v1alpha1.ReasonInSourceCluster,
 	} {
-		got, _ := Locality(v1alpha1.Destination{S3: v1alpha1.S3Destination{Endpoint: endpoint}}, clusters)
+		var destination v1alpha1.Destination
+		destination.S3.Endpoint = endpoint
+		got, _ := Locality(destination, clusters)
 		gomega.NewWithT(t).Expect(got).To(gomega.Equal(want), endpoint)
 	}
 }

@@ -41,7 +41,8 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	}
 	defer a.close()
 	a.summarize(&item)
-	if item.Fingerprint == base.Fingerprint && a.file != nil && !a.legacy && !entry.IsDamaged() {
+	isSame := item.Fingerprint == base.Fingerprint && a.file != nil && !a.legacy
+	if isSame && !entry.IsDamaged() && !draft.HasOneArchive(item) {
 		item.StoredIn, item.Files, item.Upkeep = base.StoredIn, base.Files, base.Upkeep
 		item.Unchecked = base.Unchecked && !entry.IsVerified()
 		exist, err := draft.Extend(ctx, &item.Upkeep,
@@ -70,6 +71,14 @@ func (a *archive) summarize(item *repository.Item) {
 	item.Entries, item.Bytes, item.LastSequence = int64(state.Msgs), int64(state.Bytes), state.LastSeq
 	if item.Weight = item.Entries - int64(a.tombstones); drains(a.Config) {
 		item.Weight = int64(state.LastSeq) // which falls only if the stream is created again
+	}
+	if !drains(a.Config) && !replacesMessages(a.Config) && a.Config["allow_msg_ttl"] != true {
+		item.Gaps = state.NumDeleted
+	}
+	for _, link := range linksOf(a.Config) {
+		if link["external"] != nil && state.LastSeq > 0 {
+			item.Follows = append(item.Follows, link.text("name"))
+		}
 	}
 	// Messages never change, so any difference shows in the state.
 	slices.Sort(a.consumers)
@@ -128,6 +137,14 @@ func (c *Client) checkLoss(
 		return failure.New(task.SourceFailed, "the stream's leader changed during the snapshot")
 	}
 	a.recordLoss(&after, item, base)
+	leader := after.Cluster.text("leader")
+	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
+	isDamaged := slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)
+	if isDamaged && item.Lacks == 0 && after.Config.number("num_replicas") > 1 {
+		item.Lacks, item.LostBy = 1, leader
+		item.Problem = "its leader " + leader + " may lack messages that other replicas have. See status.damagedStreams " +
+			"of the NatsCluster, and move the leader or repair that server"
+	}
 	return nil
 }
 
@@ -138,7 +155,7 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	}
 	// A restart makes the server forget a loss, so each copy passes it on.
 	leader, known := after.Cluster.text("leader"), stillMissing(base.Lost, after.State)
-	item.Lost, item.LostBy, item.HasGap = base.Lost, base.LostBy, len(known) > 0 || a.hasUnexplainedGap()
+	item.Lost, item.LostBy, item.HasGap = base.Lost, base.LostBy, len(known) > 0
 	switch base.LostBy {
 	case "":
 		item.Lost = known
@@ -166,12 +183,8 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
 }
 
-// hasUnexplainedGap reports a gap that the configuration cannot cause. A client may have deleted those messages, but a
-// server that drops a damaged block while it starts leaves no other trace.
-func (a *archive) hasUnexplainedGap() bool {
-	removesAny := drains(a.Config) || replacesMessages(a.Config) || a.Config["allow_msg_ttl"] == true
-	return a.State.NumDeleted > 0 && !removesAny
-}
+// CheckReplicas makes the copies of some leaders count as incomplete. See task.NATS.Damaged.
+func (c *Client) CheckReplicas(damaged map[string][]string) { c.damaged = damaged }
 
 // stillMissing returns the lost sequences that the server has neither received again nor left behind.
 func stillMissing(lost []uint64, state api.StreamState) []uint64 {

@@ -3,6 +3,8 @@ package task
 import (
 	"bufio"
 	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -24,7 +26,7 @@ type Progress struct {
 	Bytes int64 `json:"bytes"`
 }
 
-// A Result is the outcome of an operation. It never contains credentials.
+// A Result is the outcome of an operation. An agent never reports readable credentials.
 type Result struct {
 	// Failure is nil if the operation succeeded.
 	Failure *Failure `json:"failure,omitempty"`
@@ -44,6 +46,33 @@ type Result struct {
 	Conflicts []Item `json:"conflicts,omitempty"`
 	// Begun is true if they arose only after the Restore had begun to write.
 	Begun bool `json:"begun,omitempty"`
+	// HeldBy is the Kubernetes cluster that wrote the newest run.
+	HeldBy string `json:"heldBy,omitempty"`
+	// Sealed has the Secrets that Inspect has chosen, under Task.ReportKey. The controller opens them as Identities.
+	Sealed     []byte          `json:"sealed,omitempty"`
+	Identities json.RawMessage `json:"identities,omitempty"`
+	// Folders is the result of List, and Comparison that of Copy.
+	Folders    []string    `json:"folders,omitempty"`
+	Comparison *Comparison `json:"comparison,omitempty"`
+}
+
+// A Comparison is that of a HoldfastCopy's status.
+type Comparison struct {
+	Same, Missing, Changed, Extra, Unreadable int64
+	LastWrite                                 time.Time
+	NotKept                                   string
+}
+
+// IsEqual reports whether both sides have the same objects.
+func (c Comparison) IsEqual() bool { return c.Missing+c.Changed+c.Extra+c.Unreadable == 0 }
+
+// Cipher returns the cipher of Task.ReportKey. It chooses its own nonces.
+func (t Task) Cipher() (cipher.AEAD, error) {
+	block, err := aes.NewCipher(t.ReportKey)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
 }
 
 // maxListed bounds each list of a Result. An element of three bytes would otherwise occupy a hundred in the controller.
@@ -51,7 +80,7 @@ const maxListed = 50_000
 
 // UnmarshalJSON checks the lengths of the lists before it allocates them.
 func (r *Result) UnmarshalJSON(data []byte) error {
-	var lists struct{ Items, Missing, Held, Runs, Removed, Conflicts boundedList }
+	var lists struct{ Items, Missing, Held, Runs, Removed, Conflicts, Folders boundedList }
 	if err := json.Unmarshal(data, &lists); err != nil {
 		return err
 	}
@@ -102,6 +131,12 @@ const (
 	Differs Reason = "Differs"
 	// WouldOverwrite accompanies Result.Conflicts.
 	WouldOverwrite Reason = "WouldOverwrite"
+	// HeldByOtherCluster means that Task.Clusters does not have Result.HeldBy.
+	HeldByOtherCluster Reason = "HeldByOtherCluster"
+	// NotRestored means that an item is empty, although an earlier schedule object has backed up data of it.
+	NotRestored Reason = "NotRestored"
+	// NoRoom means that a Copy would exceed a quota or the free space.
+	NoRoom Reason = "NoRoom"
 	// Interrupted means that the agent was stopped, or ended without a Result. The controller tries again.
 	Interrupted Reason = "Interrupted"
 )
@@ -113,6 +148,8 @@ type Kind string
 const (
 	Stream Kind = "Stream"
 	Bucket Kind = "Bucket"
+	// Secrets are the identities of a namespace.
+	Secrets Kind = "Secrets"
 )
 
 // An Effect is a predicted difference between a backup and the result of its restore.

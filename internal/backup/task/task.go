@@ -29,7 +29,7 @@ import (
 // An Operation is what one Job does.
 type Operation string
 
-// The operations. Only Backup and Restore get the credentials of sources.
+// The operations. Only Backup, Restore and Copy get the credentials of sources.
 const (
 	// Backup writes the run Task.Run, and returns its items.
 	Backup Operation = "Backup"
@@ -43,6 +43,10 @@ const (
 	Inspect Operation = "Inspect"
 	// Restore checks every target first. If it finds Conflicts that the user has not acknowledged, it changes nothing.
 	Restore Operation = "Restore"
+	// List returns the schedules' folders below the destination's path.
+	List Operation = "List"
+	// Copy copies the objects in the destination's bucket, which it only reads, to the one bucket in Task.Garage.
+	Copy Operation = "Copy"
 )
 
 // A Task describes one operation. It contains credentials.
@@ -53,6 +57,9 @@ type Task struct {
 	Run string `json:"run,omitempty"`
 	// Writer is the UID of the schedule. A Backup records it, because copies of a schedule share one folder.
 	Writer string `json:"writer,omitempty"`
+	// Clusters has the Job's Kubernetes cluster, and then those that it replaces. If it is set, the operation is refused
+	// in a folder whose newest run is from any other.
+	Clusters []string `json:"clusters,omitempty"`
 	// Workers is the number of streams and buckets to process in parallel.
 	Workers int `json:"workers,omitempty"`
 	// ScratchDir is an empty, writable directory on disk. The rest of the file system is read-only.
@@ -64,7 +71,13 @@ type Task struct {
 	NATS   []NATS   `json:"nats,omitempty"`
 	Garage []Garage `json:"garage,omitempty"`
 
-	// Unavailable has the sources that a Backup must record as missing.
+	// Identities is the item of kind Secrets for a Backup. Its Settings are the Secrets, as a Kubernetes List.
+	Identities *Item `json:"identities,omitempty"`
+	// ReportKey, if set, makes Inspect return the identities, encrypted with this key because they pass through a log.
+	ReportKey []byte      `json:"reportKey,omitempty"`
+	Copy      CopyOptions `json:"copy,omitzero"`
+
+	// Unavailable has the sources or targets that the operation must record as missing.
 	Unavailable []Item `json:"unavailable,omitempty"`
 	// Choice tells Inspect what to do about lost items, and Until, if set, makes it ignore later runs.
 	Choice Choice `json:"choice,omitempty"`
@@ -80,6 +93,17 @@ type Task struct {
 	Resume bool `json:"resume,omitempty"`
 	// Accepted has the acknowledged conflicts that have an Effect.
 	Accepted []Item `json:"accepted,omitempty"`
+}
+
+// CopyOptions configure a Copy. The first three are those of a HoldfastCopy.
+type CopyOptions struct {
+	DeleteExtra, CompareContent, DryRun bool
+	// MaxObjects and MaxSize are the target's quotas, and Free is the number of bytes that its cluster can still store.
+	MaxObjects, MaxSize *int64
+	Free                int64
+	// Until and Extra are Comparison.LastWrite and Comparison.Extra as the user has acknowledged them, or zero.
+	Until time.Time
+	Extra int64
 }
 
 // A Choice selects the copy of an item that has vanished or shrunk. Without one, such a copy has a Problem.
@@ -125,8 +149,15 @@ type NATS struct {
 	Connection Connection `json:"connection"`
 	// Select chooses the streams of a Backup by their names on the server, such as ORDERS, KV_config or OBJ_files.
 	Select Selection `json:"select,omitzero"`
+	// Damaged has, by StreamID, the servers whose replicas may lack messages that others have. Either can be Any.
+	Damaged map[string][]string `json:"damaged,omitempty"`
 	// Streams lists the streams of a Restore.
 	Streams []Target `json:"streams,omitempty"`
+}
+
+// StreamID identifies a stream without revealing the names in other accounts.
+func StreamID(name string, created time.Time) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%s %d", name, created.UnixNano())))
 }
 
 // InboxPrefix is the prefix of every subject to which the agent subscribes. A temporary user is limited to it.

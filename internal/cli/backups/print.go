@@ -83,6 +83,17 @@ func PrintProblems(p *view.Printer, label string, items []v1alpha1.Item) {
 	}
 }
 
+// Folders are the folders of the schedules at a destination.
+type Folders []string
+
+// Print writes one folder in each line.
+func (f Folders) Print(p *view.Printer) {
+	p.Heading("Folders that spec.path can select")
+	for _, folder := range f {
+		p.Line("  " + folder)
+	}
+}
+
 // Listings is the output of the backups command.
 type Listings []Listing
 

@@ -67,7 +67,12 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 	}
 	var started v1alpha1.HoldfastBackupList
 	var restores v1alpha1.HoldfastRestoreList
-	err := cmp.Or(r.list(ctx, s, v1alpha1.KindBackup, &started), r.list(ctx, s, v1alpha1.KindRestore, &restores))
+	var copies v1alpha1.HoldfastCopyList
+	err := cmp.Or(r.list(ctx, s, v1alpha1.KindBackup, &started), r.list(ctx, s, v1alpha1.KindRestore, &restores),
+		r.list(ctx, s, v1alpha1.KindCopy, &copies))
+	for _, copied := range copies.Items {
+		r.addTransfer(v1alpha1.KindCopy, &copied, &copied.Status.OperationStatus)
+	}
 	for _, backup := range started.Items {
 		r.addTransfer(v1alpha1.KindBackup, &backup, &backup.Status.OperationStatus)
 	}

@@ -145,7 +145,8 @@ func Backup() System {
 	return System{
 		Name: images.Backup, Release: Namespace + "-backup", chart: "holdfast-backup", valuesKey: "controller",
 		program: "backup-controller", tag: "dev", serverImage: images.BackupAgent,
-		kind: &backupv1alpha1.HoldfastBackupSchedule{}, kinds: "holdfastbackupschedules,holdfastbackups,holdfastrestores",
+		kind:   &backupv1alpha1.HoldfastBackupSchedule{},
+		kinds:  "holdfastbackupschedules,holdfastbackups,holdfastrestores,holdfastcopies",
 		label:  backupv1alpha1.LabelOperation,
 		values: []string{"agent.image.repository=" + repository, "agent.image.tag=" + tag, "controller.replicas=1"},
 	}

@@ -68,6 +68,8 @@ func TestBackupAndRestore(t *testing.T) {
 		{"empty runs and copied objects do no harm", (*fixture).checkEmptyAndCopied, true},
 		{"an abandoned user is deleted", func(f *fixture) { f.checkAbandonedUser(destination) }, true},
 		{"an adopted bucket is restored", (*fixture).checkAdoptedBucket, true},
+		{"a bucket is copied in", (*fixture).checkCopy, true},
+		{"an unavailable target does not stop a restore", (*fixture).checkUnavailableTarget, true},
 		{"scheduled runs do not overlap", (*fixture).checkSchedule, true},
 		{"the idle controller writes nothing", (*fixture).checkIdle, true},
 	} {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -69,6 +70,7 @@ func start(t *testing.T) *fixture {
 	user.Wrap(f.requests.Through)
 	env.Run(t, user, backupcontroller.ManagerOptions(), (&backupcontroller.Controller{
 		Agent: jobs.Agent{Image: "agent", Logs: f.kubelet.logs}, ResyncPeriod: resync, Registry: f.registry, Clock: f.clock,
+		ClusterID: value(owner.ReadCluster(t.Context(), f.Client))(f),
 	}).Setup)
 	return f
 }

@@ -28,7 +28,10 @@ import (
 
 // plugin returns a function that runs a command with the plugin's ClusterRole. Text after " <<< " is its input.
 func (f *fixture) plugin() func(line string, code int, parts ...string) {
-	role := env.Decode(f.TB, value(os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml"))(f))[0]
+	return f.pluginWith(env.Decode(f.TB, value(os.ReadFile("../../../config/rbac/kubectl-holdfast.yaml"))(f))[0])
+}
+
+func (f *fixture) pluginWith(role client.Object) func(line string, code int, parts ...string) {
 	kubeconfig := "--kubeconfig=" + env.Kubeconfig(f.TB, f.Env.UserWithRole(f.TB, role), f.home)
 	execute := func(line string) (int, string) {
 		ctx, cancel := context.WithTimeout(f.Context(), 2*wait)

@@ -34,6 +34,7 @@ const (
 const (
 	scheduleFile = "backup.holdfast.dev_holdfastbackupschedules.yaml"
 	backupFile   = "backup.holdfast.dev_holdfastbackups.yaml"
+	copyFile     = "backup.holdfast.dev_holdfastcopies.yaml"
 	restoreFile  = "backup.holdfast.dev_holdfastrestores.yaml"
 )
 
@@ -66,6 +67,7 @@ var embedded = map[string][]string{
 		".spec.job.resources.", ".spec.job.tolerations[]", ".spec.job.imagePullSecrets[]",
 		".spec.sources.nats[].connectionSelector.", ".spec.sources.garage[].bucketSelector.",
 	},
+	copyFile:        {".spec.job.resources.", ".spec.job.tolerations[]", ".spec.job.imagePullSecrets[]"},
 	restoreFile:     {".spec.job.resources.", ".spec.job.tolerations[]", ".spec.job.imagePullSecrets[]"},
 	garageGrantFile: {".spec.from[].namespaceSelector."},
 	nodeFile: append(podFields(".spec"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
@@ -125,6 +127,7 @@ var defaults = map[string]any{
 
 	scheduleFile + " .status": map[string]any{"observedGeneration": float64(0)},
 	backupFile + " .status":   map[string]any{"observedGeneration": float64(0)},
+	copyFile + " .status":     map[string]any{"observedGeneration": float64(0)},
 	restoreFile + " .status":  map[string]any{"observedGeneration": float64(0)},
 
 	bucketFile + " .spec.deletionPolicy": "Retain",
@@ -178,6 +181,10 @@ var kinds = map[string]struct {
 	}},
 	backupFile: {40, []string{
 		"Schedule .spec.scheduleName", "Phase .status.phase", "Run .status.run",
+		`Reason .status.conditions[?(@.type=="Ready")].reason`, "Age .metadata.creationTimestamp",
+	}},
+	copyFile: {80, []string{
+		"Bucket .spec.bucketName", "Phase .status.phase", "Result .status.comparison.result",
 		`Reason .status.conditions[?(@.type=="Ready")].reason`, "Age .metadata.creationTimestamp",
 	}},
 	restoreFile: {80, []string{

@@ -50,6 +50,9 @@ var rows = map[string]row{
 	// No Job runs here. The backup tests recreate these kinds with data.
 	"HoldfastBackup":  {neverReady: "it has no schedule", specs: map[string]string{"demo": "scheduleName: missing"}},
 	"HoldfastRestore": {neverReady: "its Job does not run", specs: map[string]string{"demo": "scheduleName: demo"}},
+	"HoldfastCopy": {neverReady: "it has no Secret", specs: map[string]string{
+		"demo": "bucketName: demo, source: {endpoint: 'http://s3', bucket: a, credentialsSecretName: missing}",
+	}},
 
 	"GarageCluster": {with: "GarageNode", specs: map[string]string{
 		"auto": "replication: {factor: 1}, storage: {replicas: 1, " + volumes + "}",

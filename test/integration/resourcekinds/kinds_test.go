@@ -35,6 +35,7 @@ const (
 	account, system      = "connectionRef: {name: demo}, ", "connectionRef: {name: system}, "
 	noConnection         = "connectionRef: {name: missing}, "
 	operator, noOperator = "operatorRef: {name: demo}, ", "operatorRef: {name: missing}, "
+	otherS3              = "source: {endpoint: 'http://a.test', bucket: a, credentialsSecretName: vault}, "
 	badSelector          = "{matchExpressions: [{key: a, operator: In}]}"
 	vault                = "destination: {s3: {endpoint: 'http://a.test', bucket: a, credentialsSecretName: vault}}, "
 )
@@ -51,6 +52,10 @@ var rows = map[string]row{
 	// No Job runs here.
 	"HoldfastBackup": {
 		valid: "scheduleName: valid", unfinished: true, rejected: "scheduleName: A", dangling: "scheduleName: missing",
+	},
+	"HoldfastCopy": {
+		valid: otherS3 + "bucketName: valid", unfinished: true, dangling: otherS3 + "bucketName: missing",
+		invalid: otherS3 + "bucketName: valid, job: {podLabels: {a: b c}}",
 	},
 	"HoldfastRestore": {
 		valid: "scheduleName: valid", unfinished: true, dangling: "scheduleName: missing",

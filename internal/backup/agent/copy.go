@@ -1,0 +1,26 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/buckets"
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+func (a *agent) copyIn(ctx context.Context) error {
+	cluster := a.Garage[0]
+	c := &buckets.Copy{
+		CopyOptions: a.Copy, Slots: a.slots, Done: &a.done, Total: &a.total, Bytes: &a.copied,
+		Source: buckets.NewClient(ctx, *a.Destination.S3), From: a.Destination.Bucket,
+		Target: buckets.NewClient(ctx, cluster.S3), To: cluster.Buckets[0].As,
+	}
+	survey, err := c.Run(ctx)
+	if survey != nil {
+		survey.NotKept, a.result.Comparison = c.NotKept(ctx), &survey.Comparison
+	}
+	if failure.Reason(err) == task.WouldOverwrite {
+		a.result.Conflicts = []task.Item{task.Item{Kind: task.Bucket, Source: cluster.Source, Name: c.To}.Failed("%v", err)}
+	}
+	return failure.Wrap(task.SourceFailed, err)
+}

@@ -1,0 +1,105 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// A copyIn is one reconcile of a HoldfastCopy, which is Running or Blocked.
+type copyIn struct {
+	operation
+	object *v1alpha1.HoldfastCopy
+}
+
+func (c *Controller) startCopy(s *resource.Session, object *v1alpha1.HoldfastCopy) resource.Handler {
+	in := &copyIn{operation: c.operation(s, v1alpha1.KindCopy, object, &object.Status.OperationStatus), object: object}
+	return in.handler(task.Copy, in)
+}
+
+func (c *copyIn) summary() string {
+	if c.object.Spec.DryRun {
+		return "Nothing was copied. See status.comparison."
+	}
+	return fmt.Sprintf("Both buckets are equal (objects: %d).", c.object.Status.Comparison.Same)
+}
+
+// isSuperseded looks for a later copy between the same buckets that has completed.
+func (c *copyIn) isSuperseded(ctx context.Context) bool {
+	var list v1alpha1.HoldfastCopyList
+	_ = c.Client.List(ctx, &list, client.InNamespace(c.object.Namespace)) // without it, the failure stays reported
+	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastCopy) bool {
+		return other.Spec.BucketName == c.object.Spec.BucketName && other.Spec.Source.Bucket == c.object.Spec.Source.Bucket &&
+			other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun &&
+			!other.Status.StartedAt.Before(c.Status.FinishedAt)
+	})
+}
+
+// consent is valid for this object and its latest comparison.
+func (c *copyIn) consent() consent.Consent {
+	return consent.Consent{
+		On: c.object, Key: v1alpha1.AnnotationOverwrite,
+		Token: digest.Of([]any{c.object.UID, c.object.Status.Conflicts, c.object.Status.Comparison})[:12],
+		Loss:  loss.Loss{loss.Whole("the objects that differ from the source in GarageBucket", c.object.Spec.BucketName)},
+	}
+}
+
+func (c *copyIn) step(ctx context.Context) error {
+	spec, status := c.object.Spec, &c.object.Status
+	if overwrite := c.consent(); status.Phase == v1alpha1.PhaseBlocked && len(status.Conflicts) > 0 {
+		if status.OverwriteToken = overwrite.Token; !overwrite.Given() {
+			return resource.Blocked(gateOverwrite.Closedf("In GarageBucket %s, %s", spec.BucketName, status.Conflicts[0].Problem).
+				With(c.Deletion("To keep them, delete this copy"), overwrite.Remedy("Otherwise, acknowledge that")))
+		}
+		c.Events.Discard(c.object, nil, "the overwrite was acknowledged", overwrite.Loss)
+	}
+	status.Phase, status.StartedAt = v1alpha1.PhaseRunning, cmp.Or(status.StartedAt, c.now())
+	result, err := c.run(ctx, jobs.Spec{
+		Operation: task.Copy, Template: spec.Job, Complete: c.addTarget,
+		Destination: v1alpha1.Destination{S3: v1alpha1.S3Destination{S3Bucket: spec.Source}},
+	})
+	if result == nil {
+		return err
+	}
+	if status.Comparison = convertComparison(result.Comparison); len(result.Conflicts) > 0 {
+		status.Phase, status.Conflicts = v1alpha1.PhaseBlocked, convertItems(result.Conflicts, 1)
+		return nil
+	}
+	c.recordFailure(result)
+	c.finish(status.Failure.Reason == v1alpha1.ReasonDiffers)
+	return nil
+}
+
+func (c *copyIn) addTarget(ctx context.Context, t *task.Task) error {
+	spec, shown := c.object.Spec, c.object.Status.Comparison
+	t.Copy = task.CopyOptions{DeleteExtra: spec.DeleteExtra, CompareContent: spec.CompareContent, DryRun: spec.DryRun}
+	if c.consent().Given() {
+		t.Copy.Until, t.Copy.Extra = ptr.Deref(shown.LastWrite, metav1.Time{}).Time, shown.Extra
+	}
+	return c.AddCopyTarget(ctx, t, spec.BucketName)
+}
+
+func convertComparison(c *task.Comparison) v1alpha1.Comparison {
+	if c == nil {
+		return v1alpha1.Comparison{}
+	}
+	return v1alpha1.Comparison{
+		Result: map[bool]string{true: "Equal", false: "Different"}[c.IsEqual()],
+		Same:   c.Same, Missing: c.Missing, Changed: c.Changed, Extra: c.Extra, Unreadable: c.Unreadable,
+		LastWrite: timeOf(c.LastWrite), NotKept: msgfmt.Truncate(c.NotKept, maxProblemBytes),
+	}
+}

@@ -1,0 +1,47 @@
+package controller
+
+import (
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// admitted returns task.Task.Clusters for the Jobs of a schedule.
+func admitted(own owner.Cluster, schedule *v1alpha1.HoldfastBackupSchedule) []string {
+	clusters := []string{string(own)}
+	list := strings.ReplaceAll(consent.Value(schedule, owner.AnnotationPreviousCluster), ",", " ")
+	for previous := range strings.FieldsSeq(list) {
+		clusters = append(clusters, string(owner.ParseCluster(previous)))
+	}
+	return clusters
+}
+
+// checkHolder asks for consent if an operation was refused because of a cluster that the schedule does not name.
+func checkHolder(
+	own owner.Cluster, schedule *v1alpha1.HoldfastBackupSchedule, status *v1alpha1.OperationStatus,
+) wait.Wait {
+	site, holder := owner.Site{Cluster: own, Via: schedule}, owner.ParseCluster(status.HeldBy)
+	if status.Failure.Reason != owner.ReasonHeldByOtherCluster || site.Admits(holder) {
+		return wait.Wait{}
+	}
+	return site.Refusal("the schedule's folder at the destination", holder)
+}
+
+// isRefused records the holder, and fails the operation if its Job was refused.
+func (o *operation) isRefused(result *task.Result, schedule *v1alpha1.HoldfastBackupSchedule) bool {
+	o.Status.HeldBy = string(owner.ParseCluster(result.HeldBy))
+	if result.Failure == nil || result.Failure.Reason != task.HeldByOtherCluster {
+		return false
+	}
+	o.Status.Run, o.Status.Failure = "", describe(result.Failure)
+	if refusal := checkHolder(o.ClusterID, schedule, o.Status); refusal.Blocks() {
+		o.Status.Failure.Message = msgfmt.Truncate(wait.Describe(refusal), maxFailureBytes)
+	}
+	o.finish(false)
+	return true
+}

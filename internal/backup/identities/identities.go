@@ -1,0 +1,125 @@
+// Package identities collects the Secrets that Holdfast has generated in a namespace, and decides which of them a
+// recovery brings back.
+package identities
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+// annotationRevision has the rotation revision of a GarageKey's credentials in a backup.
+const annotationRevision = "backup.holdfast.dev/rotation-revision"
+
+// Kinds are the kinds that have identities.
+var Kinds = []schema.GroupVersionKind{
+	authv1beta1.GroupVersion.WithKind(authv1beta1.KindNatsOperator),
+	authv1beta1.GroupVersion.WithKind(authv1beta1.KindNatsSystemAccount),
+	authv1beta1.GroupVersion.WithKind(authv1beta1.KindNatsAccount),
+	authv1beta1.GroupVersion.WithKind(authv1beta1.KindNatsUser),
+	garagev1beta1.GroupVersion.WithKind(garagev1beta1.KindGarageKey),
+}
+
+// OwnerOf returns the resource that a Secret's markers name, or the zero value.
+func OwnerOf(secret *corev1.Secret) owner.Identity {
+	role, name, _ := strings.Cut(secret.Annotations[authv1beta1.AnnotationGeneratedFor], "/")
+	identity, _ := owner.Parse(secret.Annotations[owner.Annotation])
+	for _, kind := range Kinds {
+		if identity.Kind == "" && strings.EqualFold(kind.Kind, "nats"+role) {
+			return owner.Identity{Kind: kind.Kind, Namespace: secret.Namespace, Name: name}
+		}
+	}
+	return identity
+}
+
+// Owns reports whether the Secret was generated for the resource.
+func Owns(resource *unstructured.Unstructured, secret *corev1.Secret) bool {
+	of := OwnerOf(secret)
+	return of.Kind == resource.GetKind() && of.Name == resource.GetName() && secret.Namespace == resource.GetNamespace() &&
+		slices.Contains(Kinds, resource.GroupVersionKind())
+}
+
+func text(resource *unstructured.Unstructured, path ...string) string {
+	value, _, _ := unstructured.NestedString(resource.Object, path...)
+	return value
+}
+
+// Collect returns the Secrets in a form that can be created again, and the names of those that are missing. A status
+// only gives the names, and the markers on each Secret decide.
+func Collect(
+	ctx context.Context, live client.Reader, namespace string,
+) (secrets []corev1.Secret, missing []string, _ error) {
+	for _, kind := range Kinds {
+		var list unstructured.UnstructuredList
+		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+		if err := live.List(ctx, &list, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
+			return nil, nil, err
+		}
+		for _, resource := range list.Items {
+			for _, name := range secretNames(&resource) {
+				var secret corev1.Secret
+				switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); {
+				case client.IgnoreNotFound(err) != nil:
+					return nil, nil, err
+				case Owns(&resource, &secret):
+					secrets = append(secrets, export(secret, text(&resource, "status", "rotationRevision")))
+				case resource.GetDeletionTimestamp() == nil:
+					missing = append(missing, name)
+				}
+			}
+		}
+	}
+	return secrets, missing, nil
+}
+
+func secretNames(resource *unstructured.Unstructured) []string {
+	if resource.GetLabels()[v1alpha1.LabelOperation] != "" { // the temporary user of a Job
+		return nil
+	}
+	names, _, _ := unstructured.NestedStringSlice(resource.Object, "status", "seedSecrets", "signing")
+	for _, field := range []string{"seedSecrets.identity", "seedSecrets.records", "secretName", "secretRef.name"} {
+		if name := text(resource, strings.Split("status."+field, ".")...); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// export drops the owner references, with which Kubernetes would delete a restored Secret at once.
+func export(secret corev1.Secret, revision string) corev1.Secret {
+	delete(secret.Annotations, corev1.LastAppliedConfigAnnotation)
+	if delete(secret.Annotations, annotationRevision); revision != "" {
+		secret.Annotations[annotationRevision] = revision
+	}
+	secret.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}
+	secret.ObjectMeta = metav1.ObjectMeta{
+		Namespace: secret.Namespace, Name: secret.Name, Labels: secret.Labels, Annotations: secret.Annotations,
+	}
+	return secret
+}
+
+// Withheld returns why a Secret of a backup must not be restored with these manifests, or "".
+func Withheld(secret *corev1.Secret, manifests []*unstructured.Unstructured) string {
+	of := OwnerOf(secret)
+	i := slices.IndexFunc(manifests, func(manifest *unstructured.Unstructured) bool { return Owns(manifest, secret) })
+	if i < 0 {
+		return "the manifests do not declare " + of.Kind + " " + of.Name
+	}
+	revision := text(manifests[i], "spec", "rotation", "revision")
+	if revision != "" && revision != secret.Annotations[annotationRevision] {
+		return of.Kind + " " + of.Name + " was rotated after the backup"
+	}
+	return ""
+}

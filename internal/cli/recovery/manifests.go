@@ -1,0 +1,180 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	utilwait "k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// A stage is a set of manifests that are applied together.
+type stage int
+
+const (
+	namespaces stage = iota
+	// configuration starts no client, and the servers can need it.
+	configuration
+	servers
+	// applications has everything unknown, and the schedules. It follows the data.
+	applications
+	// never has the backups, restores and copies, which ran in the previous cluster.
+	never
+)
+
+var configurationGroups = []string{
+	"", "apiextensions.k8s.io", "networking.k8s.io", "rbac.authorization.k8s.io", "scheduling.k8s.io", "storage.k8s.io",
+	"bitnami.com", "cert-manager.io", "external-secrets.io",
+}
+
+func stageOf(manifest *unstructured.Unstructured) stage {
+	switch kind := manifest.GroupVersionKind(); {
+	case kind.Kind == "Namespace":
+		return namespaces
+	case slices.Contains([]string{v1alpha1.KindSchedule, "Pod", "ReplicationController"}, kind.Kind):
+		return applications
+	case kind.Group == v1alpha1.GroupVersion.Group:
+		return never
+	case kube.OwnsGroup(kind.Group):
+		return servers
+	case slices.Contains(configurationGroups, kind.Group):
+		return configuration
+	}
+	return applications
+}
+
+// setNamespaces completes the manifests. The client ignores the namespace of a cluster-scoped object.
+func (r *Recovery) setNamespaces(context.Context) error {
+	for _, manifest := range r.Manifests {
+		if manifest.Object["sops"] != nil {
+			return fmt.Errorf("%s %s is encrypted with SOPS: decrypt it first", manifest.GetKind(), manifest.GetName())
+		}
+		manifest.SetNamespace(cmp.Or(manifest.GetNamespace(), r.Session.Namespace))
+	}
+	return nil
+}
+
+// createPrerequisites creates a schedule's namespace, Secrets and PVC, if the manifests have them and they are missing.
+func (r *Recovery) createPrerequisites(ctx context.Context, schedule *v1alpha1.HoldfastBackupSchedule) error {
+	to, in := schedule.Spec.Destination, schedule.Namespace
+	needed := []string{
+		"Namespace/" + in, "PersistentVolumeClaim/" + to.PersistentVolumeClaim.ClaimName,
+		"Secret/" + to.S3.CredentialsSecretName, "Secret/" + to.S3.CASecretName, "Secret/" + to.Encryption.SecretName,
+	}
+	for _, secret := range schedule.Spec.Job.ImagePullSecrets {
+		needed = append(needed, "Secret/"+secret.Name)
+	}
+	for _, name := range needed {
+		for _, m := range r.Manifests {
+			if m.GetKind()+"/"+m.GetName() == name && (m.GetNamespace() == in || stageOf(m) == namespaces) {
+				if err := client.IgnoreAlreadyExists(r.Session.Create(ctx, m.DeepCopy(), manager)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// manager is the field manager of kubectl apply, from which Flux and later applies take over.
+const manager = client.FieldOwner("kubectl")
+
+// apply applies the manifests of some stages, and gives the consent to those that reach data outside this cluster.
+func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
+	consenting := []string{v1alpha1.KindSchedule, natsv1beta1.KindNatsConnection, v1beta2.KindGarageCluster}
+	for _, stage := range stages {
+		for _, manifest := range r.Manifests {
+			if stageOf(manifest) != stage {
+				continue
+			}
+			live := manifest.DeepCopy()
+			err := r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
+			if err == nil && !r.Rehearsal && slices.Contains(consenting, live.GetKind()) {
+				patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, r.Previous)
+				err = r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch),
+					client.FieldOwner("flux-client-side-apply")) // Flux keeps what this manager wrote
+			}
+			if err != nil {
+				return fmt.Errorf("applying %s %s: %w", manifest.GetKind(), manifest.GetName(), err)
+			}
+		}
+	}
+	return nil
+}
+
+// startServers applies the resources, and waits until none makes progress. The restore reports those that it lacks.
+func (r *Recovery) startServers(ctx context.Context) error {
+	r.Printer.Heading("Applying the servers and their resources")
+	if err := r.apply(ctx, namespaces, configuration, servers); err != nil {
+		return err
+	}
+	printed := map[string]bool{}
+	return utilwait.PollUntilContextCancel(ctx, 3*time.Second, false, func(ctx context.Context) (bool, error) {
+		var warnings []string
+		for _, manifest := range r.Manifests {
+			message, isPending, err := r.observe(ctx, manifest)
+			line := manifest.GetKind() + " " + nameOf(manifest) + ": " + message
+			if isPending && !printed[line] {
+				printed[line] = true
+				r.Printer.Field(view.Cyan, time.Now().Format(time.TimeOnly), line)
+			}
+			if isPending || err != nil {
+				return false, err
+			} else if message != "" {
+				warnings = append(warnings, line)
+			}
+		}
+		for _, line := range warnings {
+			r.Printer.Field(view.Yellow, "Warning", line)
+		}
+		return true, nil
+	})
+}
+
+// observe returns what a resource has to report, and whether the data must wait for it.
+func (r *Recovery) observe(
+	ctx context.Context, manifest *unstructured.Unstructured,
+) (message string, isPending bool, _ error) {
+	if stageOf(manifest) != servers || strings.HasSuffix(manifest.GetKind(), "ReferenceGrant") {
+		return "", false, nil
+	}
+	var status struct {
+		Conditions []metav1.Condition
+		Waits      common.Waits
+	}
+	live := manifest.DeepCopy()
+	err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live)
+	encoded, _ := json.Marshal(live.Object["status"]) // it was JSON
+	if err := cmp.Or(err, json.Unmarshal(encoded, &status)); err != nil {
+		return "", false, err
+	}
+	switch orphans := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionOrphanedKeys); {
+	case orphans != nil:
+		return "No data is restored while undeclared keys are valid. " + orphans.Message, true, nil
+	case meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady):
+		lost := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionHistoryLost)
+		return cmp.Or(lost, &metav1.Condition{}).Message, false, nil
+	case r.Rehearsal && wait.Reason(status.Waits) == owner.ReasonHeldByOtherCluster:
+		return "", false, refuse("%s %s is on a server that the other cluster uses", live.GetKind(), nameOf(live))
+	}
+	return cmp.Or(wait.Message(status.Waits), "It is not Ready yet."), !wait.NeedsUser(status.Waits), nil
+}

@@ -1,0 +1,167 @@
+// Package recovery rebuilds the resources, identities and data of a lost Kubernetes cluster from its manifests and
+// backups. It keeps no journal: each step finds what an earlier attempt has done.
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/identities"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/operate"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+)
+
+// A Recovery is one attempt.
+type Recovery struct {
+	Session   *kube.Session
+	Printer   *view.Printer
+	Manifests []*unstructured.Unstructured
+	// These are the command's flags.
+	Previous, Copies string
+	Runs             map[string]string
+	Skip             []string
+	Rehearsal        bool
+	// Confirm asks the user to type a text. Follow waits until a restore has completed, and Withdraw deletes one.
+	Confirm  func(text string) bool
+	Follow   func(context.Context, *v1alpha1.HoldfastRestore) error
+	Withdraw func(*v1alpha1.HoldfastRestore)
+
+	folders []folder
+	// secrets are those to create.
+	secrets []corev1.Secret
+}
+
+func refuse(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", operate.ErrRefused, fmt.Sprintf(format, args...))
+}
+
+// Run recovers. Before it has consent, it creates only the namespaces and what the Jobs need to read the backups.
+func (r *Recovery) Run(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{
+		r.setNamespaces, r.readBackups, r.planIdentities, r.askConsent, r.restoreIdentities, r.startServers, r.restoreData,
+	} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	if !r.Rehearsal {
+		r.Printer.Heading("Applying the schedules and the applications")
+		if err := r.apply(ctx, applications); err != nil {
+			return err
+		}
+	}
+	r.Printer.Field(view.Green, "Done", "The backups are restored. To see what remains, run: kubectl holdfast status -A")
+	return nil
+}
+
+// planIdentities chooses the Secrets to create. It never replaces one.
+func (r *Recovery) planIdentities(ctx context.Context) error {
+	r.Printer.Heading("Identities")
+	// A namespace can have several schedules. Its newest copy has the most revocations.
+	slices.SortStableFunc(r.folders, func(a, b folder) int { return cmp.Compare(a.secretsRun, b.secretsRun) })
+	newest := map[string]corev1.Secret{}
+	for _, f := range r.folders {
+		for _, secret := range f.secrets.Items {
+			secret.Namespace = f.schedule.Namespace // the writer of one backup must not reach other namespaces
+			newest[nameOf(&secret)] = secret
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(newest)) {
+		if err := r.planSecret(ctx, newest[name]); err != nil {
+			return err
+		}
+	}
+	all := slices.Collect(maps.Values(newest))
+	for _, m := range r.Manifests {
+		isSaved := slices.ContainsFunc(all, func(secret corev1.Secret) bool { return identities.Owns(m, &secret) })
+		if !isSaved && slices.Contains(identities.Kinds, m.GroupVersionKind()) && m.GetKind() != authv1beta1.KindNatsUser {
+			r.Printer.Field(view.Red, "Not in backup", m.GetKind()+" "+nameOf(m)+" gets new keys, unless you supply them.")
+		}
+	}
+	r.Printer.Field(view.Green, "To restore", fmt.Sprintf("%d Secrets", len(r.secrets)))
+	return nil
+}
+
+func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
+	if why := identities.Withheld(&secret, r.Manifests); why != "" {
+		r.Printer.Field(view.Yellow, "Left out", "Secret "+nameOf(&secret)+", because "+why+".")
+		return nil
+	}
+	var existing corev1.Secret
+	switch err := r.Session.Get(ctx, client.ObjectKeyFromObject(&secret), &existing); {
+	case secret.Type == corev1.SecretTypeServiceAccountToken || secret.Type == corev1.SecretTypeBootstrapToken:
+		return refuse("the backup was tampered with: Secret %s is a Kubernetes token", nameOf(&secret))
+	case apierrors.IsNotFound(err):
+		r.secrets = append(r.secrets, secret)
+	case err != nil:
+		return err
+	case !bytes.Equal(existing.Data["seed"], secret.Data["seed"]):
+		return refuse("Secret %s has another seed than the backup. If the manifests were applied too early and nothing "+
+			"uses this cluster yet, suspend GitOps, delete namespace %s, and run this command again",
+			nameOf(&secret), secret.Namespace)
+	case !maps.EqualFunc(existing.Data, secret.Data, bytes.Equal):
+		r.Printer.Field(view.Yellow, "Kept", "Secret "+nameOf(&secret)+" exists, and differs from the backup.")
+	}
+	return nil
+}
+
+func (r *Recovery) askConsent(context.Context) error {
+	var holders []string
+	for _, f := range r.folders {
+		holders = append(holders, f.heldBy)
+	}
+	previous := cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(holders))), ","), "unknown")
+	r.Printer.Heading("These backups are from Kubernetes cluster " + previous)
+	if !r.Rehearsal {
+		r.Printer.Field(view.Red, "Effect", "This cluster takes over its backup folders, and its objects on external "+
+			"servers. If that cluster is still in use, add --rehearsal.")
+	}
+	r.Printer.Field(view.Yellow, "Warning", "A declared user or key gets the credentials that it had at the time of the "+
+		"backup. If you have revoked those since by deleting it or its Secret, do that again afterwards.")
+	if r.Previous != previous && (r.Previous != "" || !r.Confirm(previous)) {
+		return refuse("not confirmed, so nothing was restored; in a script, add --previous-cluster %s", previous)
+	}
+	r.Previous = previous
+	return nil
+}
+
+func (r *Recovery) restoreIdentities(ctx context.Context) error {
+	r.Printer.Heading("Restoring the identities")
+	for _, secret := range r.secrets {
+		if err := r.Session.Create(ctx, &secret); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Recovery) restoreData(ctx context.Context) (failed error) {
+	var incomplete []string
+	for _, f := range r.folders {
+		r.Printer.Heading("Restoring the data of " + nameOf(f.schedule))
+		if err := r.restore(ctx, f); err != nil {
+			failed, incomplete = errors.Join(failed, err), append(incomplete, nameOf(f.schedule))
+		}
+	}
+	if failed != nil {
+		return refuse("%v\nThe schedules and the applications are not applied. Fix the cause and run this command again, "+
+			"or go on with what is restored by adding --skip %s", failed, strings.Join(incomplete, ","))
+	}
+	return nil
+}
+
+func nameOf(object client.Object) string { return client.ObjectKeyFromObject(object).String() }

@@ -1,0 +1,146 @@
+//go:build integration
+
+package backup
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func copyTask(from, to *bucket) task.Task {
+	return task.Task{
+		Operation: task.Copy, Destination: from.asDestination(""), Copy: task.CopyOptions{Free: 1 << 40},
+		Garage: []task.Garage{{Source: "main", S3: to.S3, Buckets: []task.Target{{As: to.name}}}},
+	}
+}
+
+// acknowledged returns the task with consent to what it asks for.
+func acknowledged(t *testing.T, work task.Task, question string) task.Task {
+	t.Helper()
+	shown := fail(t, work, task.WouldOverwrite, question).Comparison
+	work.Copy.Until, work.Copy.Extra = shown.LastWrite, shown.Extra
+	return work
+}
+
+func TestCopyFromAnotherService(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g, weed := startGarage(t), startSeaweedFS(t)
+	source, target := weed.lockedBucket("source"), g.bucket("target")
+	for _, key := range []string{"a/b", "a.txt", "a b/é+%41", "z"} {
+		source.put(key, key)
+	}
+	source.put("empty", "")
+	source.putWith(s3.PutObjectInput{
+		Key: new("page"), Body: strings.NewReader("1"), ContentType: new("text/html"), CacheControl: new("no-cache"),
+		Metadata: map[string]string{"author": "ada"},
+	})
+	work := copyTask(source, target)
+	weed.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if forward(); r.Method != http.MethodGet && r.Method != http.MethodHead {
+			t.Errorf("%s at the source", r.Method)
+		}
+	}, func() {
+		notKept := succeed(t, work).Comparison.NotKept
+		equal(t, notKept, strings.HasPrefix(notKept, "earlier versions; object locks; any ACLs"), true)
+	})
+	equal(t, "objects", target.contents(), source.contents())
+
+	downloads := func(work task.Task) int { return weed.count(http.MethodGet, "/source/", func() { succeed(t, work) }) }
+	source.put("large", string(random(9<<20)))
+	equal(t, "downloads of a new object", downloads(work), 1)
+	equal(t, "downloads without a change", downloads(work), 0)
+	source.put("large", string(random(9<<20)))
+	succeed(t, acknowledged(t, work, "overwrites 1 objects"))
+	equal(t, "content", abridge(target.get("large")), abridge(source.get("large")))
+	work.Copy.CompareContent = true
+	equal(t, "downloads to compare the content", downloads(work), 7)
+}
+
+func TestCopyNeedsRoomAndConsent(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("new", "12345")
+	source.put("changed", "new")
+	target.put("changed", "old")
+	source.put("retyped", "1")
+	target.putWith(s3.PutObjectInput{Key: new("retyped"), Body: strings.NewReader("1")})
+	target.put("extra", "1")
+	work, before := copyTask(source, target), target.contents()
+	for message, options := range map[string]task.CopyOptions{
+		"4 objects": {MaxObjects: new(int64(3))}, "10 bytes": {MaxSize: new(int64(9))}, "writes 9": {Free: 8},
+	} {
+		work.Copy = options
+		fail(t, work, task.NoRoom, message)
+	}
+	work.Copy = task.CopyOptions{MaxObjects: new(int64(4)), MaxSize: new(int64(10)), Free: 9, DryRun: true}
+	c := succeed(t, work).Comparison
+	equal(t, "comparison", []int64{c.Same, c.Missing, c.Changed, c.Extra}, []int64{0, 1, 2, 1})
+	work = copyTask(source, target)
+	agreed := acknowledged(t, work, "and deletes 0")
+	equal(t, "objects before the consent", target.contents(), before)
+	fail(t, agreed, task.Differs, "0 changed, 0 unreadable and 1 only in the target")
+
+	work.Copy.DeleteExtra = true
+	agreed = acknowledged(t, work, "and deletes 1")
+	source.remove("new")
+	source.remove("retyped")
+	agreed = acknowledged(t, agreed, "and deletes 3")
+	<-time.After(time.Until(agreed.Copy.Until.Add(time.Second))) // objects have their times in seconds
+	target.put("changed", "by a client")
+	succeed(t, acknowledged(t, agreed, "1 of them with older ones"))
+	equal(t, "objects", target.contents(), source.contents())
+}
+
+func TestCopyGoesOnAroundFailuresAndClients(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	for _, key := range []string{"denied", "plain", "raced"} {
+		source.put(key, "source")
+	}
+	target.put("denied", "stays")
+	work := copyTask(source, target)
+	work.Copy.DeleteExtra = true
+	var once sync.Once
+	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+		if r.Method == http.MethodGet && r.URL.Path == "/source/raced" {
+			once.Do(func() { target.put("raced", "client") })
+		}
+		if r.URL.Path == "/source/denied" {
+			w.WriteHeader(http.StatusForbidden)
+		} else {
+			forward()
+		}
+	}, func() { fail(t, work, task.Differs, `["denied" "raced"]`) })
+	for key, want := range map[string]string{"denied": "stays", "plain": "source", "raced": "client"} {
+		equal(t, key, string(target.get(key)), want)
+	}
+}
+
+func TestKilledCopyContinues(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	const objects = 60
+	for i := range objects {
+		source.put("objects/"+runName(i), "content")
+	}
+	work := copyTask(source, target)
+	g.interrupt(t, work, 2*objects, syscall.SIGKILL) // one request to compare each object, and two to copy it
+	left := objects - len(target.keys())
+	downloads := g.count(http.MethodGet, "/source/", func() { succeed(t, work) })
+	equal(t, "only the rest was copied", 0 < downloads && downloads <= left && left < objects, true)
+	equal(t, "objects", target.contents(), source.contents())
+}

@@ -1,0 +1,135 @@
+//go:build integration
+
+package backup
+
+import (
+	"bytes"
+	"path/filepath"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func TestIdleStreamKeepsTwoArchives(t *testing.T) {
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	fillOrders(accounts[0], 1)
+	s := schedule{Destination: directory(t, ""), nats: accounts[0].asSource()}
+	for run := 1; run <= 5; run++ {
+		s.backUpAndVerify(t, run)
+	}
+	equal(t, "archives", len(must(filepath.Glob(filepath.Join(s.Directory, s.Path, "runs/*/streams/app/ORDERS/*.s2")))), 2)
+	damage(t, s, 4, "streams/app/ORDERS/stream.arc.s2", flip)
+	fail(t, s.restoreStreams(5, accounts[1], "ORDERS"), task.Corrupt, "SHA-256")
+	succeed(t, s.restoreStreams(3, accounts[1], "ORDERS"))
+}
+
+func TestDamagedFileAffectsEveryCopyThatHasIt(t *testing.T) {
+	t.Parallel()
+	source := startGarage(t).bucket("source")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	for i, content := range []string{"first", "second"} {
+		source.put("a", content)
+		s.backUpAndVerify(t, 1+i)
+	}
+	damage(t, s, 2, "buckets/main/source/objects/a", truncate)
+	succeed(t, s.task(task.Backup, 3))
+	fail(t, s.task(task.Verify, 3), task.Corrupt, "truncated")
+	s.backUpAndVerify(t, 4)
+	succeed(t, s.keepLast(2))
+	equal(t, "runs", s.runs(t), []string{runName(1), runName(2) + "?", runName(4)})
+}
+
+func TestConflictNamesAnOlderCopy(t *testing.T) {
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	a.fill(jetstream.StreamConfig{Name: "A"}, 1)
+	a.fill(jetstream.StreamConfig{Name: "B"}, 1)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	succeed(t, s.task(task.Backup, 2))
+	restore := s.restoreStreams(2, a, "A", "B")
+	restore.NATS[0].Streams[0].Run = runName(1)
+	conflicts := fail(t, restore, task.WouldOverwrite, "2 conflicts").Conflicts
+	equal(t, "problems", []string{conflicts[0].Problem, conflicts[1].Problem},
+		[]string{"its copy is from the older run " + runName(1), ""})
+}
+
+func TestFollowerInAnotherAccountIsPredicted(t *testing.T) {
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	accounts[0].fill(jetstream.StreamConfig{Name: "ORDERS"}, 1)
+	accounts[1].fill(jetstream.StreamConfig{Name: "ALL", Subjects: []string{"ALL"}, Sources: []*jetstream.StreamSource{
+		{Name: "ORDERS", External: &jetstream.ExternalStream{APIPrefix: "shop.API", DeliverPrefix: "shop.deliver"}},
+	}}, 1)
+	s := schedule{Destination: directory(t, ""), nats: accounts[0].asSource()}
+	s.nats = append(s.nats, task.NATS{Source: "audit", Connection: accounts[1].Connection})
+	s.backUpAndVerify(t, 1)
+	check(accounts[0].DeleteStream(t.Context(), "ORDERS"))
+	succeed(t, s.restoreStreams(1, accounts[0], "ORDERS>COPY"))
+	restore := s.restoreStreams(1, accounts[0], "ORDERS")
+	restore.Accepted = fail(t, restore, task.WouldOverwrite, "audit/ALL").Conflicts
+	equal(t, "restored", copies(fail(t, restore, task.Differs, "as accepted").Items), []string{"ORDERS@1"})
+}
+
+func TestCopyOfAShortReplicaIsNotVerified(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 3)[0]
+	a.fill(jetstream.StreamConfig{Name: "A", Replicas: 3}, 1)
+	s, cluster := schedule{Destination: directory(t, ""), nats: a.asSource()}, a.info("A").Cluster
+	id := task.StreamID("A", a.info("A").Created)
+	s.nats[0].Damaged = map[string][]string{id: {cluster.Leader}}
+	fail(t, s.task(task.Backup, 1), task.SourceFailed, "other replicas have")
+	fail(t, s.task(task.Verify, 1), task.SourceFailed, "other replicas have")
+	s.nats[0].Damaged[id][0] = cluster.Replicas[0].Name
+	s.backUpAndVerify(t, 2)
+}
+
+func TestFolderBelongsToOneKubernetesCluster(t *testing.T) {
+	t.Parallel()
+	accounts := startNATS(t, "", 1)
+	accounts[0].fill(jetstream.StreamConfig{Name: "A"}, 1)
+	accounts[1].fill(jetstream.StreamConfig{Name: "A"}, 0)
+	s := schedule{Destination: directory(t, "password"), nats: accounts[0].asSource()}
+	in := func(t task.Task, clusters ...string) task.Task {
+		t.Clusters, t.Writer = clusters, clusters[0]
+		return t
+	}
+	succeed(t, in(s.task(task.Backup, 1), "old"))
+	s.nats = accounts[1].asSource()
+	for _, refused := range []task.Task{s.task(task.Backup, 2), s.task(task.Inspect, 0), s.keepLast(1)} {
+		result := fail(t, in(refused, "new", "other"), task.HeldByOtherCluster, "old")
+		equal(t, "result", result, task.Result{Failure: result.Failure, HeldBy: "old"})
+	}
+	fail(t, in(s.task(task.Backup, 2), "new", "old"), task.NotRestored, "it is empty")
+	succeed(t, s.restoreStreams(1, accounts[1], "A"))
+	succeed(t, in(s.task(task.Backup, 3), "new"))
+	fail(t, in(s.task(task.Backup, 4), "old"), task.HeldByOtherCluster, "new")
+}
+
+func TestIdentitiesAreNeverReportedInTheClear(t *testing.T) {
+	t.Parallel()
+	s, secrets := schedule{Destination: directory(t, "password")}, []byte(`{"seed":"SOSECRET"}`)
+	s.Path = "default/shop/nightly"
+	var reports bytes.Buffer
+	for run := 1; run <= 2; run++ {
+		backup := s.task(task.Backup, run)
+		backup.Identities = &task.Item{Kind: task.Secrets, Source: "shop", Name: "identities", Entries: 1, Settings: secrets}
+		for _, step := range []task.Task{backup, s.task(task.Verify, run), s.keepLast(1), s.task(task.Inspect, 0)} {
+			check(task.Write(&reports, task.Report{Result: new(succeed(t, step))}))
+		}
+	}
+	equal(t, "runs", s.runs(t), []string{runName(2)})
+	inspect := s.task(task.Inspect, 0)
+	inspect.ReportKey = random(32)
+	found := succeed(t, inspect)
+	check(task.Write(&reports, task.Report{Result: &found}))
+	equal(t, "the seed is in a log", bytes.Contains(reports.Bytes(), []byte("SOSECRET")), false)
+	equal(t, "identities", must(must(inspect.Cipher()).Open(nil, nil, found.Sealed, nil)), secrets)
+	s.Path = ""
+	equal(t, "folders", succeed(t, s.task(task.List, 0)).Folders, []string{"default/shop/nightly"})
+}

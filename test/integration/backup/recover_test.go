@@ -1,0 +1,134 @@
+//go:build integration
+
+package backup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// manifests writes a file. Each object is "KIND NAME SPEC".
+func (f *fixture) manifests(objects ...string) string {
+	var content []byte
+	for _, object := range objects {
+		parts := strings.SplitN(object, " ", 3)
+		content = append(content, value(f.Build(parts[0], parts[1], parts[2]).MarshalJSON())(f)...)
+	}
+	file := filepath.Join(f.TempDir(), "manifests.json")
+	f.Must(os.WriteFile(file, content, 0o600))
+	return file
+}
+
+// The e2e drill replaces the Kubernetes cluster. This test has the cases in which a recovery must hold back.
+func TestRecover(t *testing.T) {
+	tier.FullOnly(t)
+	f, ctx, all := start(t), t.Context(), []string{"*"}
+	expect := f.pluginWith(&rbacv1.ClusterRole{
+		ObjectMeta: metav1.ObjectMeta{Name: "recover"},
+		Rules:      []rbacv1.PolicyRule{{APIGroups: all, Resources: all, Verbs: all}},
+	})
+	const cluster = "clusterRef: {name: demo}"
+	f.CreateSecret("password", map[string]string{"password": "secret"})
+	destination := strings.Replace(f.destination(f.home), "{", "{encryption: {secretName: password}, ", 1)
+	spec := destination + ", sources: {identities: true, garage: [{" + cluster + "}]}"
+	f.create(f.home, "GarageBucket", "photos", cluster+", website: {enabled: true}")
+	for _, name := range []string{"kept", "removed", "rotated"} {
+		f.create(f.home, "GarageKey", name, cluster+", secretTemplate: {additionalData: {password: known}}")
+		f.await(f.home, "GarageKey", name, "True")
+	}
+	f.await(f.home, "GarageBucket", "photos", "True")
+	f.await(f.home, "NatsUser", "app", "True")
+	f.Must(f.bucket("photos").Put(ctx, f.garage, "a", []byte("old")))
+
+	f.create(f.home, schedule, "thief", "%s, sources: {identities: true}", strings.Replace(destination, "password", "kept", 1))
+	expect("backup thief", cli.ExitNo, "cannot be in a Secret that Holdfast generates")
+
+	f.create(f.home, schedule, "nightly", "%s", spec)
+	f.kubelet.decide(t, func(work task.Task) fate {
+		copy(work.Clusters, []string{"old"})
+		return run
+	})
+	expect("backup nightly", 0, "Secrets "+f.home+"/identities 15")
+	f.kubelet.decide(t, nil)
+	expect("backup nightly", cli.ExitNo, owner.AnnotationPreviousCluster+"=old")
+	expect("restore nightly", cli.ExitNo, owner.ReasonHeldByOtherCluster)
+	f.Eventually(func() any { return f.schedule().Waits }).
+		Should(gomega.ConsistOf(gomega.HaveField("Gate", owner.GatePreviousCluster.Name)))
+	expect("backups -f "+f.manifests(restore+" all "+destination), 0, "default/"+f.home+"/nightly")
+
+	kept := env.Get(f, "kept", &corev1.Secret{})
+	f.patch(f.home, "GarageKey", "kept", "spec: {deletionPolicy: Retain}")
+	for _, name := range []string{"kept", "removed", "rotated"} {
+		f.delete(f.home, "GarageKey", name)
+		_ = f.Client.Delete(ctx, f.Object("Secret", name)) // in place of the garbage collector
+	}
+	id := env.Get(f, "photos", &garagev1beta1.GarageBucket{}).Status.BucketID
+	f.delete(f.home, schedule, "nightly")
+	f.delete(f.home, "GarageBucket", "photos")
+	f.Must(f.bucket("photos").Delete(ctx, f.garage, "a"))
+	f.Must(f.admin.DeleteBucket(ctx, id))
+	command := "recover -f " + f.manifests(schedule+" nightly "+spec, "GarageBucket photos "+cluster,
+		"GarageKey kept "+cluster, "GarageKey later "+cluster, "GarageKey rotated "+cluster+", rotation: {revision: b}",
+		"NatsOperator demo systemAccountRef: {name: demo}")
+	expect(command+" <<< yes", cli.ExitNo, "--previous-cluster old", "do not declare GarageKey removed",
+		"rotated was rotated after the backup", "/later gets new keys", "To restore 1 Secrets")
+	f.Expect(f.Exists("Secret", "kept") || f.Exists("GarageBucket", "photos")).To(gomega.BeFalse())
+	expect(command+" --rehearsal <<< old", 0, "demo/photos 1 of 1")
+	f.Expect(f.Exists(schedule, "nightly") || f.Exists("Secret", "removed")).To(gomega.BeFalse())
+	f.Expect(env.Get(f, "kept", &corev1.Secret{}).Data["access-key-id"]).To(gomega.Equal(kept.Data["access-key-id"]))
+	f.Expect(value(f.admin.GetBucketByAlias(ctx, "photos"))(f).Website.Enabled).To(gomega.BeFalse())
+	expect(command+" --previous-cluster old", 0, "has done this")
+	expect("backup nightly", 0, "Done")
+	f.patch(f.home, "Secret", "demo-operator-identity", "stringData: {seed: other}")
+	expect(command, cli.ExitNo, "--copies Newest")
+	expect(command+" --copies Newest", cli.ExitNo, "has another seed than the backup")
+}
+
+func (f *fixture) checkCopy() {
+	ctx, expect := f.Context(), f.plugin()
+	value(f.admin.CreateBucket(ctx, "legacy"))(f)
+	source := f.bucket("legacy")
+	f.Must(source.Put(ctx, f.garage, "a", []byte("old")))
+	f.create(f.home, "GarageBucket", "uploads", "clusterRef: {name: demo}, quotas: {maxObjects: 1}")
+	command := "copy -f " + f.manifests(fmt.Sprintf("%s in bucketName: uploads, source: {endpoint: %q, region: garage, "+
+		"bucket: legacy, credentialsSecretName: vault}", v1alpha1.KindCopy, f.garage.S3))
+	expect(command+" --dry-run", cli.ExitNo, "Nothing was copied", "1 missing")
+	expect(command, 0, "Both buckets are equal (objects: 1)", "Not kept")
+	f.Must(source.Put(ctx, f.garage, "a", []byte("new")))
+	expect(command+" <<< no", cli.ExitNo, "DATA LOSS", "overwrites 1 objects")
+	f.Expect(f.bucket("uploads").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
+	expect(command+" --overwrite uploads", 0, "Equal 1 same")
+	f.Expect(f.bucket("uploads").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("new"))
+	f.Must(source.Put(ctx, f.garage, "b", []byte("new")))
+	expect(command, cli.ExitNo, v1alpha1.ReasonNoRoom, "its quota is 1")
+	f.Eventually(func() (any, error) { return f.admin.ListKeys(ctx) }).
+		ShouldNot(gomega.ContainElement(gomega.HaveField("Name", gomega.ContainSubstring(f.home+"/in-"))))
+}
+
+func (f *fixture) checkUnavailableTarget() {
+	f.create(f.home, restore, "half", "scheduleName: nightly, nats: [{source: app, connectionRef: {name: retired}}], "+
+		"garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}, rename: [{from: photos, to: half}]}]")
+	f.Eventually(func() any { return f.restore(f.home, "half").Job.WaitingSince }).ShouldNot(gomega.BeNil())
+	f.clock.skew.Add(int64(time.Minute))
+	f.await(f.home, restore, "half", v1alpha1.ReasonSourceFailed)
+	f.Expect(f.restore(f.home, "half").Phase).To(gomega.Equal(v1alpha1.PhasePartial))
+	f.Expect(f.bucket("half").List(f.Context(), f.garage)).To(gomega.ContainElement("a"))
+	f.delete(f.home, restore, "half")
+}
