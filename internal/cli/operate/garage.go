@@ -145,7 +145,9 @@ func (r *Request) replaceGarageNode(node *v1beta1.GarageNode, o Options) (*Reque
 	}
 	r.Effect = "The operator adds a node on new volumes, then drains and deletes this one. Its PVCs are retained."
 	r.Preview = withAnnotation(node, v1beta2.AnnotationCycle)
-	r.Done = func(c *status.Cluster) (bool, error) { return c.Member(node.Name) == nil && c.Idle(), nil }
+	r.Done = func(c *status.Cluster) (bool, error) {
+		return c.Member(node.Name) == nil && c.IdleSince(r.Cluster), nil
+	}
 	return r.annotating(node, fields{v1beta2.AnnotationCycle: "true"}), nil
 }
 

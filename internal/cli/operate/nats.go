@@ -41,7 +41,7 @@ func (r *Request) replaceServer(
 	}
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
-		if isRequested(now, name) || now.Status.SpareServer != "" || !c.Idle() {
+		if isRequested(now, name) || now.Status.SpareServer != "" || !c.IdleSince(r.Cluster) {
 			return false, nil
 		}
 		if observe.LastSeen(now, name).VolumeUID == volume {

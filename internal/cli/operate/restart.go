@@ -48,7 +48,7 @@ func Restart(ctx context.Context, s *kube.Session, ref string, names []string) (
 		Outcome: "The restart is complete.",
 		Done: func(c *status.Cluster) (bool, error) {
 			isOld := func(m status.Member) bool { return m.Pod != nil && before[m.Pod.UID] }
-			return c.Idle() && !slices.ContainsFunc(c.Members, isOld), nil
+			return c.IdleSince(cluster) && !slices.ContainsFunc(c.Members, isOld), nil
 		},
 		targets: workloads,
 		patch:   func(client.Object) fields { return fields{"spec": fields{"template": template}} },

@@ -84,6 +84,20 @@ func (c *Cluster) Ref() string { return strings.ToLower(c.Kind) + "/" + c.Name }
 // Idle reports whether the cluster is healthy and no operation is running.
 func (c *Cluster) Idle() bool { return c.Health == Healthy && len(c.Operations) == 0 }
 
+// IdleSince is like Idle, but accepts the problems that already needed the user in the earlier state.
+func (c *Cluster) IdleSince(earlier *Cluster) bool {
+	isNew := func(w common.Wait) bool {
+		return !slices.ContainsFunc(wait.Of(earlier.Waits, w.Operation), func(old common.Wait) bool {
+			return old.NeedsUser && old.Gate == w.Gate
+		})
+	}
+	isDown := func(m Member) bool { return !m.Ready }
+	isKnown := c.Health == Healthy || c.Health == Degraded
+	asBefore := c.Blocked() && !slices.ContainsFunc(c.Waits, isNew) && !slices.ContainsFunc(c.Members, isDown)
+	hasOnlyOldProblems := isKnown && asBefore && !c.outdated
+	return c.Idle() || hasOnlyOldProblems
+}
+
 // Blocked reports whether an operation needs the user.
 func (c *Cluster) Blocked() bool { return wait.NeedsUser(c.Waits) }
 

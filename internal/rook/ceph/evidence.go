@@ -1,7 +1,10 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -53,6 +56,58 @@ type Scrub struct {
 	// OSDs have a damaged replica. Located is true if that explains every error.
 	OSDs    []int `json:"osds,omitempty"`
 	Located bool  `json:"located,omitempty"`
+	// Presumed is true if it is only known that some PG had errors at the time of Stamp.
+	Presumed bool `json:"presumed,omitempty"`
+}
+
+func scrubsKey(uuid string) string { return "holdfast/scrub-errors/" + uuid }
+
+// KeepScrubs stores scrub errors in Ceph, for a later request for the OSD with that UUID.
+func (c Client) KeepScrubs(ctx context.Context, uuid string, scrubs map[string]Scrub) error {
+	encoded, err := json.Marshal(scrubs)
+	if err != nil {
+		return err
+	}
+	return c.command(ctx, "config-key", "set", scrubsKey(uuid), string(encoded))
+}
+
+// RecallScrubs returns the scrub errors that Ceph's reports may no longer show, starting with those of KeepScrubs.
+//
+// Marking an OSD out gives its PGs another primary, which does not know their errors. So if isOut is true and the
+// cluster log mentions scrub errors, every PG is presumed to have them until its next deep scrub.
+func (c Client) RecallScrubs(ctx context.Context, uuid string, pools []Pool, isOut bool) (map[string]Scrub, error) {
+	scrubs, kept := map[string]Scrub{}, map[string]string{}
+	if err := c.query(ctx, &kept, "config-key", "dump", scrubsKey(uuid)); err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(cmp.Or(kept[scrubsKey(uuid)], "{}")), &scrubs); err != nil {
+		return nil, fmt.Errorf("parsing the config-key %s: %w", scrubsKey(uuid), err)
+	}
+	if !isOut {
+		return scrubs, nil
+	}
+	stamp, err := c.lastScrubError(ctx)
+	for _, pool := range pools {
+		for _, pg := range pool.PGs {
+			if _, known := scrubs[pg.ID]; !known && pg.DeepScrubbed < stamp {
+				scrubs[pg.ID] = Scrub{Stamp: stamp, Presumed: true}
+			}
+		}
+	}
+	return scrubs, err
+}
+
+// lastScrubError returns the time at which the health check for scrub errors last changed, or "" if the monitors'
+// copy of the cluster log does not show that. They keep 10,000 entries by default, which covers some hours.
+func (c Client) lastScrubError(ctx context.Context) (stamp string, err error) {
+	var entries []struct{ Stamp, Message string }
+	err = c.query(ctx, &entries, "log", "last", "10000", "info", "cluster")
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Message, "Health check") && strings.Contains(entry.Message, "OSD_SCRUB_ERRORS") {
+			stamp = max(stamp, entry.Stamp)
+		}
+	}
+	return stamp, err
 }
 
 // Scrubs returns the scrub errors of the pools by PG ID. When a PG peers, Ceph discards their location, and can even

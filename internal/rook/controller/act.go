@@ -39,10 +39,9 @@ func (o *operation) act(ctx context.Context, plan replace.Plan) error {
 
 // run performs the part of an action that is not an edit of the Deployment.
 func (o *operation) run(ctx context.Context, plan replace.Plan) error {
-	if plan.DropsKey() {
-		return o.ceph().DropKeptKey(ctx, plan.Record.UUID)
-	}
 	switch record := plan.Record; plan.Action {
+	case replace.Forget:
+		return o.finish(ctx, plan)
 	case replace.MarkOut:
 		return o.ceph().MarkOut(ctx, o.id)
 	case replace.MarkIn:
@@ -69,6 +68,17 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	default:
 		return nil
 	}
+}
+
+// finish keeps what a later request needs from the record, and deletes the key that is no longer needed.
+func (o *operation) finish(ctx context.Context, plan replace.Plan) (err error) {
+	if plan.Notice.Reason == replace.ReasonCancelled && len(plan.Record.Scrubs) > 0 {
+		err = o.ceph().KeepScrubs(ctx, plan.Record.UUID, plan.Record.Scrubs)
+	}
+	if err == nil && plan.DropsKey() {
+		err = o.ceph().DropKeptKey(ctx, plan.Record.UUID)
+	}
+	return err
 }
 
 func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -47,6 +48,9 @@ func observeReplicas(ctx context.Context, c ceph.Client, in *replace.Input) (err
 		return err
 	}
 	rule := in.Rule()
+	if err := recallScrubs(ctx, c, rule, &in.Record); err != nil {
+		return err
+	}
 	// Scrub errors are recorded before the consent too, because Rook may mark the OSD out meanwhile.
 	hasErrors := rule.Room.Problem() != "" && slices.ContainsFunc(rule.Judged(), func(pool ceph.Pool) bool {
 		return slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return pg.Is("inconsistent") })
@@ -58,6 +62,18 @@ func observeReplicas(ctx context.Context, c ceph.Client, in *replace.Input) (err
 	if err == nil && slices.Equal(in.Answered, rule.Survivors()) { // otherwise the query could hang, and the rule refuses
 		in.Record.Scrubs, err = c.Scrubs(ctx, rule.Judged(), in.Record.Scrubs)
 	}
+	return err
+}
+
+// recallScrubs runs once for an OSD that cannot be drained. Ceph cannot scrub again without an OSD that is down, so
+// errors are presumed only while it is up.
+func recallScrubs(ctx context.Context, c ceph.Client, rule degraded.Request, record *replace.Record) (err error) {
+	if record.Recalled || rule.Room.Problem() == "" {
+		return nil
+	}
+	osd := rule.OSDs[rule.OSD]
+	record.Scrubs, err = c.RecallScrubs(ctx, record.UUID, rule.Judged(), osd.Up && !osd.In)
+	record.Recalled = err == nil
 	return err
 }
 
@@ -116,12 +132,12 @@ func (o *operation) testAndDestroy(ctx context.Context, plan replace.Plan) error
 	o.deactivate(ctx, record) // the old disk has left, and could not return under its stale mappings
 	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandTest, disk.ID)
 	if err != nil && ctx.Err() == nil && timedOut.MatchString(err.Error()) {
-		result = agent.Result{Faulty: true, Error: "the write test timed out"}
+		result = agent.Result{Error: "the write test timed out"} // the node may be to blame, so the test is repeated
 	} else if err := cmp.Or(err, json.Unmarshal(out, &result)); err != nil {
 		return fmt.Errorf("testing %s: %w", disk, err)
 	}
-	if result.Faulty {
-		failed := replace.Failed(record, disk, result, disk.String()+" is faulty. The OSD is not destroyed.")
+	if result.Faulty || result.Error != "" {
+		failed := replace.Failed(record, disk, result, disk.String()+" failed its test. The OSD is not destroyed.")
 		o.emit(NoticeAction, failed.Notice)
 		_, err := o.journal.save(ctx, failed.Record)
 		return cmp.Or(err, errStateChanged)

@@ -221,11 +221,10 @@ func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 	scrub, recorded := r.Scrubs[pg.ID]
 	hasErrors := recorded || pg.Is("inconsistent")
 	if hasErrors && !scrub.Located && !r.acceptsUnlocatedErrors() {
-		return Verdict{
-			Refusal: nameOf(pool, pg) + " has scrub errors on unknown OSDs",
-			Remedy: wait.Do("With all its OSDs up, locate them. If that does not help, repair the PG",
-				"ceph", "pg", "deep-scrub", pg.ID),
-		}
+		return locateErrors(pool, pg, scrub)
+	}
+	if r.Health == Dead && r.NoSpare {
+		scrub.OSDs = nil // Ceph cannot repair the PG until the OSD is replaced
 	}
 	good := slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool { return slices.Contains(scrub.OSDs, id) })
 	left := r.countOthers(good) + max(0, r.places[pool.Name]-r.countOthers(pg.Acting))
@@ -238,6 +237,20 @@ func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 		verdict.Remedy = wait.Do("Repair its scrub errors on the other OSDs", "ceph", "pg", "repair", pg.ID)
 	}
 	return verdict
+}
+
+func locateErrors(pool ceph.Pool, pg ceph.PG, scrub ceph.Scrub) Verdict {
+	if scrub.Presumed {
+		return Verdict{
+			Refusal: "Ceph had scrub errors, and may have forgotten some in pool " + pool.Name + " when the OSD was marked out",
+			Remedy:  wait.Do("With all its OSDs up, scrub it again", "ceph", "osd", "pool", "deep-scrub", pool.Name),
+		}
+	}
+	return Verdict{
+		Refusal: nameOf(pool, pg) + " has scrub errors on unknown OSDs",
+		Remedy: wait.Do("With all its OSDs up, locate them. If that does not help, repair the PG",
+			"ceph", "pg", "deep-scrub", pg.ID),
+	}
 }
 
 // acceptsUnlocatedErrors is true only for an OSD that is down, because Ceph does not scrub a degraded PG.

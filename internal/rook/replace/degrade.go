@@ -105,15 +105,9 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 	return w
 }
 
-// repeatAsDead returns a remedy if the rule would accept a dead disk. A new request forgets the scrub results, so
-// those must not blame another OSD.
+// repeatAsDead returns a remedy if the rule could accept a dead disk. The new request inherits the scrub errors.
 func (in Input) repeatAsDead(rule degraded.Request) wait.Remedy {
-	for _, scrub := range rule.Scrubs {
-		if slices.ContainsFunc(scrub.OSDs, func(id int) bool { return id != rule.OSD }) {
-			return wait.Remedy{}
-		}
-	}
-	switch rule.Health = degraded.Dead; {
+	switch rule.Health, rule.NoSpare = degraded.Dead, true; {
 	case rule.OSDs[rule.OSD].Up || in.Record.Offered || in.Record.Health == degraded.Dead || rule.Check().Refusal != "":
 		return wait.Remedy{}
 	case in.Record.Uninspected:

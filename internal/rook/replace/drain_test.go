@@ -286,7 +286,7 @@ func TestDegradedAdvice(t *testing.T) {
 		"swap":                {noDisk, "Keep the old disk.*cancel", "wipe"},
 		"scan hangs":          {all(notOffered, readable, unscanned, see(cephfake.SecondDown)), "timed out.*pull it", "wipe"},
 		"died since":          {all(notOffered, errorsOn()), "repeat the request", "pull"},
-		"survivor is blamed":  {all(notOffered, errorsOn(2)), "repair", "repeat the request"},
+		"survivor is blamed":  {all(notOffered, errorsOn(2)), "repair.*repeat the request", "pull"},
 		"DB lost":             {noDB, "cancel.*add another.*purge", "force"},
 		"DB lost, destroyed":  {all(noDB, announced, func(in *Input) { in.Slot.Destroyed = true }), "--force", "cancel"},
 		"reuse":               {leftover, "wipe", "put it back"},

@@ -89,14 +89,8 @@ func (in Input) aftermath() []string {
 		notes = append(notes, "The old disk ("+old.Label()+") was not erased: wipe it before you reuse or dispose of it.")
 	}
 	if in.Usage.Reweight < 1 {
-		reset := wait.Do(
-			"The OSD is still reweighted. To undo that",
-			"ceph",
-			"osd",
-			"reweight",
-			ceph.Name(in.Record.OSD),
-			"1",
-		)
+		reset := wait.Do("The OSD is still reweighted. To undo that",
+			"ceph", "osd", "reweight", ceph.Name(in.Record.OSD), "1")
 		notes = append(notes, reset.String()+".")
 	}
 	if disk == nil {

@@ -59,6 +59,8 @@ type Record struct {
 	// Health and Scrubs are what the rule needs to know from before the stop.
 	Health degraded.Health       `json:"health,omitempty"`
 	Scrubs map[string]ceph.Scrub `json:"scrubs,omitempty"`
+	// Recalled is true once Scrubs includes the errors from before the request.
+	Recalled bool `json:"recalled,omitempty"`
 	// Offered is true while the user may have pulled the disk of an OSD that is not destroyed.
 	Offered bool `json:"offered,omitempty"`
 	// KeepIn is true if the OSD must not be marked out, because that would fill another OSD. SetNoOut is true if the

@@ -94,8 +94,17 @@ func (f fixture) waitForPGs(what string, reached func([]ceph.PG) bool) {
 func (f fixture) degradeFailing(id int) {
 	before, siblings, survivor := f.state(id), f.siblings(id), f.processOf(2)
 	f.injectReadErrors(id)
+	f.ceph("osd", "out", ceph.Name(id)) // as Rook 1.21 does, which makes Ceph forget where the errors are
 	replacement := f.replace(id, "OSDReplaceNoRoom")
+	f.kubectl("annotate deployment " + rookapi.DeploymentName(id) + " osd.rook.io/replace-")
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceCancelled"))
+	if kept := f.ceph("config-key", "dump", "holdfast/scrub-errors"); !strings.Contains(kept, "presumed") {
+		f.Errorf("the cancellation kept no scrub errors: %s", kept)
+	}
 	f.allowDegraded(id)
+	f.replace(id, "OSDReplaceNoRoom") // the event of the first request
+	f.expectIntact(id, before, "deep-scrub", 1)
+	f.scrubAllPools()
 	f.must(replacement.WaitFor(f.ctx, "OSDReplaceReadyForSwap"))
 	f.expectIntact(id, before, "stopped, but not destroyed", 0)
 	f.expectKeyCanBeKept()
@@ -138,13 +147,17 @@ func (f fixture) injectReadErrors(id int) {
 		}
 		return true
 	})
-	for pool := range strings.FieldsSeq(f.ceph("osd", "pool", "ls")) {
-		f.ceph("osd", "pool", "deep-scrub", pool)
-	}
+	f.scrubAllPools()
 	f.waitForPGs("scrub errors", func(pgs []ceph.PG) bool {
 		isDue := func(pg ceph.PG) bool { return pg.Scrubbed == scrubbed[pg.ID] }
 		return slices.ContainsFunc(pgs, isInconsistent) && !slices.ContainsFunc(pgs, isDue)
 	})
+}
+
+func (f fixture) scrubAllPools() {
+	for pool := range strings.FieldsSeq(f.ceph("osd", "pool", "ls")) {
+		f.ceph("osd", "pool", "deep-scrub", pool)
+	}
 }
 
 // processOf finds an OSD's daemon by its UUID. The first process of a container ignores SIGSTOP from inside.

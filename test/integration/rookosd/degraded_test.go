@@ -240,3 +240,35 @@ func TestFailedDiskTestKeepsTheWayBack(t *testing.T) {
 	f.untilEvent(1, "DiskRefused")
 	f.Expect(f.ceph.OSDs[1].Destroyed).To(gomega.BeFalse())
 }
+
+func TestOneTimeoutDoesNotCondemnTheNewDisk(t *testing.T) {
+	f, _ := offerSwap(t)
+	f.reconciler.Exec = func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error) {
+		if argv[1] == agent.CommandTest {
+			f.reconciler.Exec = f.exec
+			return nil, errors.New("exit code 137")
+		}
+		return f.exec(ctx, pod, argv)
+	}
+	f.swap(1, "sdnew")
+	f.untilEvent(1, "ProvisionFailed")
+	f.untilEvent(1, "Destroyed")
+}
+
+func TestScrubErrorsOutliveTheMarkOutAndACancellation(t *testing.T) {
+	const scrub = "ceph osd pool deep-scrub test"
+	f := newThreeHosts(t)
+	f.ceph.OSDs[1].In = false
+	f.ceph.Log = []cephfake.LogEntry{
+		{Stamp: "2027-01-01T00:00:00.000000+0000", Message: "Health check cleared: OSD_SCRUB_ERRORS (was: 2 scrub errors)"},
+	}
+	for range 2 {
+		f.allowDegraded(1)
+		f.request(1)
+		f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring(scrub))
+		f.cancel(1)
+		f.untilEvent(1, "Cancelled")
+		f.expectIdle()
+		f.ceph.OSDs[1].In, f.ceph.Log = true, nil
+	}
+}

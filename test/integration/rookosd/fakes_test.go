@@ -49,10 +49,10 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 	defer f.mu.Unlock()
 	command := strings.Join(argv[1:], " ")
 	f.commands = append(f.commands, command)
-	switch argv[1] {
-	case agent.CommandTest:
+	switch {
+	case argv[1] == agent.CommandTest:
 		return json.Marshal(agent.Result{Faulty: argv[2] == failsWriteTest})
-	case agent.CommandKeepKey, "config-key":
+	case argv[1] == agent.CommandKeepKey, strings.HasPrefix(command, "config-key rm"):
 		f.keyKept = argv[1] == agent.CommandKeepKey && !f.ceph.OSDs[1].Destroyed
 		return nil, nil
 	}

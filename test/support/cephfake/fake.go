@@ -42,10 +42,29 @@ type Cluster struct {
 	ThreeReplicas bool
 	// Scenario selects the reports of that pool. By default they follow the state of the OSDs.
 	Scenario Scenario
+	// Keys is the config-key store, and Log is the cluster log.
+	Keys map[string]string
+	Log  []LogEntry
 }
+
+// A LogEntry is a line of the cluster log.
+type LogEntry struct{ Stamp, Message string }
 
 // Run is a ceph.Client. Unknown commands and flags are errors.
 func (c *Cluster) Run(ctx context.Context, args ...string) ([]byte, error) {
+	switch strings.Join(args[:min(2, len(args))], " ") {
+	case "log last":
+		return json.Marshal(c.Log)
+	case "config-key dump":
+		return json.Marshal(c.Keys)
+	case "config-key set":
+		c.Keys = map[string]string{args[2]: args[3]}
+		return nil, nil
+	}
+	return c.run(ctx, args)
+}
+
+func (c *Cluster) run(ctx context.Context, args []string) ([]byte, error) {
 	command, target, _ := strings.Cut(strings.TrimSuffix(strings.Join(args, " "), " --format json"), " osd.")
 	if c.ThreeReplicas {
 		if out, handled, err := c.runThreeHosts(ctx, command); handled {
