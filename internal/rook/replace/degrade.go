@@ -7,6 +7,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -84,7 +85,12 @@ func (in Input) noRoom(rule degraded.Request, allow wait.Remedy) wait.Wait {
 		w.Cause += " A degraded replacement is not possible: " + rule.Shortfall() + "."
 		return w
 	}
-	return w.With(allow.Discarding(degraded.Loss(rule.Room)...))
+	return w.With(allow.Discarding(lostReplicas(rule)))
+}
+
+// lostReplicas is the loss of a remedy. A status omits counts, so degraded.Loss would read as the loss of whole pools.
+func lostReplicas(rule degraded.Request) loss.Item {
+	return loss.Whole("the OSD's replicas of", degraded.Loss(rule.Room).Objects())
 }
 
 // refusal offers the further consent only if it would help.
@@ -100,7 +106,7 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 			text += ". The old disk may also have the only good copy of the objects with scrub errors"
 		}
 		allow := in.allow(text, rookapi.AnnotationAllowNoSpare)
-		return w.With(allow.Discarding(degraded.Loss(rule.Room)...))
+		return w.With(allow.Discarding(lostReplicas(rule)))
 	}
 	return w
 }

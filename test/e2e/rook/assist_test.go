@@ -15,12 +15,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// Rook runs without its discovery daemon, so it notices the new disk only through the controller.
-func TestAssistRooksOwnFlow(t *testing.T) {
+func startRookWithOwnFlow(t *testing.T) fixture {
+	t.Helper()
 	tier.FullOnly(t)
 	tier.Needs(t, rookenv.HasOwnFlow(), "a Rook in ROOK_DIR that replaces OSDs itself")
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
+	t.Cleanup(stop)
 	f := fixture{T: t, ctx: ctx}
 	t.Cleanup(func() { f.must(framework.Down(clusterName)) })
 	env, err := rookenv.Up(ctx, clusterName, t.Output())
@@ -32,22 +32,51 @@ func TestAssistRooksOwnFlow(t *testing.T) {
 		}
 	})
 	t.Log(f.ceph("version"), f.kubectl("exec deployment/rook-ceph-operator -- rook version"))
-	finish := env.StartLoad(ctx)
+	return f
+}
+
+// Rook marks the OSD out and waits for a drain that cannot end. The controller stops and destroys the OSD, and Rook
+// refills the slot.
+func TestDegradedReplacementBesideRooksOwnFlow(t *testing.T) {
+	f := startRookWithOwnFlow(t)
+	f.spreadOverThreeHosts()
+	finish := f.env.StartLoad(f.ctx)
+
+	const id = 1
+	before, siblings := f.state(id), f.siblings(id)
+	f.allowDegraded(id)
+	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	f.expectIntact(id, before, "stopped, but not destroyed", 0)
+	f.must(f.env.Swap(before.Bay, false))
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceProvisioning"))
+	f.expectReplaced(replacement, id, before)
+	f.waitForThreeReplicas()
+	f.expectUndisturbed(id, siblings, finish)
+}
+
+// Rook runs without its discovery daemon, so it notices the new disk only through the controller.
+func TestAssistRooksOwnFlow(t *testing.T) {
+	f := startRookWithOwnFlow(t)
+	finish := f.env.StartLoad(f.ctx)
 
 	const id = 1
 	before, siblings := f.state(id), f.siblings(id)
 	replacement := f.replace(id, "OSDReplaceReadyForSwap")
 	f.expectReserved(id)
 	f.wipeAndSwap(id, before.Bay)
-	f.must(replacement.WaitFor(ctx, "OSDReplaceProvisioning"))
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceProvisioning"))
 	f.expectReplaced(replacement, id, before)
+	f.expectUndisturbed(id, siblings, finish)
+}
+
+func (f fixture) expectUndisturbed(id int, siblings string, finish func() (int, error)) {
 	f.expectIdle(id)
 	if now := f.siblings(id); now != siblings {
-		t.Errorf("the other OSDs restarted:\n%s\nbefore:\n%s", now, siblings)
+		f.Errorf("the other OSDs restarted:\n%s\nbefore:\n%s", now, siblings)
 	}
 	objects, err := finish()
 	f.must(err)
-	t.Logf("verified %d objects", objects)
+	f.Logf("verified %d objects", objects)
 }
 
 // wipeAndSwap first checks that wipefs is not enough for the old disk, and that the command in the status is.
@@ -59,7 +88,7 @@ func (f fixture) wipeAndSwap(id, bay int) {
 	if err := f.env.Run(f.ctx, showLabel...); err != nil {
 		f.Errorf("Ceph finds no label after wipefs: %v", err)
 	}
-	f.waitForStatus(id, "still has copies of the old OSD's BlueStore label")
+	f.waitForStatus(id, "still has copies of its BlueStore label")
 	d, err := f.env.Deployment(f.ctx, id)
 	f.must(err)
 	_, command, found := strings.Cut(d.Annotations[rookapi.AnnotationStatus], "): kubectl ")
