@@ -90,6 +90,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -156,6 +157,7 @@ spec:
                       description: checkedAt is a time since which all of its files
                         have been read back.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     effect:
                       description: |-
@@ -177,11 +179,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -213,6 +216,7 @@ spec:
                     startedAt:
                       description: startedAt is when its run began.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                   required:
                   - kind
@@ -232,6 +236,7 @@ spec:
                       description: expiresAt is when a temporary credential expires
                         at the latest.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     id:
                       description: id is the ID of the Garage key, or the name of
@@ -391,6 +396,7 @@ spec:
               finishedAt:
                 description: finishedAt is when it completed or failed.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               held:
                 description: held lists up to 256 copies that are kept although spec.retention
@@ -423,11 +429,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -480,6 +487,12 @@ spec:
                 maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
+              heldBy:
+                description: heldBy is the Kubernetes cluster that had written the
+                  newest run when the operation began.
+                maxLength: 8
+                minLength: 1
+                type: string
               items:
                 description: items lists up to 256 of them.
                 items:
@@ -510,11 +523,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -558,6 +572,7 @@ spec:
                     description: interruptions counts the Jobs of this phase that
                       ended without a result. The third fails the operation.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   name:
@@ -568,6 +583,7 @@ spec:
                   serial:
                     description: serial counts the Jobs that have ended.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   uid:
@@ -579,6 +595,7 @@ spec:
                     description: waitingSince is when a source of this Job was first
                       unavailable.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                 type: object
               missing:
@@ -613,11 +630,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -746,6 +764,7 @@ spec:
                     startedAt:
                       description: startedAt is when the backup began.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     verified:
                       description: verified reports whether the run has a copy that
@@ -760,6 +779,7 @@ spec:
               startedAt:
                 description: startedAt is when the operation started.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               total:
                 description: total sums up the streams and buckets.
@@ -796,10 +816,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -871,6 +893,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -880,6 +903,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

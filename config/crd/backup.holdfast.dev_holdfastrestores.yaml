@@ -62,6 +62,7 @@ spec:
                 description: asOf reads a versioned S3 bucket as it was at this time,
                   before files were deleted or overwritten.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               copies:
                 description: |-
@@ -354,6 +355,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         description: |-
                           Limits describes the maximum amount of compute resources allowed.
                           More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
@@ -365,6 +367,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         description: |-
                           Requests describes the minimum amount of compute resources required.
                           If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
@@ -526,7 +529,7 @@ spec:
               path:
                 description: |-
                   path is the schedule's folder below the destination's prefix, as in its status.path: `<owner
-                  ID>/<namespace>/<schedule name>`.
+                  ID>/<namespace>/<schedule name>`. A dry run without it lists the folders.
                 maxLength: 256
                 minLength: 1
                 pattern: ^[a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*$
@@ -552,7 +555,8 @@ spec:
             - message: exactly one of scheduleName and destination must be set
               rule: has(self.scheduleName) != has(self.destination)
             - message: path and destination must be set together
-              rule: has(self.path) == has(self.destination)
+              rule: has(self.path) == has(self.destination) || !has(self.path) &&
+                has(self.dryRun) && self.dryRun
             - message: run and copies exclude each other
               rule: '!has(self.run) || !has(self.copies)'
           status:
@@ -571,6 +575,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -622,8 +627,8 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               conflicts:
-                description: conflicts lists the streams and buckets whose data the
-                  restore would overwrite, and its other effects.
+                description: conflicts lists the streams and buckets whose data would
+                  be overwritten, and other effects.
                 items:
                   description: Item is one stream or bucket.
                   properties:
@@ -652,11 +657,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -693,6 +699,13 @@ spec:
                 maxItems: 4096
                 type: array
                 x-kubernetes-list-type: atomic
+              contentsSecretName:
+                description: |-
+                  contentsSecretName names the Secret in which the restore keeps the list of all copies. After a dry run it also has
+                  the backup's identities, for kubectl holdfast recover. It is deleted with the restore.
+                maxLength: 63
+                minLength: 1
+                type: string
               credentials:
                 description: credentials lists the credentials that the current Job
                   has, and those that are not yet revoked.
@@ -703,6 +716,7 @@ spec:
                       description: expiresAt is when a temporary credential expires
                         at the latest.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     id:
                       description: id is the ID of the Garage key, or the name of
@@ -769,6 +783,23 @@ spec:
               finishedAt:
                 description: finishedAt is when it completed or failed.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                type: string
+              folders:
+                description: folders lists up to 256 values for spec.path, after a
+                  dry run without one.
+                items:
+                  maxLength: 256
+                  minLength: 1
+                  type: string
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              heldBy:
+                description: heldBy is the Kubernetes cluster that had written the
+                  newest run when the operation began.
+                maxLength: 8
+                minLength: 1
                 type: string
               items:
                 description: items lists up to 256 of them.
@@ -800,11 +831,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -848,6 +880,7 @@ spec:
                     description: interruptions counts the Jobs of this phase that
                       ended without a result. The third fails the operation.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   name:
@@ -858,6 +891,7 @@ spec:
                   serial:
                     description: serial counts the Jobs that have ended.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   uid:
@@ -869,6 +903,7 @@ spec:
                     description: waitingSince is when a source of this Job was first
                       unavailable.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                 type: object
               missing:
@@ -903,11 +938,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -1037,6 +1073,7 @@ spec:
                     startedAt:
                       description: startedAt is when the backup began.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     verified:
                       description: verified reports whether the run has a copy that
@@ -1051,6 +1088,7 @@ spec:
               startedAt:
                 description: startedAt is when the operation started.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               total:
                 description: total sums up the streams and buckets.
@@ -1087,10 +1125,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -1162,6 +1202,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -1171,6 +1212,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -256,6 +256,7 @@ spec:
                           description: abortIncompleteMultipartUploadDays aborts multipart
                             uploads this many days after they started.
                           format: int32
+                          maximum: 2147483647
                           minimum: 1
                           type: integer
                         expirationDate:
@@ -268,6 +269,7 @@ spec:
                           description: expirationDays deletes objects this many days
                             after their creation.
                           format: int32
+                          maximum: 2147483647
                           minimum: 1
                           type: integer
                         filter:
@@ -363,6 +365,7 @@ spec:
                       as 10Gi.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                     x-kubernetes-validations:
                     - message: maxSize must not be negative
                       rule: 'type(self) == int ? self >= 0 : !self.startsWith(''-'')'
@@ -563,6 +566,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -601,6 +605,7 @@ spec:
               createdAt:
                 description: createdAt is when the bucket was created.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               globalAlias:
                 description: globalAlias is the bucket's current name.
@@ -774,10 +779,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -849,6 +856,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -858,6 +866,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -35,6 +35,10 @@ spec:
     - jsonPath: .status.phase
       name: Phase
       type: string
+    - jsonPath: .status.conditions[?(@.type=="FullyReplicated")].status
+      name: Replicated
+      priority: 1
+      type: string
     - jsonPath: .status.layoutDiagnosis
       name: Diagnosis
       priority: 1
@@ -441,6 +445,8 @@ spec:
                                   x-kubernetes-map-type: atomic
                                 weight:
                                   format: int32
+                                  maximum: 2147483647
+                                  minimum: -2147483648
                                   type: integer
                               required:
                               - preference
@@ -579,6 +585,8 @@ spec:
                                   type: object
                                 weight:
                                   format: int32
+                                  maximum: 2147483647
+                                  minimum: -2147483648
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -745,6 +753,8 @@ spec:
                                   type: object
                                 weight:
                                   format: int32
+                                  maximum: 2147483647
+                                  minimum: -2147483648
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -968,6 +978,7 @@ spec:
                                   - type: string
                                   pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                   x-kubernetes-int-or-string: true
+                                  maxLength: 64
                                 resource:
                                   type: string
                               required:
@@ -1292,6 +1303,8 @@ spec:
                           maxUnavailable is the number (1) or percentage (25%) of Pods that can be unavailable, as an alternative to
                           minAvailable. Mutable.
                         x-kubernetes-int-or-string: true
+                        maximum: 2147483647
+                        minimum: -2147483648
                         x-kubernetes-validations:
                         - message: must be a non-negative integer or a percentage
                             such as 50%
@@ -1304,6 +1317,8 @@ spec:
                           minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
                           cluster with several nodes. Mutable.
                         x-kubernetes-int-or-string: true
+                        maximum: 2147483647
+                        minimum: -2147483648
                         x-kubernetes-validations:
                         - message: must be a non-negative integer or a percentage
                             such as 50%
@@ -1371,6 +1386,8 @@ spec:
                         type: object
                       failureThreshold:
                         format: int32
+                        maximum: 2147483647
+                        minimum: -2147483648
                         type: integer
                       grpc:
                         properties:
@@ -1378,6 +1395,8 @@ spec:
                             type: string
                           port:
                             format: int32
+                            maximum: 2147483647
+                            minimum: -2147483648
                             type: integer
                           service:
                             default: ""
@@ -1409,6 +1428,8 @@ spec:
                             - type: integer
                             - type: string
                             x-kubernetes-int-or-string: true
+                            maximum: 2147483647
+                            minimum: -2147483648
                           protocol:
                             type: string
                           scheme:
@@ -1418,12 +1439,18 @@ spec:
                         type: object
                       initialDelaySeconds:
                         format: int32
+                        maximum: 2147483647
+                        minimum: -2147483648
                         type: integer
                       periodSeconds:
                         format: int32
+                        maximum: 2147483647
+                        minimum: -2147483648
                         type: integer
                       successThreshold:
                         format: int32
+                        maximum: 2147483647
+                        minimum: -2147483648
                         type: integer
                       tcpSocket:
                         properties:
@@ -1434,6 +1461,8 @@ spec:
                             - type: integer
                             - type: string
                             x-kubernetes-int-or-string: true
+                            maximum: 2147483647
+                            minimum: -2147483648
                         required:
                         - port
                         type: object
@@ -1442,6 +1471,8 @@ spec:
                         type: integer
                       timeoutSeconds:
                         format: int32
+                        maximum: 2147483647
+                        minimum: -2147483648
                         type: integer
                     type: object
                     x-kubernetes-validations:
@@ -1484,6 +1515,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         type: object
                       requests:
                         additionalProperties:
@@ -1492,6 +1524,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         type: object
                     type: object
                   rpcPublicAddr:
@@ -1642,9 +1675,13 @@ spec:
                           x-kubernetes-list-type: atomic
                         maxSkew:
                           format: int32
+                          maximum: 2147483647
+                          minimum: -2147483648
                           type: integer
                         minDomains:
                           format: int32
+                          maximum: 2147483647
+                          minimum: -2147483648
                           type: integer
                         nodeAffinityPolicy:
                           type: string
@@ -2647,6 +2684,8 @@ spec:
                                   x-kubernetes-map-type: atomic
                                 weight:
                                   format: int32
+                                  maximum: 2147483647
+                                  minimum: -2147483648
                                   type: integer
                               required:
                               - preference
@@ -2785,6 +2824,8 @@ spec:
                                   type: object
                                 weight:
                                   format: int32
+                                  maximum: 2147483647
+                                  minimum: -2147483648
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -2951,6 +2992,8 @@ spec:
                                   type: object
                                 weight:
                                   format: int32
+                                  maximum: 2147483647
+                                  minimum: -2147483648
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -3538,6 +3581,7 @@ spec:
                                   - type: string
                                   pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                   x-kubernetes-int-or-string: true
+                                  maxLength: 64
                                 resource:
                                   type: string
                               required:
@@ -3836,7 +3880,8 @@ spec:
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
-                      "never" disables them. Garage keeps the two newest snapshots. Defaults to 6h. Changing it restarts the nodes one
+                      "never" disables them. Garage keeps the two newest snapshots. If unset, the operator takes one every six
+                      hours if it fits. With an interval, Garage takes them without that check. Changing it restarts the nodes one
                       at a time.
                     maxLength: 63
                     minLength: 2
@@ -4110,6 +4155,8 @@ spec:
                                             x-kubernetes-map-type: atomic
                                           weight:
                                             format: int32
+                                            maximum: 2147483647
+                                            minimum: -2147483648
                                             type: integer
                                         required:
                                         - preference
@@ -4248,6 +4295,8 @@ spec:
                                             type: object
                                           weight:
                                             format: int32
+                                            maximum: 2147483647
+                                            minimum: -2147483648
                                             type: integer
                                         required:
                                         - podAffinityTerm
@@ -4414,6 +4463,8 @@ spec:
                                             type: object
                                           weight:
                                             format: int32
+                                            maximum: 2147483647
+                                            minimum: -2147483648
                                             type: integer
                                         required:
                                         - podAffinityTerm
@@ -4637,6 +4688,7 @@ spec:
                                             - type: string
                                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                             x-kubernetes-int-or-string: true
+                                            maxLength: 64
                                           resource:
                                             type: string
                                         required:
@@ -4869,6 +4921,7 @@ spec:
                                     - type: string
                                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                     x-kubernetes-int-or-string: true
+                                    maxLength: 64
                                   type: object
                                 requests:
                                   additionalProperties:
@@ -4877,6 +4930,7 @@ spec:
                                     - type: string
                                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                     x-kubernetes-int-or-string: true
+                                    maxLength: 64
                                   type: object
                               type: object
                             securityContext:
@@ -5020,9 +5074,13 @@ spec:
                                     x-kubernetes-list-type: atomic
                                   maxSkew:
                                     format: int32
+                                    maximum: 2147483647
+                                    minimum: -2147483648
                                     type: integer
                                   minDomains:
                                     format: int32
+                                    maximum: 2147483647
+                                    minimum: -2147483648
                                     type: integer
                                   nodeAffinityPolicy:
                                     type: string
@@ -5147,6 +5205,8 @@ spec:
                           maxUnavailable is the number (1) or percentage (25%) of Pods that can be unavailable, as an alternative to
                           minAvailable. Mutable.
                         x-kubernetes-int-or-string: true
+                        maximum: 2147483647
+                        minimum: -2147483648
                         x-kubernetes-validations:
                         - message: must be a non-negative integer or a percentage
                             such as 50%
@@ -5159,6 +5219,8 @@ spec:
                           minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
                           cluster with several nodes. Mutable.
                         x-kubernetes-int-or-string: true
+                        maximum: 2147483647
+                        minimum: -2147483648
                         x-kubernetes-validations:
                         - message: must be a non-negative integer or a percentage
                             such as 50%
@@ -5247,6 +5309,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         type: object
                       requests:
                         additionalProperties:
@@ -5255,6 +5318,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         type: object
                     type: object
                   rpcPublicAddr:
@@ -5405,9 +5469,13 @@ spec:
                           x-kubernetes-list-type: atomic
                         maxSkew:
                           format: int32
+                          maximum: 2147483647
+                          minimum: -2147483648
                           type: integer
                         minDomains:
                           format: int32
+                          maximum: 2147483647
+                          minimum: -2147483648
                           type: integer
                         nodeAffinityPolicy:
                           type: string
@@ -5607,13 +5675,14 @@ spec:
                 type: string
               conditions:
                 description: |-
-                  conditions include Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady,
-                  StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance, and Stalled while the user
-                  must act.
+                  conditions include Ready, FullyReplicated, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked,
+                  StorageTopologyReady, StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance, and
+                  Stalled while the user must act.
                 items:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -5664,6 +5733,7 @@ spec:
                 description: drainingNodes is the number of nodes that are still handing
                   off data or whose drain is being verified.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               endpoints:
@@ -5695,10 +5765,12 @@ spec:
                     description: completedAt is when the migration completed or was
                       abandoned.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   fromFactor:
                     description: fromFactor is the previous replication factor.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   message:
@@ -5721,6 +5793,7 @@ spec:
                   phaseStartedAt:
                     description: phaseStartedAt is when the current phase began.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   purgeId:
                     description: purgeId identifies this migration in the names of
@@ -5732,14 +5805,17 @@ spec:
                     description: resumedAt is when all objects were readable again
                       and the downtime ended.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   startedAt:
                     description: startedAt is when the downtime began.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   toFactor:
                     description: toFactor is the new replication factor.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                 required:
@@ -5750,12 +5826,14 @@ spec:
               gatewayReadyReplicas:
                 description: gatewayReadyReplicas is the number of ready gateways.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               gatewayReplicas:
                 description: gatewayReplicas is the desired number of gateways. It
                   is unset if there are none.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               health:
@@ -5768,6 +5846,7 @@ spec:
                   connectedNodes:
                     description: connectedNodes is the number of nodes that are up.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   healthy:
@@ -5777,24 +5856,28 @@ spec:
                     description: knownNodes is the number of nodes that Garage has
                       seen, connected or not.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   partitions:
                     description: partitions is the number of partitions, 256 once
                       there is a layout.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   partitionsAllOk:
                     description: partitionsAllOk is the number of partitions whose
                       replicas are all on connected nodes.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   partitionsQuorum:
                     description: partitionsQuorum is the number of partitions that
                       can be read and written.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   status:
@@ -5806,12 +5889,14 @@ spec:
                     description: storageNodes is the number of storage nodes in the
                       layout.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   storageNodesOk:
                     description: storageNodesOk is the number of connected storage
                       nodes in the layout.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                 required:
@@ -5853,6 +5938,7 @@ spec:
                   triggeredAt:
                     description: triggeredAt is when the operation started.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   type:
                     description: type is the annotation name without its prefix.
@@ -5927,6 +6013,7 @@ spec:
                           description: gatewayNodes is the number of gateway nodes
                             in the layout. Gateways store no data.
                           format: int32
+                          maximum: 2147483647
                           minimum: 0
                           type: integer
                         status:
@@ -5938,6 +6025,7 @@ spec:
                           description: storageNodes is the number of storage nodes
                             in the layout.
                           format: int32
+                          maximum: 2147483647
                           minimum: 0
                           type: integer
                         version:
@@ -6109,6 +6197,7 @@ spec:
                   replicas:
                     description: replicas is the value of spec.storage.replicas.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                 required:
@@ -6118,6 +6207,7 @@ spec:
                 description: readyReplicas is the number of nodes that have a known
                   ID, are connected and have a layout role.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               remoteClusters:
@@ -6134,12 +6224,14 @@ spec:
                       description: healthyNodes is how many of them a local node is
                         connected to.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                     lastSeen:
                       description: lastSeen is when the site became disconnected.
                         It is unset while the site is connected.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     name:
                       description: name is the site's name in spec.remoteClusters.
@@ -6150,6 +6242,7 @@ spec:
                       description: nodes is the number of layout roles in the site's
                         zone.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                     zone:
@@ -6168,19 +6261,43 @@ spec:
               replicas:
                 description: replicas is the desired number of nodes.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
+              replication:
+                description: replication records the verification behind the FullyReplicated
+                  condition. Each GarageNode reports its backlog.
+                minProperties: 1
+                properties:
+                  layoutHash:
+                    description: layoutHash is a digest of the storage roles that
+                      were verified.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  outdated:
+                    description: outdated is true if there has been an outage or a
+                      layout change since then.
+                    type: boolean
+                  verifiedAt:
+                    description: verifiedAt is when the last verification ended.
+                    format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    type: string
+                type: object
               replicationFactor:
                 description: |-
                   replicationFactor is the factor that the nodes are configured with. It is set with the first layout, and follows
                   spec.replication.factor only through a migration.
                 format: int32
+                maximum: 2147483647
                 minimum: 1
                 type: integer
               scaleReplicas:
                 description: scaleReplicas is the number of operator-created nodes,
                   as reported by the scale subresource.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               scaleSelector:
@@ -6197,6 +6314,7 @@ spec:
                     description: completedAt is when the site had no data and no role
                       left. The GarageCluster can then be deleted.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   drainedNodeIds:
                     description: drainedNodeIds are the nodes whose drain has completed,
@@ -6227,6 +6345,7 @@ spec:
                   startedAt:
                     description: startedAt is when the operator accepted the request.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                 type: object
               storageDrain:
@@ -6261,6 +6380,7 @@ spec:
                           description: doneAt is when the repair was first seen finished
                             without errors.
                           format: date-time
+                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           type: string
                         idle:
                           description: idle lists the IDs of the resync workers seen
@@ -6289,6 +6409,7 @@ spec:
                           description: startedAt is when the operator decided to launch
                             the repair.
                           format: date-time
+                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           type: string
                         worker:
                           description: worker is the ID of the repair's worker. It
@@ -6309,6 +6430,7 @@ spec:
                   completedAt:
                     description: completedAt is when every phase had passed.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   copies:
                     description: copies are the block repairs with which the remaining
@@ -6327,6 +6449,7 @@ spec:
                           description: doneAt is when the repair was first seen finished
                             without errors.
                           format: date-time
+                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           type: string
                         idle:
                           description: idle lists the IDs of the resync workers seen
@@ -6355,6 +6478,7 @@ spec:
                           description: startedAt is when the operator decided to launch
                             the repair.
                           format: date-time
+                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           type: string
                         worker:
                           description: worker is the ID of the repair's worker. It
@@ -6376,12 +6500,14 @@ spec:
                     description: destinationsLeft is the number of remaining nodes
                       that have not finished the current round of repairs.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   earliestEnd:
                     description: earliestEnd is the earliest time at which the drain
                       can complete, given Garage's fixed delays.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   garageNodeId:
                     description: garageNodeId is the Garage node ID whose role is
@@ -6414,6 +6540,7 @@ spec:
                         description: orderedAt is when the operator requested the
                           scan.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       token:
                         description: token uniquely identifies the scan and its Pod.
@@ -6449,6 +6576,7 @@ spec:
                         description: orderedAt is when the operator requested the
                           scan.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       token:
                         description: token uniquely identifies the scan and its Pod.
@@ -6498,6 +6626,7 @@ spec:
                     description: quietSince is when the node's metadata tables became
                       empty.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   recount:
                     description: |-
@@ -6514,6 +6643,7 @@ spec:
                         description: doneAt is when the repair was first seen finished
                           without errors.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       idle:
                         description: idle lists the IDs of the resync workers seen
@@ -6541,6 +6671,7 @@ spec:
                         description: startedAt is when the operator decided to launch
                           the repair.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       worker:
                         description: worker is the ID of the repair's worker. It is
@@ -6570,6 +6701,7 @@ spec:
                         description: capacity is the role's storage capacity in bytes.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                         x-kubernetes-int-or-string: true
+                        maxLength: 64
                       tags:
                         description: tags are the role's tags.
                         items:
@@ -6600,6 +6732,13 @@ spec:
                     format: int64
                     minimum: 0
                     type: integer
+                  scrubAfter:
+                    description: |-
+                      scrubAfter is the end of the latest scrub before the drain, in Unix milliseconds. If it is set, every storage node
+                      must complete a later scrub before the role is removed.
+                    format: int64
+                    minimum: 1
+                    type: integer
                   seenLayoutVersion:
                     description: seenLayoutVersion is the layout version without the
                       node that every member has reported.
@@ -6610,6 +6749,7 @@ spec:
                     description: settledAt is when all members had stopped using older
                       layout versions.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   sourceRepair:
                     description: sourceRepair is the block repair of the draining
@@ -6625,6 +6765,7 @@ spec:
                         description: doneAt is when the repair was first seen finished
                           without errors.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       idle:
                         description: idle lists the IDs of the resync workers seen
@@ -6652,6 +6793,7 @@ spec:
                         description: startedAt is when the operator decided to launch
                           the repair.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       worker:
                         description: worker is the ID of the repair's worker. It is
@@ -6667,6 +6809,7 @@ spec:
                   startedAt:
                     description: startedAt is when the drain started.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   step:
                     description: |-
@@ -6696,11 +6839,13 @@ spec:
               storageReadyReplicas:
                 description: storageReadyReplicas is the number of ready storage nodes.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               storageReplicas:
                 description: storageReplicas is the desired number of storage nodes.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               storageRollout:
@@ -6815,10 +6960,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -6890,6 +7037,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -6899,6 +7047,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -133,6 +133,47 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              limits:
+                description: |-
+                  limits bounds what each namespace in from takes from each GarageCluster in to. If several grants set a limit, the
+                  lowest applies. Lowering a limit deletes nothing.
+                minProperties: 1
+                properties:
+                  bucketQuotas:
+                    description: bucketQuotas are the default and the highest quotas
+                      of each bucket.
+                    properties:
+                      maxObjects:
+                        description: maxObjects is the maximum number of objects.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      maxSize:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: maxSize is the maximum total size in bytes, such
+                          as 10Gi.
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                        x-kubernetes-int-or-string: true
+                        maxLength: 64
+                        x-kubernetes-validations:
+                        - message: maxSize must not be negative
+                          rule: 'type(self) == int ? self >= 0 : !self.startsWith(''-'')'
+                    type: object
+                  maxBuckets:
+                    description: maxBuckets is the number of buckets, including those
+                      that deleted GarageBuckets have retained.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  maxKeys:
+                    description: maxKeys is the number of keys. The two keys of a
+                      rotation count as one.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
               to:
                 description: to lists the objects that they may refer to. Defaults
                   to every GarageCluster and GarageBucket in this namespace.
@@ -187,6 +228,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -285,10 +327,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -360,6 +404,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -369,6 +414,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -237,6 +237,7 @@ spec:
                   Defaults to 0, which is unlimited.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                 x-kubernetes-int-or-string: true
+                maxLength: 64
               maxWaiting:
                 description: maxWaiting limits the outstanding pull requests. Defaults
                   to 512. A change requires recreateOnImmutableChange.
@@ -271,6 +272,7 @@ spec:
                 description: optStartTime is the start time for ByStartTime. A change
                   requires recreateOnImmutableChange.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -278,6 +280,7 @@ spec:
                 description: pauseUntil suspends delivery until the given time. Set
                   a past time to resume.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -465,6 +468,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -519,6 +523,7 @@ spec:
                 description: lastSyncedTime is when a successful sync last changed
                   this status. It does not advance in steady state.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               name:
                 description: name is the name on the server.
@@ -529,6 +534,7 @@ spec:
                 description: nextCheckTime is when a Terminal condition is checked
                   again under terminalPolicy Retry.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
@@ -566,6 +572,7 @@ spec:
                     description: bytes is the size of the stored messages.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                   checkpoint:
                     description: |-
                       checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
@@ -579,6 +586,7 @@ spec:
                       time:
                         description: time is when the server reported it.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxLength: 64
                         minLength: 1
                         type: string
@@ -589,6 +597,7 @@ spec:
                   created:
                     description: created is when the object was created on the server.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -650,6 +659,7 @@ spec:
                           description: lastContact is set if the origin is not connected,
                             but has been since the stream's leader started.
                           format: date-time
+                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           type: string
                         name:
                           description: name is the name of the origin stream, followed
@@ -705,11 +715,13 @@ spec:
                         description: moved counts the consumers that have finished
                           moving.
                         format: int32
+                        maximum: 2147483647
                         minimum: 0
                         type: integer
                       total:
                         description: total counts all consumers.
                         format: int32
+                        maximum: 2147483647
                         minimum: 0
                         type: integer
                     required:
@@ -751,6 +763,7 @@ spec:
                   started:
                     description: started is when the servers began the move.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   to:
                     description: to is the target NATS cluster.
@@ -778,10 +791,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -853,6 +868,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -862,6 +878,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -139,8 +139,9 @@ spec:
                     minLength: 1
                     type: string
                   placement:
-                    description: placement is true if placement moves are enabled.
-                      They need no export from the accounts.
+                    description: |-
+                      placement is true if placement moves are enabled and cannot leave the NATS cluster. They need no export from the
+                      accounts.
                     type: boolean
                 required:
                 - placement
@@ -162,6 +163,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -246,6 +248,7 @@ spec:
                     description: time is when the move was requested. Planned moves
                       have none.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   to:
                     description: to is the intended server. NATS makes the final choice.
@@ -302,6 +305,7 @@ spec:
                       description: time is when the move was requested. Planned moves
                         have none.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     to:
                       description: to is the intended server. NATS makes the final
@@ -357,6 +361,7 @@ spec:
                       description: time is when the move was requested. Planned moves
                         have none.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     to:
                       description: to is the intended server. NATS makes the final
@@ -389,6 +394,7 @@ spec:
                     leaders:
                       description: leaders counts stream and consumer leaders.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                     name:
@@ -399,6 +405,7 @@ spec:
                     replicas:
                       description: replicas counts stream replicas.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                   required:
@@ -417,11 +424,13 @@ spec:
                   leaders:
                     description: leaders counts stream and consumer leaders.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   replicas:
                     description: replicas counts stream replicas.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                 required:
@@ -444,10 +453,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -519,6 +530,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -528,6 +540,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

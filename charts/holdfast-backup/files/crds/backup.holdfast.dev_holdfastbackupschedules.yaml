@@ -244,6 +244,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         description: |-
                           Limits describes the maximum amount of compute resources allowed.
                           More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
@@ -255,6 +256,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         description: |-
                           Requests describes the minimum amount of compute resources required.
                           If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
@@ -464,6 +466,11 @@ spec:
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
+                  identities:
+                    description: |-
+                      identities includes the Secrets that Holdfast has generated in this namespace: NATS seeds and records, and the
+                      credentials of NatsUsers and GarageKeys. It requires destination.encryption.
+                    type: boolean
                   nats:
                     description: nats selects streams with their consumers, key-value
                       buckets and object stores.
@@ -580,7 +587,7 @@ spec:
                 x-kubernetes-validations:
                 - message: at least one source is required
                   rule: has(self.nats) && size(self.nats) > 0 || has(self.garage)
-                    && size(self.garage) > 0
+                    && size(self.garage) > 0 || has(self.identities) && self.identities
               suspend:
                 description: suspend stops scheduled runs. It affects neither a running
                   backup nor one that you create.
@@ -610,6 +617,9 @@ spec:
             x-kubernetes-validations:
             - message: timeZone requires schedule
               rule: '!has(self.timeZone) || has(self.schedule)'
+            - message: sources.identities requires destination.encryption
+              rule: '!has(self.sources.identities) || !self.sources.identities ||
+                has(self.destination.encryption)'
           status:
             default:
               observedGeneration: 0
@@ -626,6 +636,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -692,6 +703,7 @@ spec:
                       description: checkedAt is a time since which all of its files
                         have been read back.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     effect:
                       description: |-
@@ -713,11 +725,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -749,6 +762,7 @@ spec:
                     startedAt:
                       description: startedAt is when its run began.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                   required:
                   - kind
@@ -789,11 +803,12 @@ spec:
                       minimum: 0
                       type: integer
                     kind:
-                      description: kind is Stream or Bucket. Key-value buckets and
-                        object stores are streams.
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
                       enum:
                       - Stream
                       - Bucket
+                      - Secrets
                       type: string
                     lacks:
                       description: lacks is the number of messages or objects that
@@ -850,6 +865,7 @@ spec:
                 description: lastScheduleTime is when the latest scheduled run was
                   due.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               lastVerified:
                 description: lastVerified is the newest run that was complete and
@@ -889,6 +905,7 @@ spec:
                   startedAt:
                     description: startedAt is when the backup began.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   verified:
                     description: verified reports whether the run has a copy that
@@ -900,6 +917,7 @@ spec:
               nextScheduleTime:
                 description: nextScheduleTime is when the next run is due.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               observedGeneration:
                 description: observedGeneration is the generation that the status
@@ -953,6 +971,7 @@ spec:
                     startedAt:
                       description: startedAt is when the backup began.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     verified:
                       description: verified reports whether the run has a copy that
@@ -1012,10 +1031,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -1087,6 +1108,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -1096,6 +1118,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -167,6 +167,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -257,10 +258,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -332,6 +335,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -341,6 +345,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

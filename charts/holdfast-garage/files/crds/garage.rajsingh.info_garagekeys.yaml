@@ -269,6 +269,7 @@ spec:
                       overlapSeconds is how long the previous credentials stay valid after the Secret is updated. Defaults to 3600. A
                       running overlap can be shortened, but not extended. With 0, they stop working before the Secret is updated.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   revision:
@@ -465,6 +466,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -503,10 +505,12 @@ spec:
               createdAt:
                 description: createdAt is when the key was created in Garage.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               expiresAt:
                 description: expiresAt is when Garage stops accepting the key.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               holder:
                 description: |-
@@ -602,6 +606,7 @@ spec:
                     description: replacedAt is when the Secret received the new credentials,
                       which starts the overlap.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                 required:
                 - accessKeyId
@@ -610,6 +615,7 @@ spec:
                 description: reclaimedAt is when the GarageKey took back an existing
                   key.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               rotationRevision:
                 description: rotationRevision is the spec.rotation.revision of the
@@ -662,10 +668,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -737,6 +745,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -746,6 +755,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -35,6 +35,18 @@ spec:
     - jsonPath: .status.inLayout
       name: InLayout
       type: boolean
+    - jsonPath: .status.replication.state
+      name: Replication
+      priority: 1
+      type: string
+    - jsonPath: .status.replication.backlog
+      name: Backlog
+      priority: 1
+      type: integer
+    - jsonPath: .status.scrub.completedAt
+      name: Scrubbed
+      priority: 1
+      type: date
     - jsonPath: .spec.nodeLocalPoolName
       name: Pool
       priority: 1
@@ -127,6 +139,8 @@ spec:
                               x-kubernetes-map-type: atomic
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required:
                           - preference
@@ -265,6 +279,8 @@ spec:
                               type: object
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required:
                           - podAffinityTerm
@@ -431,6 +447,8 @@ spec:
                               type: object
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required:
                           - podAffinityTerm
@@ -702,6 +720,7 @@ spec:
                               - type: string
                               pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                               x-kubernetes-int-or-string: true
+                              maxLength: 64
                             resource:
                               type: string
                           required:
@@ -1205,6 +1224,7 @@ spec:
                       - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                       x-kubernetes-int-or-string: true
+                      maxLength: 64
                     type: object
                   requests:
                     additionalProperties:
@@ -1213,6 +1233,7 @@ spec:
                       - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                       x-kubernetes-int-or-string: true
+                      maxLength: 64
                     type: object
                 type: object
               securityContext:
@@ -1893,9 +1914,13 @@ spec:
                       x-kubernetes-list-type: atomic
                     maxSkew:
                       format: int32
+                      maximum: 2147483647
+                      minimum: -2147483648
                       type: integer
                     minDomains:
                       format: int32
+                      maximum: 2147483647
+                      minimum: -2147483648
                       type: integer
                     nodeAffinityPolicy:
                       type: string
@@ -2008,6 +2033,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -2077,6 +2103,7 @@ spec:
                     description: available is the free space in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                   total:
                     anyOf:
                     - type: integer
@@ -2084,6 +2111,7 @@ spec:
                     description: total is the size of the file system in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                   usedPercent:
                     description: usedPercent is the used space as a percentage of
                       total.
@@ -2103,6 +2131,7 @@ spec:
                   completedAt:
                     description: completedAt is when the final check passed.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   layoutVersion:
                     description: layoutVersion is the layout version in which the
@@ -2159,6 +2188,12 @@ spec:
                 description: joining is true until a new node has had its first layout
                   role, and absent afterwards.
                 type: boolean
+              lastSnapshotAt:
+                description: lastSnapshotAt is when the newest complete metadata snapshot
+                  that the operator scheduled began.
+                format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                type: string
               layoutVersion:
                 description: layoutVersion is the layout version that inLayout, zone,
                   tags and partitions describe.
@@ -2202,6 +2237,7 @@ spec:
                     description: available is the free space in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                   total:
                     anyOf:
                     - type: integer
@@ -2209,6 +2245,7 @@ spec:
                     description: total is the size of the file system in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                   usedPercent:
                     description: usedPercent is the used space as a percentage of
                       total.
@@ -2252,6 +2289,7 @@ spec:
                 description: partitions is the number of layout partitions assigned
                   to the node.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               phase:
@@ -2268,6 +2306,87 @@ spec:
                 - Failed
                 - Unknown
                 type: string
+              repair:
+                description: repair is set while the node's metadata database is being
+                  repaired.
+                properties:
+                  id:
+                    description: id identifies the repair. It is the time at which
+                      it started.
+                    maxLength: 14
+                    minLength: 14
+                    pattern: ^[0-9]+$
+                    type: string
+                  snapshot:
+                    description: snapshot names the snapshot that is restored. Without
+                      one, the node starts with an empty database.
+                    maxLength: 32
+                    minLength: 1
+                    type: string
+                  step:
+                    description: step is Preparing, Replacing or CatchingUp.
+                    enum:
+                    - Preparing
+                    - Replacing
+                    - CatchingUp
+                    type: string
+                required:
+                - id
+                - step
+                type: object
+              replication:
+                description: replication says whether a storage node has its metadata
+                  and blocks. It is unset for an external node.
+                properties:
+                  backlog:
+                    description: |-
+                      backlog is the length of the resync queue, rounded up to a power of ten. It is unset in state Verified, because
+                      every write adds to the queue.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  blockErrors:
+                    description: |-
+                      blockErrors is the number of blocks that failed to resync, rounded up to a power of ten. It excludes the blocks of
+                      interrupted uploads.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  database:
+                    description: database is set while the metadata database may be
+                      empty or rolled back.
+                    enum:
+                    - Unconfirmed
+                    - Incomplete
+                    type: string
+                  minBlockReferences:
+                    description: minBlockReferences is about half the number of rows
+                      in the block_ref table, while the database is not in doubt.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  needsBlockRepair:
+                    description: needsBlockRepair is true from a restart until a block
+                      repair has checked all of the node's blocks.
+                    type: boolean
+                  process:
+                    description: process identifies, by Pod UID and restart count,
+                      the Garage process that the other fields describe.
+                    maxLength: 128
+                    minLength: 1
+                    type: string
+                  state:
+                    description: state says how much of its data the node is known
+                      to have.
+                    enum:
+                    - Joining
+                    - CatchingUp
+                    - Resyncing
+                    - Verified
+                    type: string
+                required:
+                - state
+                type: object
               roleVersion:
                 description: |-
                   roleVersion is the layout version that assigned, or is about to assign, the node's role. If the node has no role
@@ -2275,6 +2394,34 @@ spec:
                 format: int64
                 minimum: 1
                 type: integer
+              scrub:
+                description: scrub has the time and the findings of a storage node's
+                  last scrub. It is unset for an external node.
+                properties:
+                  completedAt:
+                    description: completedAt is when the last scrub ended. It is unset
+                      if the operator has not seen a completed one.
+                    format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    type: string
+                  corruptBlocks:
+                    description: corruptBlocks is the number of corrupt blocks that
+                      the last scrub found. Garage fetches them from other nodes.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  running:
+                    description: running is true while a scrub is running or paused.
+                    type: boolean
+                  totalCorruptBlocks:
+                    description: totalCorruptBlocks is the number that all scrubs
+                      until completedAt found.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                required:
+                - running
+                type: object
               tags:
                 description: tags are the tags of the node's layout role.
                 items:
@@ -2289,6 +2436,7 @@ spec:
                   teardownSince is when the operator observed the deletion of the GarageCluster. While it is set, the GarageNode
                   can be deleted without a drain. It is cleared if the node runs again.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               version:
                 description: version is the Garage version that the node reports.

@@ -218,6 +218,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -286,16 +287,19 @@ spec:
                     description: current is the number of servers that have the current
                       JWT.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   lastPushTime:
                     description: lastPushTime is when a server last acknowledged an
                       update.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   servers:
                     description: servers is the number of known servers.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                 type: object
@@ -314,12 +318,19 @@ spec:
                   earlierJWTExpiry is when the last earlier JWT expires, if that is after the current one. A server that was away may
                   have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               holder:
                 description: holder records that this object has written the account
                   on the servers, or that another one has taken it.
                 minProperties: 1
                 properties:
+                  cluster:
+                    description: cluster is the Kubernetes cluster of that object,
+                      while taking the account from there needs consent.
+                    maxLength: 8
+                    minLength: 1
+                    type: string
                   displacedBy:
                     description: displacedBy is the UID of the object that has the
                       account instead.
@@ -330,6 +341,7 @@ spec:
                     description: since is the time of issue of the JWT with which
                       this object took the account.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   uid:
                     description: uid is the metadata.uid that the other fields apply
@@ -365,12 +377,14 @@ spec:
                       description: at is the revocation time. JWTs issued in or before
                         that second are invalid.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     expiredBy:
                       description: |-
                         expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
                         set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     issuers:
                       description: |-
@@ -386,6 +400,12 @@ spec:
                     publicKey:
                       description: publicKey is the user key, or * for all users.
                       maxLength: 56
+                      minLength: 1
+                      type: string
+                    tenant:
+                      description: tenant is the namespace whose share of the revocation
+                        list the entry uses.
+                      maxLength: 63
                       minLength: 1
                       type: string
                   required:
@@ -446,10 +466,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -521,6 +543,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -530,6 +553,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

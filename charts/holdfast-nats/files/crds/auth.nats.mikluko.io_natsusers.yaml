@@ -279,6 +279,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -333,6 +334,7 @@ spec:
                 description: expiresAt is when the current JWT expires. It is set
                   only with spec.jwtTTL.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               issuedJWT:
                 description: |-
@@ -374,12 +376,14 @@ spec:
                       description: at is the revocation time. JWTs issued in or before
                         that second are invalid.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     expiredBy:
                       description: |-
                         expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
                         set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     publicKey:
                       description: publicKey is the user key, or * for all users.
@@ -414,10 +418,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -489,6 +495,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -498,6 +505,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -36,6 +36,10 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.conditions[?(@.type=="ReplicasAgree")].status
+      name: Agree
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Progressing")].message
       name: Doing
       priority: 1
@@ -524,6 +528,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         description: |-
                           Limits describes the maximum amount of compute resources allowed.
                           More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
@@ -535,6 +540,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                           x-kubernetes-int-or-string: true
+                          maxLength: 64
                         description: |-
                           Requests describes the minimum amount of compute resources required.
                           If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
@@ -977,6 +983,7 @@ spec:
                           applies if this is 0, or if it is unset and there is no PVC. Mutable.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                         x-kubernetes-int-or-string: true
+                        maxLength: 64
                         x-kubernetes-validations:
                         - message: must not be negative
                           rule: 'type(self) == int ? self >= 0 : !quantity(self).isLessThan(quantity(''0''))'
@@ -989,6 +996,7 @@ spec:
                           default applies if this is 0, or if both are unset. Mutable.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                         x-kubernetes-int-or-string: true
+                        maxLength: 64
                         x-kubernetes-validations:
                         - message: must not be negative
                           rule: 'type(self) == int ? self >= 0 : !quantity(self).isLessThan(quantity(''0''))'
@@ -1130,6 +1138,7 @@ spec:
                                   - type: string
                                   pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                   x-kubernetes-int-or-string: true
+                                  maxLength: 64
                                 description: |-
                                   Limits describes the maximum amount of compute resources allowed.
                                   More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
@@ -1141,6 +1150,7 @@ spec:
                                   - type: string
                                   pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                                   x-kubernetes-int-or-string: true
+                                  maxLength: 64
                                 description: |-
                                   Requests describes the minimum amount of compute resources required.
                                   If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
@@ -1594,6 +1604,7 @@ spec:
                   there is a system user, and otherwise restarts the servers one at a time.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                 x-kubernetes-int-or-string: true
+                maxLength: 64
               monitor:
                 description: monitor configures access to the unauthenticated monitoring
                   port of the servers.
@@ -1944,6 +1955,7 @@ spec:
                       - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                       x-kubernetes-int-or-string: true
+                      maxLength: 64
                     description: |-
                       Limits describes the maximum amount of compute resources allowed.
                       More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
@@ -1955,6 +1967,7 @@ spec:
                       - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                       x-kubernetes-int-or-string: true
+                      maxLength: 64
                     description: |-
                       Requests describes the minimum amount of compute resources required.
                       If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
@@ -2224,6 +2237,7 @@ spec:
                               description: maxConsumers limits the number of consumers
                                 of each stream.
                               format: int32
+                              maximum: 2147483647
                               minimum: 1
                               type: integer
                             maxFileStore:
@@ -2234,6 +2248,7 @@ spec:
                                 counting every replica.
                               pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                               x-kubernetes-int-or-string: true
+                              maxLength: 64
                             maxMemoryStore:
                               anyOf:
                               - type: integer
@@ -2242,9 +2257,11 @@ spec:
                                 bytes, counting every replica.
                               pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                               x-kubernetes-int-or-string: true
+                              maxLength: 64
                             maxStreams:
                               description: maxStreams limits the number of streams.
                               format: int32
+                              maximum: 2147483647
                               minimum: 1
                               type: integer
                           type: object
@@ -3031,6 +3048,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -3106,6 +3124,81 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              damagedStreams:
+                description: damagedStreams lists up to 64 streams whose replicas
+                  differ, and other damaged Raft groups.
+                items:
+                  description: DamagedStream describes damage to a stream, a consumer
+                    or the meta group.
+                  properties:
+                    account:
+                      description: account is the account's public key, or its name
+                        if no NATS operator signed it.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    consumer:
+                      description: consumer is the name of the consumer.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    created:
+                      description: created is the stream's creation time, in RFC 3339
+                        format with nanoseconds.
+                      maxLength: 40
+                      minLength: 1
+                      type: string
+                    damaged:
+                      description: damaged lists the servers whose replica lacks messages
+                        or does not follow the leader.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 128
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    id:
+                      description: id identifies this occurrence in the keep-replica
+                        annotation.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
+                    intact:
+                      description: intact lists the servers whose replica shows no
+                        damage.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 128
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    message:
+                      description: message describes each replica at the time when
+                        the damage was found.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: reason is MessagesMissing, ReplicasDiffer, ReplicasDiverged,
+                        RaftStateCorrupt or ConsumerAhead.
+                      maxLength: 32
+                      minLength: 1
+                      type: string
+                    stream:
+                      description: stream is the name of the stream.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                  required:
+                  - id
+                  - message
+                  - reason
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               endpoints:
                 description: endpoints are the addresses of the NATS cluster.
                 minProperties: 1
@@ -3143,6 +3236,7 @@ spec:
                     inbound:
                       description: inbound is the number of connections from the member.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                     name:
@@ -3153,6 +3247,7 @@ spec:
                     outbound:
                       description: outbound is the number of connections to the member.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                   required:
@@ -3194,6 +3289,7 @@ spec:
                           bytes.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                         x-kubernetes-int-or-string: true
+                        maxLength: 64
                       maxMemoryStore:
                         anyOf:
                         - type: integer
@@ -3202,6 +3298,7 @@ spec:
                           in bytes.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                         x-kubernetes-int-or-string: true
+                        maxLength: 64
                     type: object
                   metaLeader:
                     description: |-
@@ -3228,6 +3325,7 @@ spec:
                         connected is the number of connected servers. Servers do not report which remote a connection belongs to, so the
                         connections of one local account are attributed to its remotes in order.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                     connectionName:
@@ -3270,6 +3368,7 @@ spec:
                   noQuorumSince is when the responding servers were first seen without a meta leader or, without JetStream, without
                   routes to a majority. It is absent otherwise.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
@@ -3280,6 +3379,7 @@ spec:
               readyReplicas:
                 description: readyReplicas is the number of servers that are ready.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               removals:
@@ -3323,10 +3423,12 @@ spec:
                       description: rejoinAfter is the approximate time from which
                         NATS admits a server of this name to the meta group again.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     since:
                       description: since is when the phase began.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     volumeUID:
                       description: volumeUID identifies the volume whose loss was
@@ -3345,9 +3447,114 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              repair:
+                description: repair records the repair in progress. It is absent otherwise.
+                properties:
+                  groups:
+                    description: groups lists what is repaired.
+                    items:
+                      description: RepairedGroup records which replicas of one group
+                        a repair keeps and rebuilds.
+                      properties:
+                        account:
+                          description: account is the account's public key, or its
+                            name if no NATS operator signed it.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        consumer:
+                          description: consumer is the name of the consumer.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        keep:
+                          description: keep lists the servers whose replica may be
+                            copied. It is absent for the meta group.
+                          items:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          maxItems: 128
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        messages:
+                          description: messages describes the kept messages. It is
+                            absent if only the Raft state is rebuilt.
+                          properties:
+                            contiguous:
+                              description: contiguous is true if that replica had
+                                no gap between its first and last message.
+                              type: boolean
+                            lastSequence:
+                              description: lastSequence is the last sequence of the
+                                kept replica when the repair began.
+                              format: int64
+                              minimum: 1
+                              type: integer
+                          type: object
+                        raftGroup:
+                          description: raftGroup is the name of the Raft group and
+                            of its directory.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        rebuild:
+                          description: rebuild lists the servers whose replica is
+                            rebuilt, in order.
+                          items:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          maxItems: 128
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        stream:
+                          description: stream is the name of the stream.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                      required:
+                      - raftGroup
+                      type: object
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  offline:
+                    description: offline is true if the streams stop during the repair,
+                      because the kept replica cannot be elected otherwise.
+                    type: boolean
+                  podUID:
+                    description: podUID identifies the Pod that the restart in progress
+                      deletes.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  restarts:
+                    description: restarts counts the completed restarts.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
+                  server:
+                    description: server is the server that the request named.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  since:
+                    description: since is when the request was accepted.
+                    format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    type: string
+                required:
+                - groups
+                - server
+                - since
+                type: object
               replicas:
                 description: replicas is the number of servers that exist.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               retainedData:
@@ -3371,6 +3578,7 @@ spec:
                       since:
                         description: since is when the next restart was first blocked.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         type: string
                       waitingFor:
                         description: waitingFor is the first gate that has not passed.
@@ -3520,10 +3728,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -3595,6 +3805,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -3604,6 +3815,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

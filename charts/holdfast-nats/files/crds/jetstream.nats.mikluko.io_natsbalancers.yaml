@@ -211,6 +211,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -295,6 +296,7 @@ spec:
                     description: time is when the move was requested. Planned moves
                       have none.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   to:
                     description: to is the intended server. NATS makes the final choice.
@@ -351,6 +353,7 @@ spec:
                       description: time is when the move was requested. Planned moves
                         have none.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     to:
                       description: to is the intended server. NATS makes the final
@@ -406,6 +409,7 @@ spec:
                       description: time is when the move was requested. Planned moves
                         have none.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     to:
                       description: to is the intended server. NATS makes the final
@@ -432,6 +436,7 @@ spec:
                       description: leaderSkew is the difference between the highest
                         and the lowest number of the pool's leaders on a server.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                     name:
@@ -442,6 +447,7 @@ spec:
                     streams:
                       description: streams is the number of streams in the pool.
                       format: int32
+                      maximum: 2147483647
                       minimum: 0
                       type: integer
                   required:
@@ -468,10 +474,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -543,6 +551,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -552,6 +561,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -223,6 +223,7 @@ spec:
                   -1, which is unlimited.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                 x-kubernetes-int-or-string: true
+                maxLength: 64
               maxConsumers:
                 description: maxConsumers limits the number of consumers. Defaults
                   to -1, which sets no limit on the stream.
@@ -237,6 +238,7 @@ spec:
                   to -1, which is unlimited.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                 x-kubernetes-int-or-string: true
+                maxLength: 64
               maxMsgs:
                 description: maxMsgs limits the number of messages. Defaults to -1,
                   which is unlimited.
@@ -320,6 +322,7 @@ spec:
                     description: optStartTime is the time of the first message to
                       replicate.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -527,6 +530,7 @@ spec:
                       description: optStartTime is the time of the first message to
                         replicate.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -656,6 +660,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       description: |-
@@ -710,6 +715,7 @@ spec:
                 description: lastSyncedTime is when a successful sync last changed
                   this status. It does not advance in steady state.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               name:
                 description: name is the name on the server.
@@ -720,6 +726,7 @@ spec:
                 description: nextCheckTime is when a Terminal condition is checked
                   again under terminalPolicy Retry.
                 format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
@@ -757,6 +764,7 @@ spec:
                     description: bytes is the size of the stored messages.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
+                    maxLength: 64
                   checkpoint:
                     description: |-
                       checkpoint is the highest sequence number that was recorded. A purge keeps sequence numbers, so a stream that
@@ -770,6 +778,7 @@ spec:
                       time:
                         description: time is when the server reported it.
                         format: date-time
+                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxLength: 64
                         minLength: 1
                         type: string
@@ -780,6 +789,7 @@ spec:
                   created:
                     description: created is when the object was created on the server.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -841,6 +851,7 @@ spec:
                           description: lastContact is set if the origin is not connected,
                             but has been since the stream's leader started.
                           format: date-time
+                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           type: string
                         name:
                           description: name is the name of the origin stream, followed
@@ -896,11 +907,13 @@ spec:
                         description: moved counts the consumers that have finished
                           moving.
                         format: int32
+                        maximum: 2147483647
                         minimum: 0
                         type: integer
                       total:
                         description: total counts all consumers.
                         format: int32
+                        maximum: 2147483647
                         minimum: 0
                         type: integer
                     required:
@@ -942,6 +955,7 @@ spec:
                   started:
                     description: started is when the servers began the move.
                     format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   to:
                     description: to is the target NATS cluster.
@@ -969,10 +983,12 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     done:
                       description: done is the number of steps that have finished.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                     gate:
@@ -1044,6 +1060,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     step:
                       description: step is the member or phase that the operation
@@ -1053,6 +1070,7 @@ spec:
                     total:
                       description: total is the number of steps, if that is known.
                       format: int32
+                      maximum: 2147483647
                       minimum: 1
                       type: integer
                   required:

@@ -80,6 +80,49 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              limits:
+                description: |-
+                  limits bounds what each namespace in from takes from each NatsOperator or account in to. If several grants set a
+                  limit, the lowest applies. Lowering a limit deletes nothing. Mutable.
+                minProperties: 1
+                properties:
+                  accountConnections:
+                    description: accountConnections is the default and the highest
+                      limits.connections of each NatsAccount.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  accountDiskStorage:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: accountDiskStorage is the default and the highest
+                      diskStorage of each NatsAccount. Tiers get equal parts.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                    x-kubernetes-int-or-string: true
+                    maxLength: 64
+                  accountMemoryStorage:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: accountMemoryStorage is the default and the highest
+                      memoryStorage of each NatsAccount. Tiers get equal parts.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                    x-kubernetes-int-or-string: true
+                    maxLength: 64
+                  maxAccounts:
+                    description: maxAccounts is the number of NatsAccounts of a NatsOperator,
+                      including deleted ones that may still have streams.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  maxUsers:
+                    description: maxUsers is the number of NatsUsers in an account.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
               to:
                 description: to lists the objects in this namespace that can be referenced.
                   Mutable.
@@ -115,6 +158,10 @@ spec:
             - from
             - to
             type: object
+            x-kubernetes-validations:
+            - message: limits apply only to NatsAccounts and NatsUsers
+              rule: '!has(self.limits) || self.from.exists(f, f.kind == ''NatsAccount''
+                || f.kind == ''NatsUser'')'
         required:
         - spec
         type: object

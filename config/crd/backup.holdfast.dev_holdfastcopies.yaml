@@ -1,0 +1,1011 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: holdfastcopies.backup.holdfast.dev
+spec:
+  group: backup.holdfast.dev
+  names:
+    categories:
+    - holdfast
+    kind: HoldfastCopy
+    listKind: HoldfastCopyList
+    plural: holdfastcopies
+    shortNames:
+    - hcp
+    singular: holdfastcopy
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.bucketName
+      name: Bucket
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.comparison.result
+      name: Result
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          HoldfastCopy copies the objects of a bucket at any S3 service into a GarageBucket, once, and compares both sides.
+          Another HoldfastCopy transfers only what has changed. It overwrites and deletes nothing until you acknowledge that.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state. Immutable.
+            properties:
+              bucketName:
+                description: |-
+                  bucketName names the GarageBucket in this namespace to write to. If its GarageCluster is in another namespace,
+                  the copy needs the GarageReferenceGrant that a GarageKey needs.
+                maxLength: 253
+                minLength: 1
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
+              compareContent:
+                description: compareContent reads every object on both sides. By default,
+                  equal sizes and ETags count as equal content.
+                type: boolean
+              deleteExtra:
+                description: deleteExtra deletes the objects that the source does
+                  not have, after an acknowledgement.
+                type: boolean
+              dryRun:
+                description: dryRun only compares both sides, and checks the quotas
+                  and the free space.
+                type: boolean
+              job:
+                description: job configures the Jobs.
+                properties:
+                  assignedUID:
+                    description: assignedUID omits the user and group 65532 from the
+                      Pods, for a platform that assigns them, such as OpenShift.
+                    type: boolean
+                  imagePullSecrets:
+                    description: imagePullSecrets name the Secrets in this namespace
+                      that can pull the agent's image.
+                    items:
+                      description: |-
+                        LocalObjectReference contains enough information to let you locate the
+                        referenced object inside the same namespace.
+                      properties:
+                        name:
+                          default: ""
+                          description: |-
+                            Name of the referent.
+                            This field is effectively required, but due to backwards compatibility is
+                            allowed to be empty. Instances of this type with an empty value here are
+                            almost certainly wrong.
+                            More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
+                          type: string
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: nodeSelector restricts the Kubernetes nodes that
+                      run the Pods.
+                    maxProperties: 64
+                    type: object
+                  podAnnotations:
+                    additionalProperties:
+                      type: string
+                    description: podAnnotations are added to the Pods.
+                    maxProperties: 64
+                    type: object
+                  podLabels:
+                    additionalProperties:
+                      type: string
+                    description: podLabels are added to the Pods, for example to match
+                      a NetworkPolicy.
+                    maxProperties: 64
+                    type: object
+                  resources:
+                    description: resources are those of the agent container. Defaults
+                      to requests of 100m CPU and 256Mi memory.
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims,
+                          that are used by this container.
+
+                          This field depends on the
+                          DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: |-
+                                Name must match the name of one entry in pod.spec.resourceClaims of
+                                the Pod where this field is used. It makes that resource available
+                                inside a container.
+                              type: string
+                            request:
+                              description: |-
+                                Request is the name chosen for a request in the referenced claim.
+                                If empty, everything from the claim is made available, otherwise
+                                only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                          maxLength: 64
+                        description: |-
+                          Limits describes the maximum amount of compute resources allowed.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                          maxLength: 64
+                        description: |-
+                          Requests describes the minimum amount of compute resources required.
+                          If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
+                          otherwise to an implementation-defined value. Requests cannot exceed Limits.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                    type: object
+                  timeoutMinutes:
+                    description: timeoutMinutes ends a Job that takes longer, and
+                      limits the lifetime of its credentials. Defaults to 360.
+                    format: int32
+                    maximum: 10080
+                    minimum: 1
+                    type: integer
+                  tolerations:
+                    description: tolerations are those of the Pods.
+                    items:
+                      description: |-
+                        The pod this Toleration is attached to tolerates any taint that matches
+                        the triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: |-
+                            Effect indicates the taint effect to match. Empty means match all taint effects.
+                            When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          type: string
+                        key:
+                          description: |-
+                            Key is the taint key that the toleration applies to. Empty means match all taint keys.
+                            If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          type: string
+                        operator:
+                          description: |-
+                            Operator represents a key's relationship to the value.
+                            Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal.
+                            Exists is equivalent to wildcard for value, so that a pod can
+                            tolerate all taints of a particular category.
+                            Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                          type: string
+                        tolerationSeconds:
+                          description: |-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default,
+                            it is not set, which means tolerate the taint forever (do not evict). Zero and
+                            negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: |-
+                            Value is the taint value the toleration matches to.
+                            If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  workers:
+                    description: workers is the number of streams and buckets that
+                      a Job processes in parallel. Defaults to 4.
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    type: integer
+                type: object
+              source:
+                description: source is the bucket to read. Its credentials need only
+                  to list and to read.
+                properties:
+                  bucket:
+                    description: bucket is the name of the bucket.
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[0-9A-Za-z][-_.0-9A-Za-z]*$
+                    type: string
+                  caSecretName:
+                    description: |-
+                      caSecretName names a Secret in this namespace whose key ca.crt has the trusted CA certificates. Defaults to the
+                      public root certificates.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                  credentialsSecretName:
+                    description: |-
+                      credentialsSecretName names a Secret in this namespace with the keys access-key-id and secret-access-key, or
+                      AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                  endpoint:
+                    description: endpoint is the URL of the S3 API, such as https://s3.eu-west-1.amazonaws.com.
+                    maxLength: 1024
+                    minLength: 1
+                    pattern: ^https?://[^@/?#\s]+(/[^@?#\s]*)?$
+                    type: string
+                  region:
+                    description: region is the region that requests are signed for.
+                      Defaults to us-east-1. Garage's own default is garage.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  virtualHosted:
+                    description: virtualHosted puts the bucket's name in the host
+                      name instead of the path.
+                    type: boolean
+                required:
+                - bucket
+                - credentialsSecretName
+                - endpoint
+                type: object
+            required:
+            - bucketName
+            - source
+            type: object
+            x-kubernetes-validations:
+            - message: 'spec is immutable: create another HoldfastCopy'
+              rule: self == oldSelf
+          status:
+            default:
+              observedGeneration: 0
+            description: status is the most recently observed state.
+            properties:
+              comparison:
+                description: comparison is the latest comparison of both sides.
+                properties:
+                  changed:
+                    description: changed objects differ.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  extra:
+                    description: extra objects are only in the target.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  lastWrite:
+                    description: lastWrite is the time of the target's newest object.
+                      An acknowledgement does not cover later ones.
+                    format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    type: string
+                  missing:
+                    description: missing objects are only at the source.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  notKept:
+                    description: notKept names the features of the source that are
+                      not copied, such as versions, and those that it did not reveal.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  result:
+                    description: result is Equal if both sides have the same keys,
+                      with the same content, headers and user metadata.
+                    enum:
+                    - Equal
+                    - Different
+                    type: string
+                  same:
+                    description: same objects are equal on both sides.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  unreadable:
+                    description: unreadable objects could not be compared.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                required:
+                - result
+                type: object
+              conditions:
+                description: conditions describe the current state.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              conflicts:
+                description: conflicts lists the streams and buckets whose data would
+                  be overwritten, and other effects.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      - Secrets
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 4096
+                type: array
+                x-kubernetes-list-type: atomic
+              credentials:
+                description: credentials lists the credentials that the current Job
+                  has, and those that are not yet revoked.
+                items:
+                  description: Credential is the access of one Job to one source.
+                  properties:
+                    expiresAt:
+                      description: expiresAt is when a temporary credential expires
+                        at the latest.
+                      format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    id:
+                      description: id is the ID of the Garage key, or the name of
+                        the NatsUser in the NatsConnection's namespace.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    job:
+                      description: job is the name of the Job.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source names the GarageCluster or NatsConnection.
+                      properties:
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: namespace defaults to the namespace of the
+                            referring object.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type:
+                      description: type is the kind of access.
+                      enum:
+                      - TemporaryKey
+                      - TemporaryUser
+                      - ConnectionLogin
+                      type: string
+                  required:
+                  - job
+                  - source
+                  - type
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              failure:
+                description: failure is why the operation failed.
+                properties:
+                  message:
+                    description: message is its message.
+                    maxLength: 2048
+                    minLength: 1
+                    type: string
+                  reason:
+                    description: reason is the reason of the Ready condition.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                required:
+                - message
+                - reason
+                type: object
+              finishedAt:
+                description: finishedAt is when it completed or failed.
+                format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                type: string
+              heldBy:
+                description: heldBy is the Kubernetes cluster that had written the
+                  newest run when the operation began.
+                maxLength: 8
+                minLength: 1
+                type: string
+              items:
+                description: items lists up to 256 of them.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      - Secrets
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              job:
+                description: job describes the current Job.
+                properties:
+                  interruptions:
+                    description: interruptions counts the Jobs of this phase that
+                      ended without a result. The third fails the operation.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  name:
+                    description: name is the name of the current Job.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  serial:
+                    description: serial counts the Jobs that have ended.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  uid:
+                    description: uid is set once that Job exists.
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  waitingSince:
+                    description: waitingSince is when a source of this Job was first
+                      unavailable.
+                    format: date-time
+                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    type: string
+                type: object
+              missing:
+                description: |-
+                  missing lists up to 256 streams and buckets that have failed, entirely or in part. The name * stands for all of a
+                  source.
+                items:
+                  description: Item is one stream or bucket.
+                  properties:
+                    bytes:
+                      description: bytes is their size.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    effect:
+                      description: |-
+                        effect is set on a conflict that is no overwrite. With Expiry, restored messages expire at once. With Replication,
+                        a mirror or a stream with sources can repeat or skip messages.
+                      enum:
+                      - Expiry
+                      - Replication
+                      type: string
+                    entries:
+                      description: entries is the number of its messages or objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    found:
+                      description: found is the number of the copy's entries that
+                        the target had after the restore.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    kind:
+                      description: kind is Stream, Bucket or Secrets. Key-value buckets
+                        and object stores are streams.
+                      enum:
+                      - Stream
+                      - Bucket
+                      - Secrets
+                      type: string
+                    lacks:
+                      description: lacks is the number of messages or objects that
+                        the backup could not read.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is its name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    problem:
+                      description: problem explains a failure, an effect, or a doubt
+                        about the choice of this copy.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    run:
+                      description: run is the run that has this copy of it.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    source:
+                      description: source is the name of its source in the backup.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  - source
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              observedGeneration:
+                description: observedGeneration is the generation that the status
+                  describes.
+                format: int64
+                minimum: 0
+                type: integer
+              overwriteToken:
+                description: |-
+                  overwriteToken acknowledges these conflicts as the value of the annotation backup.holdfast.dev/overwrite. It is
+                  valid for this object only, and not for a copy that is applied again.
+                maxLength: 32
+                minLength: 1
+                type: string
+              phase:
+                description: |-
+                  phase is the current step. The operation is Completed only if every stream and bucket was read back and matched, and
+                  Partial if some data was backed up or restored.
+                enum:
+                - Pending
+                - Inspecting
+                - Running
+                - Verifying
+                - Pruning
+                - Blocked
+                - Completed
+                - Partial
+                - Failed
+                type: string
+              progress:
+                description: progress is the latest report of the running Job.
+                properties:
+                  bytes:
+                    description: bytes is the amount of data transferred so far.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  done:
+                    description: done is the number of finished streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  total:
+                    description: total is the number of all streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+              run:
+                description: 'run is the name of the run at the destination. A restore
+                  can also take copies from earlier runs: see items.'
+                maxLength: 64
+                minLength: 1
+                type: string
+              runs:
+                description: runs lists the newest 128 runs at the destination, oldest
+                  first.
+                items:
+                  description: Run is one backup at the destination.
+                  properties:
+                    bytes:
+                      description: bytes is the size of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    entries:
+                      description: entries is the number of their messages and objects.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    items:
+                      description: items is the number of streams and buckets.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    name:
+                      description: name is the value for spec.run of a HoldfastRestore.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    partial:
+                      description: partial reports whether any copy is incomplete,
+                        unverified, missing or pruned.
+                      type: boolean
+                    scheduleUID:
+                      description: |-
+                        scheduleUID is the UID of the schedule that wrote the run. A recreated schedule or a copy of one has another UID,
+                        but the same folder. It is set in lists of runs.
+                      maxLength: 36
+                      minLength: 1
+                      type: string
+                    startedAt:
+                      description: startedAt is when the backup began.
+                      format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    verified:
+                      description: verified reports whether the run has a copy that
+                        was read back and matched.
+                      type: boolean
+                  required:
+                  - name
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: atomic
+              startedAt:
+                description: startedAt is when the operation started.
+                format: date-time
+                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                type: string
+              total:
+                description: total sums up the streams and buckets.
+                properties:
+                  bytes:
+                    description: bytes is the size of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  entries:
+                    description: entries is the number of their messages and objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  items:
+                    description: items is the number of streams and buckets.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+              waits:
+                description: waits lists what the resource is waiting for, and whether
+                  the user must act.
+                items:
+                  description: A Wait is one reason why an operation has not finished.
+                  properties:
+                    cause:
+                      description: cause explains the wait to people. Its wording
+                        can change in any release.
+                      maxLength: 2048
+                      type: string
+                    deadline:
+                      description: |-
+                        deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
+                        can take any time, such as copying data.
+                      format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    done:
+                      description: done is the number of steps that have finished.
+                      format: int32
+                      maximum: 2147483647
+                      minimum: 1
+                      type: integer
+                    gate:
+                      description: gate names the check that has not passed. The reference
+                        of waits lists all gates.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                    members:
+                      description: members are the first 64 servers, nodes or OSDs
+                        concerned.
+                      items:
+                        maxLength: 512
+                        type: string
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    needsUser:
+                      description: needsUser is true if only the user can end the
+                        wait, or if it has lasted longer than is normal.
+                      type: boolean
+                    operation:
+                      description: operation is the change that waits, such as Drain
+                        or Rollout.
+                      maxLength: 128
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: reason is the reason of the conditions that report
+                        this wait, if it differs from the gate.
+                      maxLength: 128
+                      type: string
+                    remedies:
+                      description: remedies are the ways to end the wait, with the
+                        safest first. They apply once needsUser is true.
+                      items:
+                        description: A Remedy is something that the user can do to
+                          end a wait.
+                        properties:
+                          command:
+                            description: command is a program and its arguments, without
+                              shell syntax. Holdfast never runs it.
+                            items:
+                              maxLength: 32768
+                              type: string
+                            maxItems: 1024
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          description:
+                            description: description says what to do, and under which
+                              conditions.
+                            maxLength: 2048
+                            type: string
+                          discards:
+                            description: discards is true if the remedy can discard
+                              data or credentials.
+                            type: boolean
+                          loss:
+                            description: loss names what the remedy can discard.
+                            maxLength: 2048
+                            type: string
+                        required:
+                        - description
+                        - discards
+                        type: object
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    since:
+                      description: since is when this gate closed in this step.
+                      format: date-time
+                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    step:
+                      description: step is the member or phase that the operation
+                        has reached.
+                      maxLength: 512
+                      type: string
+                    total:
+                      description: total is the number of steps, if that is known.
+                      format: int32
+                      maximum: 2147483647
+                      minimum: 1
+                      type: integer
+                  required:
+                  - gate
+                  - needsUser
+                  - operation
+                  - since
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
