@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // scripted is a MonitorAPI that replies from memory. The key is the base URL, which in these tests is the server's
@@ -157,11 +158,14 @@ func TestObserveMapsReplies(t *testing.T) {
 			{Raft: true, Leader: "a", Members: peers},
 			{
 				Group: Group{Account: "AKEY", Stream: "ORDERS"}, AccountName: "shop", Replicas: 3, Raft: true,
-				Leader: "b", Members: peers, LastSeq: 9,
+				Leader: "b", Members: peers, LastSeq: 9, RaftGroup: "S-1", Contents: new(replicas.Sample(0, 9, 2)),
 			},
 			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "one"}, AccountName: "shop", Replicas: 1, Leader: "a"},
 			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "starting"}, AccountName: "shop", Replicas: 3},
-			{Group: Group{Account: "AKEY", Stream: "ALONE"}, AccountName: "shop", Replicas: 1},
+			{
+				Group: Group{Account: "AKEY", Stream: "ALONE"}, AccountName: "shop", Replicas: 1,
+				Contents: new(replicas.Sample(0, 0, 7)),
+			},
 		},
 	}
 	got := Observe(t.Context(), api, []Target{{Name: "a", At: "http://a"}}, true)

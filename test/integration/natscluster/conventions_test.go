@@ -130,6 +130,15 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonRetiringOldCA:        metav1.ConditionTrue,
 		v1beta1.ReasonAwaitingConfirmation: metav1.ConditionTrue,
 	},
+	v1beta1.ConditionReplicasAgree: {
+		v1beta1.ReasonCountsMatch:      metav1.ConditionTrue,
+		v1beta1.ReasonNotCompared:      metav1.ConditionUnknown,
+		v1beta1.ReasonMessagesMissing:  metav1.ConditionFalse,
+		v1beta1.ReasonReplicasDiffer:   metav1.ConditionFalse,
+		v1beta1.ReasonReplicasDiverged: metav1.ConditionFalse,
+		v1beta1.ReasonRaftStateCorrupt: metav1.ConditionFalse,
+		v1beta1.ReasonConsumerAhead:    metav1.ConditionFalse,
+	},
 	v1beta1.ConditionSettingsIgnored: {v1beta1.ReasonNoEffect: metav1.ConditionTrue},
 	v1beta1.ConditionPodMonitorReady: {
 		v1beta1.ReasonPodMonitorApplied:     metav1.ConditionTrue,

@@ -37,7 +37,7 @@ const secondBlock = "$G/streams/orders/msgs/2.blk"
 type disks struct {
 	*lab
 	t *testing.T
-	// stores has each server's JetStream directory.
+	// stores has each server's JetStream directory while it is stopped.
 	stores map[string]string
 }
 
@@ -57,9 +57,7 @@ func startDisks(t *testing.T, count int) *disks {
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	for _, server := range trio {
-		dir, err := filepath.EvalSymlinks(l.kubelet.Dir(server+"-0", "/data/jetstream/jetstream"))
-		l.ok(nil, err)
-		l.stores[server] = dir
+		l.stores[server] = l.kubelet.ClaimDir("data-"+server+"-0") + "/jetstream/jetstream"
 	}
 	l.use(func(js jetstream.JetStream) error {
 		l.ok(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "orders", Replicas: 3}))
@@ -85,6 +83,7 @@ func (l *disks) use(do func(jetstream.JetStream) error) {
 func (l *disks) stop(server string) {
 	l.kubelet.MarkUnschedulable(server + "-0")
 	l.delete(env.Get(l, server+"-0", &corev1.Pod{}))
+	l.Eventually(l.stores[server]).Should(gomega.BeADirectory())
 }
 
 // corrupt restarts the server with one bit changed in each of the files.
@@ -141,8 +140,9 @@ func (l *disks) expectRepaired(count int) {
 	l.use(func(js jetstream.JetStream) error {
 		return realnats.ReadReplicas(l.Context(), js, "orders", count, trio...)
 	})
-	for server, store := range l.stores {
-		l.Expect(filepath.Glob(store + "/../set-aside/*/jetstream/*/streams/*/msgs/*")).To(gomega.BeEmpty())
+	for _, server := range trio {
+		store := l.kubelet.Dir(server+"-0", "/data/jetstream")
+		l.Expect(filepath.Glob(store + "/set-aside/*/jetstream/*/streams/*/msgs/*")).To(gomega.BeEmpty())
 		l.Expect(env.Get(l, server+"-config", &corev1.ConfigMap{}).BinaryData).To(gomega.BeEmpty())
 	}
 }
@@ -226,7 +226,7 @@ func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
 func (l *disks) diverge() {
 	l.stop("demo-1")
 	flushed := filepath.Join(l.TempDir(), "store")
-	l.ok(nil, os.CopyFS(flushed, os.DirFS(l.stores["demo-2"])))
+	l.ok(nil, os.CopyFS(flushed, os.DirFS(l.kubelet.Dir("demo-2-0", "/data/jetstream/jetstream"))))
 	l.use(func(js jetstream.JetStream) error { return realnats.Publish(l.Context(), js, "orders", 21, 120) })
 	l.stop("demo-2")
 	l.ok(nil, cmp.Or(os.RemoveAll(l.stores["demo-2"]), os.CopyFS(l.stores["demo-2"], os.DirFS(flushed))))

@@ -41,6 +41,9 @@ func (k *Kubelet) Dir(pod, path string) string {
 	return filepath.Join(w.box.root, path)
 }
 
+// ClaimDir returns the host directory of a PVC, which exists only while no Pod mounts it.
+func (k *Kubelet) ClaimDir(name string) string { return k.disk(k.claimUID(name)) }
+
 func (k *Kubelet) claimUID(name string) types.UID {
 	k.t.Helper()
 	var claim corev1.PersistentVolumeClaim
