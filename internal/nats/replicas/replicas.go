@@ -28,6 +28,8 @@ type Contents struct {
 	// Bytes and LastTime, the time of the last message, are those of the latest reply.
 	Bytes             uint64
 	Created, LastTime time.Time
+	// Latest has the first sequence, last sequence and message count of that reply.
+	Latest [3]uint64
 	// Expiring is true if the first message is near the age limit, which each server enforces by its own clock.
 	Expiring bool
 	// Samples counts the replies.
@@ -38,7 +40,7 @@ type Contents struct {
 func Sample(first, last, messages uint64) Contents {
 	at := func(value uint64) Range { return Range{value, value} }
 	c := Contents{First: at(first), Last: at(last), Messages: at(messages), Removed: at(last - messages), Samples: 1}
-	if messages > 0 {
+	if c.Latest = [3]uint64{first, last, messages}; messages > 0 {
 		c.Gaps = at(max(last-first+1, messages) - messages)
 	}
 	return c
@@ -154,6 +156,14 @@ func (g Group) Agrees() bool {
 		!slices.ContainsFunc(g.Replicas, func(r Replica) bool {
 			return r.State != Current || !r.Last.meets(leader.Last) && leader.Messages.Min > 0
 		})
+}
+
+// Matches is a stricter Agrees, which a burst of traffic cannot satisfy by widening the ranges.
+func (g Group) Matches() bool {
+	leader := g.On(g.Leader)
+	return g.Agrees() && !slices.ContainsFunc(g.Replicas, func(r Replica) bool {
+		return r.Latest != leader.Latest && r.Gaps.Max+leader.Gaps.Max > 0
+	})
 }
 
 // severity orders the reasons of a finding, worst last.

@@ -18,10 +18,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -155,7 +157,7 @@ func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
 	})
 	l.annotate(v1beta1.AnnotationReplaceServer, "demo-2")
 	l.Expect(l.untilReported(v1beta1.ReasonMessagesMissing)).
-		To(gomega.MatchRegexp(`orders: demo-0 has 1500 messages .* demo-1 has 1[23]\d\d messages`))
+		To(gomega.MatchRegexp(`orders: demo-0 had 1500 messages .* demo-1 had 1[23]\d\d messages`))
 	l.untilGate("Replacement", "ReplicasRepaired")
 	l.Expect(l.cluster("demo").Status.SpareServer).To(gomega.BeEmpty())
 	l.annotate(v1beta1.AnnotationReplaceServer, "")
@@ -196,6 +198,9 @@ func TestOnlyIntactReplicaIsProtectedAndCopied(t *testing.T) {
 	l.untilGate("RollingRestart", "ReplicasRepaired")
 	l.Expect(l.cluster("demo").Status.Repair).To(gomega.BeNil())
 	l.Expect(l.stops(from)).NotTo(gomega.ContainElement(gomega.HavePrefix("demo-0")))
+	budget := env.Get(l, "demo", &policyv1.PodDisruptionBudget{}).Spec
+	l.Expect(budget.MaxUnavailable.IntValue()).To(gomega.BeZero())
+	l.Expect(removal.Loss(l.cluster("demo"), "demo-0").Names()).To(gomega.ContainElement("$G/orders"))
 	l.follow("demo-0")
 	l.expectRepaired(900)
 	l.oneAtATime(from)
@@ -214,6 +219,10 @@ func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
 	for _, group := range []string{"_meta_", "S-R3F-*", "C-R3F-*"} {
 		l.corrupt(server, "$SYS/_js_/"+group+"/snapshots/*")
 		l.untilReported(v1beta1.ReasonRaftStateCorrupt)
+		if group == "S-R3F-*" { // the server is not ready, which must not block a rollout
+			l.change("demo", moreMemory)
+			l.until("demo", "rolled out", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUpToDate))
+		}
 		l.follow("")
 		l.expectRepaired(50)
 		l.use(func(js jetstream.JetStream) error {
@@ -238,12 +247,23 @@ func (l *disks) diverge() {
 		Should(gomega.BeTrue())
 	thaw()
 	l.Expect(l.untilReported(v1beta1.ReasonReplicasDiverged)).
-		To(gomega.MatchRegexp("demo-0 has 120 messages .* demo-1 has 20 messages"))
+		To(gomega.MatchRegexp("demo-0 had 120 messages .* demo-1 had 20 messages"))
 }
 
 func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
 	l := startDisks(t, 20)
 	l.diverge()
+	t.Log("Cancelling the other choice brings the suspended replica back.")
+	from := l.mark()
+	l.follow("demo-0")
+	l.Eventually(func() bool { return l.happened(from, kubelet.Stopping, "demo-2") }).Should(gomega.BeTrue())
+	l.stopControllers()
+	l.Eventually(func() bool { return l.happened(from, kubelet.Started, "demo-2") }).Should(gomega.BeTrue())
+	l.annotate(v1beta1.AnnotationRepairServer, "")
+	l.startController(controllerOptions{storeCheckImage: "controller:1"})
+	l.Eventually(func() bool { return l.readySince(from, "demo-2") }).Should(gomega.BeTrue())
+	l.Expect(l.stops(from)).To(gomega.HaveLen(2))
+	l.untilMeshed(trio...)
 	l.use(func(js jetstream.JetStream) error { return realnats.Publish(t.Context(), js, "orders", 21, 150) })
 	l.follow("demo-1")
 	l.expectRepaired(150)

@@ -122,7 +122,8 @@ type KeptMessages struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	LastSequence int64 `json:"lastSequence,omitempty"`
-	// contiguous is true if that replica had no gap between its first and last message.
+	// removed counts the sequences up to that one for which the replica had no message.
 	// +optional
-	Contiguous *bool `json:"contiguous,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	Removed int64 `json:"removed,omitempty"`
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -68,13 +69,16 @@ func budgetMembers(snap observe.Snapshot) []disruption.Member {
 			names = append(names, server.Name)
 		}
 	}
+	// One budget cannot both protect the only intact replica and limit the evictions of the other servers.
+	frozen := snap.Repairing() ||
+		slices.ContainsFunc(names, func(name string) bool { return len(damage.RestartLoss(snap.Cluster, name)) > 0 })
 	members := make([]disruption.Member, 0, len(names))
 	for _, name := range names {
 		state := memberState(servers.Get(name), snap.Settled)
 		if active := removal.Active(snap.Cluster.Status.Removals); active != nil && active.Name == name {
 			state = max(state, disruption.Impaired) // its groups are changing members
 		}
-		if repair := snap.Cluster.Status.Repair; snap.Repairing() && repair.Server == name {
+		if frozen {
 			state = max(state, disruption.Impaired)
 		}
 		members = append(members, disruption.Member{Name: name, State: state})

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair/decide"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -33,7 +34,7 @@ type Result struct {
 	Streams []v1beta1.DamagedStream
 	// Suspected is true if a finding has yet to be confirmed.
 	Suspected bool
-	// Misled lists the streams that a damaged replica leads, and whose leaders the controller cannot move.
+	// Misled lists the streams and consumers that a damaged replica leads, and that the controller has not moved.
 	Misled []settled.Group
 }
 
@@ -46,7 +47,7 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 		if persists || !isResolved(snap, d) {
 			entries[d.GroupReference] = d
 		}
-		if isSame(d, g.Finding) || d.Stream != "" && !allReport(snap, slices.Concat(d.Damaged, d.Intact)) {
+		if !supersedes(snap, g, d) {
 			delete(found, d.GroupReference)
 		}
 	}
@@ -63,8 +64,14 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	return Result{Streams: all[:min(len(all), v1beta1.MaxDamagedStreams)], Suspected: len(since) > 0}
 }
 
-func isSame(d v1beta1.DamagedStream, f replicas.Finding) bool {
-	return d.Reason == f.Reason && slices.Equal(d.Damaged, f.Damaged) && slices.Equal(d.Intact, f.Intact)
+// supersedes reports whether a finding differs from the entry, and does not rest on fewer replicas.
+func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream) bool {
+	if d.Reason == g.Reason && slices.Equal(d.Damaged, g.Damaged) && slices.Equal(d.Intact, g.Intact) {
+		return false
+	}
+	partial := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unknown })
+	worse := g.Reason == v1beta1.ReasonReplicasDiverged && d.Reason != g.Reason
+	return d.Stream == "" || allReport(snap, slices.Concat(d.Damaged, d.Intact)) && (!partial || worse)
 }
 
 // findings returns the groups that show damage now, except the streams that a repair is rebuilding.
@@ -101,7 +108,7 @@ func allReport(snap observe.Snapshot, servers []string) bool {
 // isResolved reports whether the replicas agree, or the group has been deleted.
 func isResolved(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 	if g, exists := snap.Settled.Replicas[d.GroupReference]; exists {
-		return g.Agrees()
+		return g.Matches() || g.Agrees() && decide.HasRebuilt(snap.Cluster.Status.Repair, d.GroupReference)
 	}
 	return allReport(snap, slices.Concat(d.Damaged, d.Intact, snap.Settled.Silent, snap.Settled.Down))
 }
@@ -132,7 +139,7 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot load its Raft state"}
 	default:
 		for _, r := range g.Replicas {
-			parts = append(parts, fmt.Sprintf("%s has %d messages (sequences %d to %d)",
+			parts = append(parts, fmt.Sprintf("%s had %d messages (sequences %d to %d)",
 				r.Server, r.Messages.Max, r.First.Max, r.Last.Max))
 		}
 	}

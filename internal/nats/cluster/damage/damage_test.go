@@ -48,11 +48,35 @@ func TestOnlyLastingDamageIsReportedAndOnlyEvidenceClearsIt(t *testing.T) {
 	}
 	g.Expect(CheckRemoval(cluster, snapshot(cluster, 0, 100, 80, 100).Settled, "a").Gate).To(gomega.Equal(GateCompared))
 	reported := poll(100, 100, 80, 100)
-	g.Expect(reported).To(gomega.ConsistOf(gomega.HaveField("Message", gomega.ContainSubstring("b has 80 messages"))))
+	g.Expect(reported).To(gomega.ConsistOf(gomega.HaveField("Message", gomega.ContainSubstring("b had 80 messages"))))
 	for _, counts := range [][]uint64{{100, 70, 100}, {100, 0, 100}, {100, 80, 0}, {100, 80, 0}, {0, 80, 0}, {0, 0, 0}} {
 		g.Expect(poll(100, counts...)).To(gomega.Equal(reported), "%v", counts)
 	}
+	burst := snapshot(cluster, 0, 100, 80, 100)
+	stream := burst.Settled.Replicas[reported[0].GroupReference]
+	for i, r := range stream.Replicas {
+		stream.Replicas[i].Contents = replicas.Sample(1, 100, r.Messages.Max-50).Join(r.Contents)
+	}
+	stream.Finding = stream.Compare()
+	burst.Settled.Replicas[reported[0].GroupReference] = stream
+	g.Expect(stream.Agrees()).To(gomega.BeTrue())
+	g.Expect(tracker.Observe(burst, now).Streams).To(gomega.Equal(reported))
 	g.Expect(poll(101, 100, 100, 100)).To(gomega.BeEmpty())
 	g.Expect(poll(101, 100, 100, 100)).To(gomega.ConsistOf(gomega.HaveField("Reason", v1beta1.ReasonConsumerAhead)))
 	g.Expect(poll(100, 100, 100, 100)).To(gomega.BeEmpty())
+}
+
+func TestChoiceAllowsReplacingOnlyTheOtherSide(t *testing.T) {
+	g, cluster := gomega.NewWithT(t), &v1beta1.NatsCluster{}
+	verdict, id := snapshot(cluster, 0, 50, 40, 50).Settled, settled.Group{Stream: "o"}
+	d := entry(id, verdict.Replicas[id], time.Time{})
+	cluster.Status.DamagedStreams = []v1beta1.DamagedStream{d}
+	g.Expect(CheckRemoval(cluster, verdict, "b").Gate).To(gomega.Equal(GateRepaired))
+	cluster.Annotations = map[string]string{v1beta1.AnnotationKeepReplica: d.ID + ":a"}
+	g.Expect(CheckRemoval(cluster, verdict, "b").Blocks()).To(gomega.BeFalse())
+	g.Expect(CheckRemoval(cluster, verdict, "c").Blocks()).To(gomega.BeTrue())
+
+	misled := Result{Streams: cluster.Status.DamagedStreams, Misled: []settled.Group{{Stream: "o", Consumer: "x"}}}
+	g.Expect(misled.Waits(cluster, nil)[0].Remedies).
+		To(gomega.ContainElement(gomega.HaveField("Command", gomega.ContainElements("consumer", "step-down", "x"))))
 }

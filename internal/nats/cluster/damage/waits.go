@@ -40,6 +40,8 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 			"kubectl", "holdfast", "repair", cluster.Name+"/"+d.Damaged[0], "-n", cluster.Namespace))
 	case len(d.Intact) == 0:
 		w.Cause += "; no replica is known to be intact"
+	case d.Reason == v1beta1.ReasonReplicasDiverged:
+		w.Cause += "; each side may have messages that the other lacks, and new ones do not reach " + msgfmt.Names(d.Damaged)
 	default:
 		w.Cause += "; each side may have messages or deletions that the other lacks"
 	}
@@ -68,19 +70,28 @@ func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus
 			continue
 		}
 		w := Wait(cluster, d)
-		if slices.Contains(r.Misled, d.GroupReference) {
-			w.Cause += "; consumers can skip messages, because the controller cannot move a leader off a damaged replica"
-			w = w.With(StepDown(d.GroupReference, d.Intact[0]))
+		misled := slices.DeleteFunc(slices.Clone(r.Misled), func(id settled.Group) bool {
+			return id.Account != d.Account || id.Stream != d.Stream || len(d.Intact) == 0
+		})
+		if len(misled) > 0 {
+			w.Cause += "; consumers can skip messages, because the controller cannot move a leader off a smaller replica"
+		}
+		for _, id := range misled {
+			w = w.With(StepDown(id, d.Intact[0]))
 		}
 		waits = append(waits, wait.Operation{Name: Operation, Step: d.ID}.Waits(w)...)
 	}
 	return waits
 }
 
-// StepDown returns the remedy of moving a stream's leader.
+// StepDown returns the remedy of moving the leader of a stream or consumer.
 func StepDown(id settled.Group, to string) wait.Remedy {
-	return wait.Do("As a user of account "+id.Account+", move the leaders of the stream and its consumers to "+to,
-		"nats", "stream", "cluster", "step-down", "--preferred", to, "--", id.Stream)
+	kind, names := "stream", []string{id.Stream}
+	if id.Consumer != "" {
+		kind, names = "consumer", append(names, id.Consumer)
+	}
+	return wait.Do("As a user of account "+id.Account+", move the leader of "+kind+" "+names[len(names)-1]+" to "+to,
+		append([]string{"nats", kind, "cluster", "step-down", "--preferred", to, "--"}, names...)...)
 }
 
 // CheckRestart blocks if the server may have the only intact replica of a stream. A replica that catches up from a
@@ -106,15 +117,26 @@ func RestartLoss(cluster *v1beta1.NatsCluster, server string) (lost loss.Loss) {
 	return lost
 }
 
-// CheckRemoval blocks if deleting the server's replicas could lose messages. It does not wait for a confirmation.
+// CheckRemoval blocks if deleting the server's replicas could lose messages, unless the user keeps the leader's side.
+// It does not wait for a confirmation.
 func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server string) wait.Wait {
+	var givenUp []string
 	for _, d := range cluster.Status.DamagedStreams {
-		f := replicas.Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}
-		if f.BlocksRemoval(server, verdict.Replicas[d.GroupReference].Leader) {
+		now := verdict.Replicas[d.GroupReference]
+		optional := slices.Contains(d.Damaged, server) && slices.Contains(d.Intact, now.Leader)
+		switch f := (replicas.Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}); {
+		case !f.BlocksRemoval(server, now.Leader):
+		case !optional:
 			return Wait(cluster, d)
+		case !Keep(cluster, d, d.Intact[0]).Given():
+			return Wait(cluster, d).With(Keep(cluster, d, d.Intact[0]).Remedy("Or give up the replica on " + server))
+		case !slices.Contains(now.Damaged, now.Leader):
+			givenUp = append(givenUp, now.RaftGroup)
 		}
 	}
-	return checkFindings(verdict, func(g replicas.Group) bool { return g.BlocksRemoval(server, g.Leader) })
+	return checkFindings(verdict, func(g replicas.Group) bool {
+		return g.BlocksRemoval(server, g.Leader) && !slices.Contains(givenUp, g.RaftGroup)
+	})
 }
 
 // CheckStop is CheckRestart, including the findings that are not confirmed yet. Without a PVC, it is CheckRemoval.

@@ -47,6 +47,8 @@ type Server struct {
 	Cause string
 	// ignoreSidecars makes readiness depend only on the nats container.
 	ignoreSidecars bool
+	// excused makes a running server count as ready.
+	excused bool
 }
 
 // WithoutSidecars returns a copy that counts as ready if its nats container is ready. Use it only for a server that
@@ -59,7 +61,7 @@ func (s Server) WithoutSidecars() Server {
 // ready reports whether the Pod is ready. The Pod must exist.
 func (s Server) ready() bool {
 	status := s.container()
-	return pods.Ready(s.Pod) || s.ignoreSidecars && status != nil && status.Ready
+	return pods.Ready(s.Pod) || s.ignoreSidecars && status != nil && status.Ready || s.excused && !s.Stopped()
 }
 
 // Servers lists every server that has at least one object, sorted by ordinal.

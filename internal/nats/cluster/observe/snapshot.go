@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"maps"
 	"slices"
 
 	"k8s.io/utils/ptr"
@@ -36,6 +37,24 @@ func (s Snapshot) Reports(server string) bool {
 func (s Snapshot) Repairing() bool {
 	repair := s.Cluster.Status.Repair
 	return repair != nil && (repair.PodUID != "" || repair.Restarts > 0)
+}
+
+// ExcusingDamage returns the snapshot for the gates of a restart. Reported damage does not count as lag, and a server
+// that fails only the health checks of its damaged replicas counts as ready.
+func (s Snapshot) ExcusingDamage() Snapshot {
+	servers := slices.Clone(s.Known())
+	for i, server := range servers {
+		failed := maps.Clone(s.Settled.Servers[server.Name].Health.Groups)
+		unhealthy := len(failed) > 0
+		for _, d := range s.Cluster.Status.DamagedStreams {
+			if d.Stream != "" && slices.Contains(d.Damaged, server.Name) {
+				delete(failed, d.GroupReference)
+			}
+		}
+		servers[i].excused, s.Servers = unhealthy && len(failed) == 0, fact.Known(servers)
+	}
+	s.Settled = *s.Settled.Excusing(s.Cluster.Status.DamagedStreams)
+	return s
 }
 
 // EverUp marks the servers that have a version recorded in status.

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,12 +41,13 @@ func (s Server) AcceptedStore() bool {
 	return exit != nil && exit.ExitCode == 0
 }
 
-// RepairReceipt returns the storecheck.Request.Receipt of the request that the Pod has carried out, or "".
-func (s Server) RepairReceipt() string {
-	if !s.AcceptedStore() {
-		return ""
+// RepairReceipt returns the storecheck.Request.Receipt of the request that the Pod has carried out, if any, and the size
+// of the files that are set aside on its volume.
+func (s Server) RepairReceipt() (receipt string, bytes int64) {
+	if s.AcceptedStore() {
+		_, _ = fmt.Sscan(s.storeCheck().State.Terminated.Message, &bytes, &receipt) // both are optional
 	}
-	return s.storeCheck().State.Terminated.Message
+	return receipt, bytes
 }
 
 var corruptMeta = regexp.MustCompile(`\[FTL\] Can't start JetStream: raft: .*(corrupt|could not load)`)

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
@@ -132,5 +133,5 @@ func Loss(cluster *v1beta1.NatsCluster, server string) loss.Loss {
 	for _, stream := range observe.LastSeen(cluster, server).UnreplicatedStreams {
 		lost = append(lost, loss.Unknown("stream", stream, "message"))
 	}
-	return lost
+	return append(lost, damage.RestartLoss(cluster, server)...)
 }

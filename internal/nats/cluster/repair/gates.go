@@ -6,6 +6,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -33,10 +35,18 @@ type view struct {
 
 func (v view) server() observe.Server { return v.Known().Get(v.step.Server) }
 
+func (v view) acceptance() consent.Consent {
+	return consent.Consent{
+		On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":rebuilt", List: true,
+		Loss: loss.Loss{loss.Whole("the old files of repair", v.step.ID)},
+	}
+}
+
 func (v view) next() decide.Plan {
 	server := v.server()
+	receipt, aside := server.RepairReceipt()
 	in := decide.Input{
-		Journal: *v.journal, Step: v.step, Groups: v.Settled.Replicas, Receipt: server.RepairReceipt(),
+		Journal: *v.journal, Step: v.step, Groups: v.Settled.Replicas, Receipt: receipt, Accepted: v.acceptance().Given(),
 		Up:     v.Reports(server.Name),
 		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
 	}
@@ -45,7 +55,7 @@ func (v view) next() decide.Plan {
 	}
 	if server.PVC != nil { // a tenth is left for the file system and the Raft logs
 		size := server.PVC.Status.Capacity.Storage().Value()
-		in.Free = uint64(max(0, size-size/10-v.Settled.Servers[server.Name].File.Used))
+		in.Free = uint64(max(0, size-size/10-aside-v.Settled.Servers[server.Name].File.Used))
 	}
 	return decide.Next(in)
 }

@@ -92,7 +92,9 @@ func (v view) result(plan decide.Plan) *Result {
 			w = w.With(damage.StepDown(g.GroupReference, g.Keep[0]))
 		}
 	}
-	if len(w.Remedies) == 0 {
+	if w.Gate == decide.GateAccepted {
+		w = w.With(v.acceptance().Remedy("If that is expected, and the kept server logged no corruption, delete the old files"))
+	} else if len(w.Remedies) == 0 {
 		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
 	}
 	w = w.With(
@@ -218,17 +220,17 @@ func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal
 const leadTime = 5 * time.Second
 
 // MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a repair
-// keeps. It returns the streams for which that failed, if they have an intact replica.
+// keeps. It returns the groups that a smaller replica still leads.
 func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) (misled []settled.Group) {
 	ctx, cancel := context.WithTimeout(ctx, leadTime)
 	defer cancel()
 	for _, d := range snap.Cluster.Status.DamagedStreams {
 		to, consumers := decide.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], snap.Cluster.Status.Repair)
 		for _, consumer := range consumers {
-			if err := env.NATS.MoveLeader(ctx, d.Account, d.Stream, consumer, to); err == nil {
+			if to != "" && env.NATS.MoveLeader(ctx, d.Account, d.Stream, consumer, to) == nil {
 				env.Events.Action(snap.Cluster, nil, "LeaderMoved", "StepDown", "Moved a leader of stream "+d.Stream+" to "+to)
-			} else if len(d.Intact) > 0 {
-				misled = append(misled, d.GroupReference)
+			} else {
+				misled = append(misled, settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer})
 			}
 		}
 	}

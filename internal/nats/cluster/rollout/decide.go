@@ -228,7 +228,7 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
 		func(s Step) bool { return v.blocksRemoval(s.Server) },
 		func(s Step) bool { return s.Server == v.current() },
-		func(s Step) bool { return s.Server != v.Removing },
+		func(s Step) bool { return s.Server != v.Removing && v.Damage[s.Server].Gate != damage.GateRepaired },
 	} {
 		if i := slices.IndexFunc(waiting, is); i >= 0 {
 			return &waiting[i], false

@@ -61,10 +61,11 @@ type Input struct {
 }
 
 func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
+	snap = snap.ExcusingDamage()
 	cluster, js := snap.Cluster, snap.Cluster.Spec.JetStream
 	in := Input{
 		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Repairing: snap.Repairing(),
-		Settled: *snap.Settled.Excusing(cluster.Status.DamagedStreams), Damage: map[string]wait.Wait{},
+		Settled: snap.Settled, Damage: map[string]wait.Wait{},
 		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
 		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
 		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: consent.Value(cluster, v1beta1.AnnotationForceStep),

@@ -16,7 +16,7 @@ const (
 	RequestKey = "repair.json"
 	// AsideDir has the files that repairs have set aside. It is next to the directory that nats-server reads.
 	AsideDir = "set-aside"
-	// ReceiptFile is the container's termination message, to which it writes Request.Receipt.
+	// ReceiptFile is the container's termination message, with the size of AsideDir and Request.Receipt.
 	ReceiptFile = "/dev/termination-log"
 )
 
@@ -73,18 +73,31 @@ func repair(root, file, dir, system string) error {
 			return err
 		}
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return ignoreMissing(err)
-	}
 	var r Request
-	if err = json.Unmarshal(text, &r); err == nil {
-		err = r.run(dir, system)
+	switch text, err := os.ReadFile(file); {
+	case ignoreMissing(err) != nil:
+		return err
+	case err == nil:
+		if err = json.Unmarshal(text, &r); err == nil {
+			err = r.run(dir, system)
+		}
+		if err != nil {
+			return fmt.Errorf("the repair request failed: %w", err)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("the repair request failed: %w", err)
-	}
-	return os.WriteFile(filepath.Join(root, ReceiptFile), []byte(r.Receipt()), 0o600)
+	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), r.Receipt())
+	_ = os.WriteFile(filepath.Join(root, ReceiptFile), receipt, 0o600) // the controller reports a missing receipt
+	return nil
+}
+
+func sizeOf(dir string) (bytes int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			bytes += info.Size()
+		}
+		return nil
+	})
+	return bytes
 }
 
 func (r Request) run(dir, system string) error {

@@ -40,7 +40,7 @@ func TestRequestsMoveOnlyTheirFilesOnce(t *testing.T) {
 
 	write(block, "new")
 	g.Expect(run("Rebuild", "S")).To(gomega.Succeed())
-	g.Expect(os.ReadFile(at(ReceiptFile))).To(gomega.BeEquivalentTo("1/Rebuild"))
+	g.Expect(os.ReadFile(at(ReceiptFile))).To(gomega.BeEquivalentTo("6 1/Rebuild\n"))
 	g.Expect(os.ReadFile(at(AsideDir, "1", block))).To(gomega.BeEquivalentTo("old"))
 	for _, action := range []string{"Clean", "Rebuild"} {
 		g.Expect(run(action, "S")).To(gomega.Succeed())

@@ -93,15 +93,8 @@ func (b *balancer) run(ctx context.Context) error {
 	if len(unsettled) > 0 {
 		return b.hold(v1beta1.ReasonUnsettled, "The NATS cluster is not settled: "+msgfmt.Reasons(unsettled)+".")
 	}
-	if err := b.resolveOwners(ctx, snapshot.Groups); err != nil {
+	if err := cmp.Or(b.resolveOwners(ctx, snapshot.Groups), b.markDamage(ctx, cluster, snapshot.Groups)); err != nil {
 		return err
-	}
-	reported, err := b.options.Access.ReadDamage(ctx, b.conn, b.key.Namespace)
-	if err != nil {
-		return err
-	}
-	for _, g := range snapshot.Groups {
-		g.Damaged = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created)
 	}
 	b.restrict(snapshot, others.isEvacuating(b.conn.ConnectedServerId()))
 	return b.advance(ctx, snapshot, b.scope.assess(limited, snapshot, others))

@@ -106,7 +106,7 @@ func (e *evacuation) observe(ctx context.Context) error {
 		return resource.Blocked(gateServers.Closedf("No server belongs to NATS cluster %s.", from)).
 			With(wait.Do("Check spec.from.cluster"))
 	}
-	if err := e.resolveOwners(ctx, snapshot.Groups); err != nil {
+	if err := cmp.Or(e.resolveOwners(ctx, snapshot.Groups), e.markDamage(ctx, from, snapshot.Groups)); err != nil {
 		return err
 	}
 	p := placement.Evacuate(placement.Evacuation{
@@ -219,7 +219,7 @@ func (e *evacuation) check() wait.Wait {
 		return gateDryRun.Closed("This is a dry run. See status.planned.").
 			With(wait.EditSpec("To make these moves, remove spec.dryRun"))
 	case len(p.Damaged) > 0:
-		return access.GateIntact.Closedf("The replicas of %s differ.", streamNames(p.Damaged)).With(access.AskForRepair)
+		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).With(access.AskForRepair)
 	case len(p.Pinned) > 0:
 		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
 			With(wait.Do("Change their spec.placement.cluster"))

@@ -66,7 +66,7 @@ type Group struct {
 	Pool string
 	// FixedLeader and FixedReplicas rule out one kind of move. The group still counts as load.
 	FixedLeader, FixedReplicas bool
-	// Damaged is true if the replicas of the stream differ.
+	// Damaged is true if the replicas of the stream differ, or the system account could not compare them.
 	Damaged bool
 	// Tried is true if the stream has had a placement move.
 	Tried bool

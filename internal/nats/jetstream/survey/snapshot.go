@@ -96,7 +96,7 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 		if g.Members = distinct(g.Members); len(g.Members) > 1 {
 			g.Config.ReplicatedGroups++
 		}
-		g.Damaged = verdict.Replicas[settled.Group(g.StreamID())].Reason != ""
+		g.Damaged = s.Account == "" && !verdict.Replicas[settled.Group(g.StreamID())].Agrees()
 		if g.Moving {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s is moving", g.StreamID()))
 		}

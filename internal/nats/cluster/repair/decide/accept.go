@@ -58,7 +58,8 @@ func (r Request) group(d v1beta1.DamagedStream) (none v1beta1.RepairedGroup) {
 	}
 	now := r.Groups[d.GroupReference]
 	g := v1beta1.RepairedGroup{GroupReference: d.GroupReference, RaftGroup: now.RaftGroup}
-	if g.Keep, g.Rebuild = r.sides(d); len(g.Keep) == 0 || now.Reason != d.Reason {
+	if g.Keep, g.Rebuild = r.sides(d); len(g.Keep) == 0 || now.Reason != d.Reason ||
+		!slices.Equal(now.Damaged, d.Damaged) {
 		return none
 	}
 	kept := now.On(g.Keep[0])
@@ -67,7 +68,7 @@ func (r Request) group(d v1beta1.DamagedStream) (none v1beta1.RepairedGroup) {
 	}
 	if d.Reason != v1beta1.ReasonRaftStateCorrupt && d.Consumer == "" {
 		g.Messages = &v1beta1.KeptMessages{
-			LastSequence: int64(min(kept.Last.Min, math.MaxInt64)), Contiguous: new(kept.Gaps.Max == 0),
+			LastSequence: int64(min(kept.Last.Min, math.MaxInt64)), Removed: int64(min(kept.Removed.Max, math.MaxInt64)),
 		}
 	}
 	// A replica that takes no part in the quorum comes first.
@@ -89,11 +90,12 @@ func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 }
 
 // LeaderMoves returns the consumers whose leader should move to a server. An empty name stands for the stream.
+// There is no such server if the larger replicas are a minority that the user has not chosen.
 func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairStatus) (to string, consumers []string) {
-	good := d.Intact
+	good, trusted := d.Intact, 2*len(d.Intact) > now.Size
 	for _, g := range ptr.Deref(j, v1beta1.RepairStatus{}).Groups {
 		if g.GroupReference == d.GroupReference {
-			good = g.Keep
+			good, trusted = g.Keep, true
 		}
 	}
 	i := slices.IndexFunc(good, func(server string) bool { return now.On(server).State == replicas.Current })
@@ -103,5 +105,8 @@ func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairS
 	leaders := map[string]string{"": now.Leader}
 	maps.Copy(leaders, now.Consumers)
 	maps.DeleteFunc(leaders, func(_, leader string) bool { return leader == "" || slices.Contains(good, leader) })
-	return good[i], slices.Sorted(maps.Keys(leaders))
+	if trusted {
+		to = good[i]
+	}
+	return to, slices.Sorted(maps.Keys(leaders))
 }

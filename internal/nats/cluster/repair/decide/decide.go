@@ -25,6 +25,8 @@ var (
 	gateRebuilt = wait.Gate{Name: "ReplicasRebuilt", Patience: 12 * time.Hour}
 	// gateChecked waits for the rebuilt replicas to match the kept one. The old files stay until then.
 	gateChecked = wait.Gate{Name: "RepairChecked", Patience: wait.Brief}
+	// GateAccepted waits for consent to delete the old files of a repair whose result the counts cannot prove.
+	GateAccepted = wait.Gate{Name: "RepairAccepted"}
 )
 
 // A Step is one restart.
@@ -62,6 +64,12 @@ func Steps(j *v1beta1.RepairStatus) (steps []Step) {
 	return steps
 }
 
+// HasRebuilt reports whether the repair, which may be nil, covers the group and only has old files left to delete.
+func HasRebuilt(j *v1beta1.RepairStatus, id v1beta1.GroupReference) bool {
+	return j != nil && slices.ContainsFunc(j.Groups, func(g v1beta1.RepairedGroup) bool { return g.GroupReference == id }) &&
+		!slices.ContainsFunc(Steps(j)[j.Restarts:], func(s Step) bool { return s.Action != storecheck.Clean })
+}
+
 // Input is the observed state for the present step.
 type Input struct {
 	Journal v1beta1.RepairStatus
@@ -72,6 +80,8 @@ type Input struct {
 	Up              bool
 	// Free is the unused space of its volume, in bytes.
 	Free uint64
+	// Accepted is true if the user has opened GateAccepted.
+	Accepted bool
 	// Unsafe blocks if the state of the cluster does not allow its restart.
 	Unsafe wait.Wait
 }
@@ -85,7 +95,8 @@ type Plan struct {
 // Next advances a repair. It checks the gates again for as long as the old Pod exists.
 func Next(in Input) Plan {
 	j := in.Journal
-	restarting := gateRestarted.Closed("waiting for " + in.Step.Server + " to restart and confirm the request")
+	restarting := gateRestarted.Closed("waiting for " + in.Step.Server + " to restart and confirm the request").
+		With(wait.Do("Check its Pod. If that has started without the request, delete it again"))
 	switch {
 	case in.Receipt == in.Step.Receipt() && in.Up:
 		j.Restarts, j.PodUID = j.Restarts+1, ""
@@ -105,10 +116,11 @@ func (in Input) checkGroups() (w wait.Wait) {
 	for _, g := range in.Journal.Groups {
 		switch now, listed := in.Groups[g.GroupReference]; {
 		case !listed && g.Messages == nil: // Unsafe covers the meta group and healthy consumers
+		case now.RaftGroup != g.RaftGroup && in.Step.Action == storecheck.Clean: // its owner has deleted it
 		case now.RaftGroup != g.RaftGroup:
 			w = gateSource.Closedf("stream %s is unavailable, or has been deleted or replaced", g.Stream)
 		case in.Step.Action == storecheck.Clean:
-			w = checkResult(g, now)
+			w = in.checkResult(g, now)
 		case slices.Contains(g.Rebuild, in.Step.Server):
 			w = in.checkSource(g, now)
 		}
@@ -119,10 +131,9 @@ func (in Input) checkGroups() (w wait.Wait) {
 	return w
 }
 
-// holds reports whether a replica still has what the kept one had.
-func holds(r replicas.Replica, kept *v1beta1.KeptMessages) bool {
-	return kept == nil ||
-		r.Last.Max >= uint64(kept.LastSequence) && (r.Gaps.Min == 0 || !ptr.Deref(kept.Contiguous, false))
+// reaches reports whether a replica ends no earlier than the kept one did.
+func reaches(r replicas.Replica, kept *v1beta1.KeptMessages) bool {
+	return kept == nil || r.Last.Max >= uint64(kept.LastSequence)
 }
 
 // checkSource blocks unless the step's server will copy a kept replica.
@@ -131,7 +142,7 @@ func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 	for _, server := range g.Keep {
 		r := now.On(server)
 		takesPart := r.State == replicas.Current || offline && r.Server != "" && r.State != replicas.Unloaded
-		if !takesPart || !holds(r, g.Messages) || len(g.Keep) > 1 && slices.Contains(now.Damaged, server) {
+		if !takesPart || !reaches(r, g.Messages) || len(g.Keep) > 1 && slices.Contains(now.Damaged, server) {
 			return gateSource.Closedf("the kept replica of %s on %s is not current, or has lost messages", now.Title, server)
 		}
 	}
@@ -155,15 +166,18 @@ func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 
 // checkResult blocks unless the old files are no longer needed. A difference in messages that were not rebuilt is left
 // to another repair.
-func checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+func (in Input) checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
 	switch {
 	case slices.ContainsFunc(g.Rebuild, func(server string) bool { return now.On(server).State != replicas.Current }):
 		return copying(now)
-	case g.Messages != nil && !now.Agrees():
-		return gateChecked.Closedf("the replicas of %s still differ", now.Title)
+	case g.Messages == nil:
+		return wait.Wait{}
+	case !now.Agrees() || !reaches(now.On(now.Leader), g.Messages):
+		return gateChecked.Closedf("the replicas of %s still differ, or end too early", now.Title)
 	}
-	return gateChecked.If(!holds(now.On(now.Leader), g.Messages),
-		now.Title+" has new gaps or an earlier end, from deletions or from damage to the kept replica")
+	// Copying can uncover damage in its source. A second kept replica would then differ.
+	return GateAccepted.If(len(g.Keep) == 1 && now.On(now.Leader).Removed.Min > uint64(g.Messages.Removed) && !in.Accepted,
+		"messages left "+now.Title+" during the repair, through its limits and clients or through damage to the kept replica")
 }
 
 func copying(now replicas.Group) wait.Wait {
@@ -182,5 +196,6 @@ func (in Input) checkRoom() wait.Wait {
 		}
 	}
 	return gateRoom.If(needed > in.Free, "the volume of "+in.Step.Server+" has no room for a second copy of the streams").
-		With(wait.EditSpec("Raise the storage request in spec.jetstream.volumeClaimTemplate"))
+		With(wait.EditSpec("If it can expand, raise the storage request in spec.jetstream.volumeClaimTemplate"),
+			wait.Do("Otherwise cancel the repair, and replace the server"))
 }

@@ -102,6 +102,8 @@ func input(r Request, restarts int32, now string) Input {
 func TestGates(t *testing.T) {
 	one, two, raft := request("b", "", "Fhf"), request("b", "a", "Fhh"), request("b", "", "Fuf")
 	offline := request("a", "c", "Ffl")
+	accepted := input(two, 2, "Hhh")
+	accepted.Accepted = true
 	for name, tc := range map[string]struct {
 		in   Input
 		want wait.Gate
@@ -109,7 +111,7 @@ func TestGates(t *testing.T) {
 		"intact leader":             {input(one, 0, "Fhf"), gateRestarted},
 		"the only damaged leads":    {input(one, 0, "fHf"), gateRestarted},
 		"kept replica is silent":    {input(one, 0, "Fh-"), gateSource},
-		"kept replica has a hole":   {input(one, 0, "Hhh"), gateSource},
+		"kept replica has a hole":   {input(one, 0, "Hhf"), gateSource},
 		"kept replica lost a part":  {input(one, 0, "Fhp"), gateSource},
 		"kept replicas are shorter": {input(one, 0, "Shs"), gateSource},
 		"stream is gone":            {input(one, 0, ""), gateSource},
@@ -127,7 +129,12 @@ func TestGates(t *testing.T) {
 		"rebuilt server is silent":  {input(one, 1, "F-f"), gateChecked},
 		"witness is silent":         {input(one, 1, "Ff-"), gateChecked},
 		"still different":           {input(one, 1, "Fhf"), gateChecked},
-		"same new hole everywhere":  {input(one, 1, "Hhh"), gateChecked},
+		"same new hole everywhere":  {input(two, 2, "Hhh"), GateAccepted},
+		"same new start everywhere": {input(two, 2, "Ppp"), GateAccepted},
+		"accepted":                  {accepted, gateRestarted},
+		"one kept, nothing removed": {input(two, 2, "Fff"), gateRestarted},
+		"deletions with a witness":  {input(one, 1, "Hhh"), gateRestarted},
+		"deleted after the rebuild": {input(one, 1, ""), gateRestarted},
 		"still unloaded":            {input(raft, 1, "Fuf"), gateChecked},
 		"loaded with a hole":        {input(raft, 1, "Fhf"), gateRestarted},
 		"healthy and not listed":    {input(raft, 1, ""), gateRestarted},
@@ -165,7 +172,7 @@ func TestRestartHappensOnce(t *testing.T) {
 func TestLeaderMoves(t *testing.T) {
 	for want, r := range map[string]Request{
 		`a ["x"]`: request("", "", "Fhf"), `a ["" "x"]`: request("", "", "fHf"),
-		`b ["" "y"]`: request("a", "b", "Fhh"), ` []`: request("a", "c", "Ffl"),
+		`b ["" "y"]`: request("a", "b", "Fhh"), ` ["" "x"]`: request("", "", "fHh"), ` []`: request("a", "c", "Ffl"),
 	} {
 		now := r.Groups[orders]
 		now.Consumers = map[string]string{"x": "b", "y": "a", "z": ""}
@@ -173,5 +180,13 @@ func TestLeaderMoves(t *testing.T) {
 		if got := fmt.Sprintf("%s %q", to, consumers); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestHasRebuilt(t *testing.T) {
+	before, after := input(request("b", "a", "Fhh"), 1, "").Journal, input(request("b", "a", "Fhh"), 2, "").Journal
+	if HasRebuilt(nil, orders) || HasRebuilt(&before, orders) || HasRebuilt(&after, v1beta1.GroupReference{}) ||
+		!HasRebuilt(&after, orders) {
+		t.Error("only a group whose last replica was rebuilt counts")
 	}
 }
