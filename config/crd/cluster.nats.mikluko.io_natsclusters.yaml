@@ -3481,13 +3481,15 @@ spec:
                           description: messages describes the kept messages. It is
                             absent if only the Raft state is rebuilt.
                           properties:
-                            contiguous:
-                              description: contiguous is true if that replica had
-                                no gap between its first and last message.
-                              type: boolean
                             lastSequence:
                               description: lastSequence is the last sequence of the
                                 kept replica when the repair began.
+                              format: int64
+                              minimum: 1
+                              type: integer
+                            removed:
+                              description: removed counts the sequences up to that
+                                one for which the replica had no message.
                               format: int64
                               minimum: 1
                               type: integer
