@@ -11,12 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
-const (
-	// maxSkew is the tolerated difference between the servers' clocks.
-	maxSkew = time.Minute
-	// loadTime is the uptime below which a missing Raft node is no sign of damage.
-	loadTime = 15 * time.Second
-)
+// maxSkew is the tolerated difference between the servers' clocks.
+const maxSkew = time.Minute
 
 // contents returns what a replica stores. now is the time of its server.
 func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
@@ -82,7 +78,7 @@ func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 	switch {
 	case h.name == leader:
 		return replicas.Current
-	case !h.Raft && g.failedToLoad(problem, server.Uptime):
+	case !h.Raft && g.failedToLoad(problem):
 		return replicas.Unloaded
 	case leader == "" || h.Leader != leader || i < 0 || server.Health.WriteFailed,
 		strings.HasSuffix(problem, "catching up"):
@@ -95,9 +91,9 @@ func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 
 // failedToLoad reports whether a failed health check points at the server's Raft state. nats-server does not always
 // keep the cause. If no server runs the group, that is more likely its account.
-func (g merged) failedToLoad(problem string, uptime time.Duration) bool {
+func (g merged) failedToLoad(problem string) bool {
 	return strings.HasSuffix(problem, " corrupt") || strings.HasSuffix(problem, "corrupt peer state") ||
-		strings.HasSuffix(problem, "group node missing") && uptime >= loadTime &&
+		strings.HasSuffix(problem, "group node missing") &&
 			slices.ContainsFunc(g.holders, func(h holder) bool { return h.Raft })
 }
 

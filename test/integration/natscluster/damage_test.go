@@ -130,6 +130,17 @@ func (l *disks) follow(keep string) {
 	l.Fatal("the status names no repair")
 }
 
+func (l *disks) roll() {
+	from := l.mark()
+	l.change("demo", moreMemory)
+	l.until(
+		"demo",
+		"rolled out",
+		func(c *v1beta1.NatsCluster) bool { return len(l.stops(from)) >= 3 && c.Status.Rollout == nil },
+	)
+	l.Expect(l.stops(from)).To(gomega.ContainElements(trio))
+}
+
 func isRepaired(cluster *v1beta1.NatsCluster) bool {
 	return cluster.Status.Repair == nil && reason(v1beta1.ConditionReplicasAgree, v1beta1.ReasonCountsMatch)(cluster)
 }
@@ -173,10 +184,7 @@ func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
 	l.Expect(groups[i].Members[1].Unavailable).To(gomega.BeTrue())
 
 	t.Log("The damage does not block a rollout.")
-	before := l.processes()
-	l.change("demo", moreMemory)
-	l.until("demo", "rolled out", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUpToDate))
-	l.checkAllRestarted(before)
+	l.roll()
 
 	from := l.mark()
 	l.follow("")
@@ -220,8 +228,7 @@ func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
 		l.corrupt(server, "$SYS/_js_/"+group+"/snapshots/*")
 		l.untilReported(v1beta1.ReasonRaftStateCorrupt)
 		if group == "S-R3F-*" { // the server is not ready, which must not block a rollout
-			l.change("demo", moreMemory)
-			l.until("demo", "rolled out", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUpToDate))
+			l.roll()
 		}
 		l.follow("")
 		l.expectRepaired(50)
@@ -233,6 +240,7 @@ func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
 
 // diverge leaves 120 messages on demo-0 and 20 on the others. A copy of the volume stands in for unflushed writes.
 func (l *disks) diverge() {
+	from := l.mark()
 	l.stop("demo-1")
 	flushed := filepath.Join(l.TempDir(), "store")
 	l.ok(nil, os.CopyFS(flushed, os.DirFS(l.kubelet.Dir("demo-2-0", "/data/jetstream/jetstream"))))
@@ -240,7 +248,6 @@ func (l *disks) diverge() {
 	l.stop("demo-2")
 	l.ok(nil, cmp.Or(os.RemoveAll(l.stores["demo-2"]), os.CopyFS(l.stores["demo-2"], os.DirFS(flushed))))
 	thaw := l.kubelet.Freeze("demo-0-0")
-	from := l.mark()
 	l.kubelet.MarkSchedulable("demo-1-0")
 	l.kubelet.MarkSchedulable("demo-2-0")
 	l.Eventually(func() bool { return l.readySince(from, "demo-1") && l.readySince(from, "demo-2") }).

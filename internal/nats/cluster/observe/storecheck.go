@@ -41,8 +41,8 @@ func (s Server) AcceptedStore() bool {
 	return exit != nil && exit.ExitCode == 0
 }
 
-// RepairReceipt returns the storecheck.Request.Receipt of the request that the Pod has carried out, if any, and the size
-// of the files that are set aside on its volume.
+// RepairReceipt returns the storecheck.Request.Receipt of the request that the Pod has carried out, if any, and the
+// size of the files that are set aside on its volume.
 func (s Server) RepairReceipt() (receipt string, bytes int64) {
 	if s.AcceptedStore() {
 		_, _ = fmt.Sscan(s.storeCheck().State.Terminated.Message, &bytes, &receipt) // both are optional

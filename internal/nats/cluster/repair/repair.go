@@ -93,7 +93,9 @@ func (v view) result(plan decide.Plan) *Result {
 		}
 	}
 	if w.Gate == decide.GateAccepted {
-		w = w.With(v.acceptance().Remedy("If that is expected, and the kept server logged no corruption, delete the old files"))
+		w = w.With(
+			v.acceptance().Remedy("If that is expected, and the kept server logged no corruption, delete the old files"),
+		)
 	} else if len(w.Remedies) == 0 {
 		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
 	}

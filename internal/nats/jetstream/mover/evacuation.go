@@ -219,7 +219,8 @@ func (e *evacuation) check() wait.Wait {
 		return gateDryRun.Closed("This is a dry run. See status.planned.").
 			With(wait.EditSpec("To make these moves, remove spec.dryRun"))
 	case len(p.Damaged) > 0:
-		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).With(access.AskForRepair)
+		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).
+			With(access.AskForRepair)
 	case len(p.Pinned) > 0:
 		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
 			With(wait.Do("Change their spec.placement.cluster"))

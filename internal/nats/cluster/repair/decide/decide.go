@@ -66,7 +66,8 @@ func Steps(j *v1beta1.RepairStatus) (steps []Step) {
 
 // HasRebuilt reports whether the repair, which may be nil, covers the group and only has old files left to delete.
 func HasRebuilt(j *v1beta1.RepairStatus, id v1beta1.GroupReference) bool {
-	return j != nil && slices.ContainsFunc(j.Groups, func(g v1beta1.RepairedGroup) bool { return g.GroupReference == id }) &&
+	return j != nil &&
+		slices.ContainsFunc(j.Groups, func(g v1beta1.RepairedGroup) bool { return g.GroupReference == id }) &&
 		!slices.ContainsFunc(Steps(j)[j.Restarts:], func(s Step) bool { return s.Action != storecheck.Clean })
 }
 
