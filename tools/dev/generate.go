@@ -73,7 +73,8 @@ func missingBounds(line string, has func(keyword string) bool) []string {
 	var bounds []string
 	switch intOrString := line == "x-kubernetes-int-or-string: true"; {
 	case line == "format: date-time":
-		bounds = []string{"pattern: " + timePattern}
+		// The API server accepts a list in place of a string that has a format. No list meets both of these limits.
+		bounds = []string{"pattern: " + timePattern, "maxItems: 0", "minItems: 1"}
 	case intOrString && has("pattern"): // a quantity, which takes quadratic time to parse
 		bounds = []string{"maxLength: 64"}
 	case intOrString, line == "format: int32": // older API servers ignore this format

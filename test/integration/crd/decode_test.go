@@ -104,6 +104,10 @@ func expectDecodable(
 // No webhook runs in this package.
 func TestUndecodableObjectsAreRejected(t *testing.T) {
 	f := env.NewFixture(t, 0)
+	err := f.Client.Create(t.Context(), f.Build("GarageKey", "list", "clusterRef: {name: a}, expiresAt: []"))
+	if err == nil || !strings.Contains(err.Error(), "expiresAt") {
+		t.Errorf("a list as a timestamp: got %v", err)
+	}
 	for name, valid := range map[string]bool{"2147483647": true, "2147483648": false, "1.0000000001": false} {
 		err := f.Client.Create(t.Context(), f.Build("GarageCluster", "n"+strings.ReplaceAll(name, ".", ""),
 			"storage: {metadata: {size: 1Gi}, data: {size: 1Gi}, podDisruptionBudget: {minAvailable: "+name+"}}"))
