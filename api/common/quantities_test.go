@@ -3,18 +3,23 @@ package common
 import (
 	"strings"
 	"testing"
+
+	"k8s.io/apimachinery/pkg/api/resource"
 )
 
 func TestCheckQuantities(t *testing.T) {
+	type fields struct {
+		Value string
+		Size  resource.Quantity
+	}
 	for text, valid := range map[string]bool{
-		`{"env":[{"value":"1e234567"}],"limits":{"intel.com/e1000":"1e3","x/e1000":1}}`: true,
-
-		`{"containers":[{"resources":{"limits":{"cpu":"1e-999999999"}}}]}`: false,
-		`{"sizeLimit":" 1E999999999"}`:                                     false,
-		`{"divisor":1e-999999999}`:                                         false,
-		`{"overhead":{"cpu":"1` + strings.Repeat("0", 64) + `"}}`:          false,
+		`{"value":"1e234567\u003e1234","size":"1e3"}`: true,
+		`{"size":"1e-999999999"}`:                     false,
+		`{"SIZE":" 1E999999999"}`:                     false,
+		`{"size":1e-999999999}`:                       false,
+		`{"size":"1` + strings.Repeat("0", 64) + `"}`: false,
 	} {
-		if err := CheckQuantities([]byte(text)); (err == nil) != valid {
+		if err := CheckQuantities[fields]([]byte(text)); (err == nil) != valid {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}

@@ -42,6 +42,8 @@ const (
 	// progressLines is the end of the log in which the latest progress is expected.
 	progressLines = 20
 	maxLogBytes   = 64 << 20
+	// resultLines covers the largest result, which a container runtime splits into lines of 8 KiB or more.
+	resultLines = 4096
 	// logPatience is how long the log of an ended Pod can be unreadable before its result counts as lost.
 	logPatience = 5 * time.Minute
 )
@@ -296,7 +298,7 @@ func (r Runner) resultOf(ctx context.Context, pod *corev1.Pod) (task.Result, err
 	if agent == nil || agent.State.Terminated == nil {
 		return failed(task.Interrupted, "The Pod ended: "+pods.NotReadyReason(pod)), nil
 	}
-	report, err := r.read(ctx, pod, nil)
+	report, err := r.read(ctx, pod, new(int64(resultLines)))
 	if report.Progress != nil {
 		r.recordProgress(*report.Progress)
 	}

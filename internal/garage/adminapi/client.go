@@ -176,7 +176,7 @@ func (c *Client) exchange(ctx context.Context, lease *budget.Lease, op call, bod
 		return nil, c.transportError(op, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	reply, err := lease.ReadAll(response.Body, c.bound+1)
+	reply, err := lease.ReadAll(lease.InTurn(ctx, response.Body), c.bound+1)
 	if err == nil && len(reply) <= c.bound {
 		err = lease.Add(budget.DecodingCost(reply, itemBytes))
 	}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 )
 
 // Class categorizes a failed call by what is known about its effect.
@@ -50,8 +52,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("call %s on Garage at %s: %s: %s", e.Call, e.Base, e.Class, e.Message)
 }
 
-// Unwrap returns context.DeadlineExceeded or context.Canceled if the context ended the call, and nil otherwise. Errors
-// from net/http are not wrapped because they can contain the token.
+// Unwrap returns context.DeadlineExceeded, context.Canceled or budget.ErrExhausted if that ended the call, and nil
+// otherwise. Errors from net/http are not wrapped because they can contain the token.
 func (e *Error) Unwrap() error { return e.cause }
 
 // Error codes of refused calls, for errors.Is. They match only Garage's own error body, never a proxy's status 404.
@@ -134,7 +136,7 @@ func (c *Client) transportError(op call, err error) *Error {
 		class = Ambiguous
 	}
 	e := c.fail(op, class, err.Error())
-	for _, cause := range []error{context.DeadlineExceeded, context.Canceled} {
+	for _, cause := range []error{context.DeadlineExceeded, context.Canceled, budget.ErrExhausted} {
 		if errors.Is(err, cause) {
 			e.cause = cause
 		}

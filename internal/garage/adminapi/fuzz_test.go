@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -32,11 +33,21 @@ func FuzzReplies(f *testing.F) {
 	})
 }
 
+func TestLongBlockHashesAreRejected(t *testing.T) {
+	for length, valid := range map[int]bool{64: true, 65: false} {
+		c := client(t, "http://member:3903", replying(200, of(`[{"blockHash":"`+strings.Repeat("a", length)+
+			`","refcount":1,"errorCount":1,"lastTrySecsAgo":1,"nextTryInSecs":1}]`)))
+		if _, err := c.ListBlockErrors(t.Context()); (err == nil) != valid {
+			t.Errorf("%d digits: got %v", length, err)
+		}
+	}
+}
+
 // The error must not pass for a reply that is too large, which some callers accept.
 func TestAReplyOfTinyItemsIsNotDecoded(t *testing.T) {
 	c := client(t, "http://member:3903", replying(200, "["+strings.Repeat("0,", 5_000_000)+"0]"))
 	_, err := c.ListKeys(t.Context())
-	if IgnoreTooLarge(err) == nil || !strings.Contains(err.Error(), budget.ErrExhausted.Error()) {
+	if IgnoreTooLarge(err) == nil || !errors.Is(err, budget.ErrExhausted) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -248,8 +248,12 @@ func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], err
 	}
 	return invokeNode(ctx, c, listBlockErrors, nil, func(o *object) []BlockError {
 		return list(o, o.raw, "the reply", func(o *object) BlockError {
+			hash := required[string](o, "blockHash")
+			if len(hash) > 64 { // callers remember hashes
+				o.errorf("blockHash is too long")
+			}
 			return BlockError{
-				Hash: required[string](o, "blockHash"), References: required[uint64](o, "refcount"),
+				Hash: hash, References: required[uint64](o, "refcount"),
 				Errors:     required[uint64](o, "errorCount"),
 				LastTryAgo: seconds(o, "lastTrySecsAgo"), NextTryIn: seconds(o, "nextTryInSecs"),
 			}

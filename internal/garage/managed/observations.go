@@ -47,9 +47,6 @@ type observation[V any] struct {
 	charge budget.Cached
 }
 
-// smallValue is the size up to which an observation costs no more than its object, and is not charged.
-const smallValue = 8 << 10
-
 // Get returns the observation that was stored with the given version, if any. The caller must not modify it. If
 // surveyed is false, it ignores renewals, so that the caller queries Garage itself once in each drift period.
 func (o *Observations[V]) Get(target connect.Target, id, version string, surveyed bool) (value V, ok bool) {
@@ -71,9 +68,7 @@ func (o *Observations[V]) Get(target connect.Target, id, version string, surveye
 // another response was stored in the meantime, either may be older, so neither is used.
 func (o *Observations[V]) Put(target connect.Target, id, version string, value V, requested time.Time) {
 	next := &observation[V]{size: budget.SizeOf(&value)}
-	if next.size > smallValue {
-		next.charge.Set(target.Cluster.Namespace, &value, 0, func() { o.Forget(target, id) })
-	}
+	next.charge.Set(target.Cluster.Namespace, &value, 0, func() { o.Forget(target, id) })
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	key, now := keyOf(target), time.Now()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -113,9 +114,9 @@ func (k Kind[T]) takeTurn(
 	if k.Cluster == nil {
 		return run(ctx, s, object)
 	}
-	// The cluster's namespace is charged, so a tenant cannot use its own servers to delay a revocation on a shared one.
+	// A tenant's replies from a shared cluster are charged apart from those of other tenants, and of its own servers.
 	provider, tenant := Locate(object, k.Cluster(object)).Namespace, object.GetNamespace()
-	ctx, lease := budget.OpenFor(ctx, provider)
+	ctx, lease := budget.OpenFor(ctx, strings.TrimSuffix(provider+"/"+tenant, "/"+provider))
 	defer lease.Release()
 	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)}
 	lane, urgent := fair.Lane{Group: provider, Tenant: tenant}, provider+"/urgent"

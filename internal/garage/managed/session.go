@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
@@ -124,7 +125,7 @@ func (s *Session) withFailover(run func() error) (err error) {
 	for range 2 {
 		err = run()
 		failure, failed := errors.AsType[*adminapi.Error](adminapi.IgnoreTooLarge(err))
-		if !failed || failure.Class == adminapi.Refused {
+		if !failed || failure.Class == adminapi.Refused || errors.Is(err, budget.ErrExhausted) {
 			break
 		}
 		if s.Pool.MarkFailed(s.Garage); !s.Garage.HasFallback {

@@ -21,6 +21,8 @@ const (
 	surveyPage = 200
 	// minSurveyed is the number of observations below which separate requests are cheaper than a page.
 	minSurveyed = 10
+	// maxGrowth is how many bytes a renewal may add to an observation without being charged for them.
+	maxGrowth = 4 << 10
 	// maxFailedPages ends the survey of a cluster after that many failures in a row.
 	maxFailedPages = 3
 )
@@ -67,8 +69,6 @@ func (s Survey[V]) Start(ctx context.Context) error {
 }
 
 func (s Survey[V]) run(ctx context.Context, key clusterKey, ids []string) error {
-	ctx, lease := budget.OpenFor(ctx, key.name.Namespace)
-	defer lease.Release()
 	target, err := connect.Resolve(ctx, s.Clusters, key.name)
 	if err != nil || keyOf(target) != key { // it was replaced, or now leads to another GarageCluster
 		return err
@@ -84,7 +84,9 @@ func (s Survey[V]) run(ctx context.Context, key clusterKey, ids []string) error 
 func (s Survey[V]) renewAll(ctx context.Context, garage *adminapi.Client, key clusterKey, ids []string) error {
 	for failures := 0; len(ids) > 0; {
 		requested := time.Now()
-		page, err := s.List(garage, ctx, ids[0], surveyPage)
+		leased, lease := budget.OpenFor(ctx, key.name.Namespace)
+		page, err := s.List(garage, leased, ids[0], surveyPage)
+		lease.Release()
 		if err != nil {
 			// Garage before 2.5 reports the unknown endpoint as an invalid request.
 			if failures++; failures == maxFailedPages || errors.Is(err, adminapi.ErrInvalidRequest) {
@@ -114,7 +116,7 @@ func (s Survey[V]) renew(key clusterKey, listed V, requested time.Time) {
 	defer s.Observations.mu.Unlock()
 	switch entry := s.Observations.clusters[key][s.ID(listed)]; {
 	case entry == nil || entry.version == "" || !entry.stored.Before(requested):
-	case s.Agrees(entry.value, listed) && budget.SizeOf(&listed) <= max(entry.size*2, smallValue):
+	case s.Agrees(entry.value, listed) && budget.SizeOf(&listed) <= entry.size+maxGrowth:
 		entry.value, entry.confirmed = listed, requested
 	default:
 		entry.version = ""

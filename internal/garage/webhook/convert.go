@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
@@ -57,7 +59,8 @@ func convert(raw []byte, apiVersion string) ([]byte, error) {
 			return nil, err
 		}
 		// No schema has checked the fields that came from annotations, and one undecodable object would stop the informer.
-		if raw, err = stored.MarshalJSON(); err != nil {
+		raw, err = stored.MarshalJSON()
+		if err := cmp.Or(err, common.CheckQuantities[v1beta2.GarageCluster](raw)); err != nil {
 			return nil, err
 		}
 		return raw, json.Unmarshal(raw, &v1beta2.GarageCluster{})

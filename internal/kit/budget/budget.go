@@ -1,7 +1,8 @@
 // Package budget bounds the memory that the replies of all servers occupy in one process.
 //
 // Memory is charged to a lease, which belongs to a namespace. Any namespace can use the whole budget. Once that is
-// full, the namespace that uses the most loses its largest lease, so each can count on an equal share. See ADR 54.
+// full, the namespace that uses the most loses its cached values and then its largest lease, so each can count on an
+// equal share. See ADR 54.
 package budget
 
 import (
@@ -20,6 +21,8 @@ const (
 	// defaultSize applies without GOMEMLIMIT.
 	defaultSize = 256 << 20
 	minSize     = 32 << 20
+	// smallValue is the size up to which a cached value costs no more than its object, and is not charged.
+	smallValue = 8 << 10
 	// evictionGrace is how long a lease waits for the holder of an evicted one to return its memory.
 	evictionGrace = 100 * time.Millisecond
 )
@@ -46,12 +49,16 @@ type pool struct {
 type account struct {
 	used   int
 	leases map[*Lease]int
+	// reader is the last lease that had the turn to read a large reply.
+	reader *Lease
 }
 
 // A Lease is the memory of one reply, reconcile, connection or cache entry. It is safe for concurrent use.
 type Lease struct {
 	pool      *pool
 	namespace string
+	parent    *Lease
+	isCache   bool
 	cancel    context.CancelCauseFunc
 	released  chan struct{}
 	once      sync.Once
@@ -63,6 +70,7 @@ type leaseKey struct{}
 // OpenFor returns a lease of the namespace, and a context that ends when the lease is evicted or released.
 func OpenFor(ctx context.Context, namespace string) (context.Context, *Lease) {
 	l := &Lease{pool: process, namespace: namespace, released: make(chan struct{})}
+	l.parent, _ = ctx.Value(leaseKey{}).(*Lease)
 	ctx, l.cancel = context.WithCancelCause(ctx)
 	return context.WithValue(ctx, leaseKey{}, l), l
 }
@@ -89,25 +97,31 @@ func Keep(ctx context.Context, bytes int) error {
 // A Cached is the charge for a value that outlives its reconcile. The zero value has no charge.
 type Cached struct{ release func() }
 
-// Set replaces the charge by one for value. When the memory is needed, or a lifetime other than zero ends, it calls
-// drop in another goroutine.
-func (c *Cached) Set(namespace string, value any, lifetime time.Duration, drop func()) {
+// Set replaces the charge by one for value, and reports whether that fits. If it does not, when the memory is needed,
+// or when a lifetime other than zero ends, it calls drop in another goroutine.
+func (c *Cached) Set(namespace string, value any, lifetime time.Duration, drop func()) bool {
 	c.Release()
+	size := SizeOf(value) - smallValue
+	if size <= 0 && lifetime == 0 {
+		return true
+	}
 	ctx, l := OpenFor(context.Background(), namespace)
+	l.isCache = true
 	expiry := time.AfterFunc(cmp.Or(lifetime, math.MaxInt64), l.Release)
 	stop := context.AfterFunc(ctx, func() {
 		drop()
 		expiry.Stop()
 		l.Release()
 	})
-	if l.Add(SizeOf(value)) != nil {
-		l.Release()
-	}
 	c.release = func() {
 		stop()
 		expiry.Stop()
 		l.Release()
 	}
+	if size > 0 && l.Add(size) != nil {
+		l.Release()
+	}
+	return ctx.Err() == nil
 }
 
 // Release ends the charge without calling drop.
@@ -153,14 +167,29 @@ func (p *pool) charge(l *Lease, bytes int) (evicted []*Lease, err error) {
 	}
 	for p.book(l, bytes); p.free < 0; {
 		victim := p.largest()
-		if victim == l {
-			p.book(l, -bytes)
-			return evicted, ErrExhausted
+		for own := l; own != nil; own = own.parent { // a request must not cancel its own reconcile
+			if victim == own {
+				p.book(l, -bytes)
+				return evicted, ErrExhausted
+			}
 		}
 		p.end(victim, ErrExhausted)
 		evicted = append(evicted, victim)
 	}
 	return evicted, nil
+}
+
+// takeTurn makes the lease its namespace's reader of a large reply, or returns the lease to wait for.
+func (p *pool) takeTurn(l *Lease) *Lease {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if a := p.accounts[l.namespace]; a != nil {
+		if a.reader != nil && a.reader != l && !a.reader.ended {
+			return a.reader
+		}
+		a.reader = l
+	}
+	return nil
 }
 
 func (p *pool) book(l *Lease, bytes int) {
@@ -170,7 +199,7 @@ func (p *pool) book(l *Lease, bytes int) {
 	p.free -= bytes
 }
 
-// largest returns the largest lease of the namespace that uses the most.
+// largest returns the largest cached value, or else the largest lease, of the namespace that uses the most.
 func (p *pool) largest() (found *Lease) {
 	top := &account{}
 	for _, a := range p.accounts {
@@ -179,7 +208,7 @@ func (p *pool) largest() (found *Lease) {
 		}
 	}
 	for l, used := range top.leases {
-		if used > top.leases[found] {
+		if found == nil || l.isCache && !found.isCache || l.isCache == found.isCache && used > top.leases[found] {
 			found = l
 		}
 	}

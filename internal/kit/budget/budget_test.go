@@ -1,9 +1,11 @@
 package budget
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,7 +53,7 @@ func TestCachedValuesAreDropped(t *testing.T) {
 		var charge Cached
 		dropped := make(chan string, 4)
 		set := func(name string, size int, lifetime time.Duration) {
-			charge.Set("cache", strings.Repeat("x", size), lifetime, func() { dropped <- name })
+			charge.Set("cache", strings.Repeat("x", smallValue+size), lifetime, func() { dropped <- name })
 			synctest.Wait()
 		}
 		set("replaced", 90, 0)
@@ -64,6 +66,46 @@ func TestCachedValuesAreDropped(t *testing.T) {
 				t.Errorf("dropped %q, want %q", got, want)
 			}
 		}
+	})
+}
+
+func TestCachedValuesYieldToRequests(t *testing.T) {
+	withBudget(t, 89, func(t *testing.T) {
+		for range 88 {
+			charge := &Cached{}
+			charge.Set("provider", strings.Repeat("x", smallValue+1), 0, func() {})
+			t.Cleanup(charge.Release)
+		}
+		take(t, "provider", 5, nil)
+	})
+}
+
+func TestARequestDoesNotCancelItsReconcile(t *testing.T) {
+	withBudget(t, 100, func(t *testing.T) {
+		reconcile := take(t, "tenant", 90, nil)
+		_, request := Open(reconcile)
+		defer request.Release()
+		if request.Add(20) == nil || reconcile.Err() != nil {
+			t.Error("the request evicted its reconcile")
+		}
+	})
+}
+
+func TestLargeRepliesTakeTurns(t *testing.T) {
+	const size = 4 << 20
+	withBudget(t, 3*size, func(t *testing.T) {
+		var all sync.WaitGroup
+		for range 8 {
+			all.Go(func() {
+				ctx, lease := OpenFor(t.Context(), "tenant")
+				defer lease.Release()
+				_, err := lease.ReadAll(lease.InTurn(ctx, bytes.NewReader(make([]byte, size))), size)
+				if <-time.After(time.Second); err != nil || ctx.Err() != nil {
+					t.Errorf("got %v and %v", err, ctx.Err())
+				}
+			})
+		}
+		all.Wait()
 	})
 }
 

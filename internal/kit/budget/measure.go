@@ -12,6 +12,8 @@ import (
 const (
 	// MaxHeaderBytes limits the headers of a reply. The default of net/http is 10 MiB.
 	MaxHeaderBytes = 16 << 10
+	// largeReply is the size above which the replies of a namespace take turns.
+	largeReply = 256 << 10
 	// memberBytes estimates the memory for one member of a JSON object or a map, without its text.
 	memberBytes = 96
 	// structBytes allows for the largest struct in a list that Unmarshal fills, and for the growth of that list.
@@ -22,6 +24,25 @@ const (
 func (l *Lease) ReadAll(r io.Reader, limit int) ([]byte, error) {
 	charge := meter(func(p []byte) error { return l.Add(2 * len(p)) })
 	return io.ReadAll(io.TeeReader(io.LimitReader(r, int64(limit)), charge))
+}
+
+// InTurn returns a reader for ReadAll that pauses a large reply until the namespace's previous one is released. Replies
+// that fit one at a time then do not evict each other.
+func (l *Lease) InTurn(ctx context.Context, r io.Reader) io.Reader {
+	read := 0
+	return io.TeeReader(r, meter(func(p []byte) error {
+		if read += len(p); read <= largeReply {
+			return nil
+		}
+		for other := l.pool.takeTurn(l); other != nil; other = l.pool.takeTurn(l) {
+			select {
+			case <-other.released:
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		return nil
+	}))
 }
 
 // Reader charges the context's lease for buffering and decoding the JSON that is read from r.

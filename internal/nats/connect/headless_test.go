@@ -42,7 +42,7 @@ func TestPoolFallsBackToTheHeadlessService(t *testing.T) {
 		{"nats://demo.example.com", "demo-headless.example.com:4222", true, false},
 	} {
 		pool := Pool{Preset: "test", TryHeadless: test.enabled, Dialer: func(string) nats.CustomDialer { return test.server }}
-		conn, err := pool.dial(types.NamespacedName{}, Settings{Servers: []string{test.url}})
+		conn, err := pool.dial(t.Context(), types.NamespacedName{}, Settings{Servers: []string{test.url}})
 		if (err == nil) != test.connects {
 			t.Errorf("%+v: got error %v", test, err)
 		}

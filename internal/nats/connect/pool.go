@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -65,6 +66,8 @@ type entry struct {
 	generation int64
 	settings   string // digest
 
+	// lease has the settings of the last attempt. Releasing it ends that attempt, or closes its connection.
+	lease    *budget.Lease
 	conn     *nats.Conn    // the last established connection
 	dialing  chan struct{} // non-nil during an attempt, and closed when it ends
 	err      error
@@ -73,6 +76,12 @@ type entry struct {
 
 func (e *entry) describes(connection *natsv1beta1.NatsConnection) bool {
 	return e != nil && e.uid == connection.UID && e.generation == connection.Generation
+}
+
+func (e *entry) end() {
+	if e.lease != nil {
+		e.lease.Release()
+	}
 }
 
 func (e *entry) isConnected() bool { return e.conn != nil && !e.conn.IsClosed() }
@@ -160,33 +169,36 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 		return nil, nil
 	}
 	if err == nil && e.dialing == nil && !e.isConnected() && e.mayRedial() {
-		e.dialing = make(chan struct{})
-		go p.attempt(key, e, settings, e.wasRejected())
+		e.end()
+		leased, lease := budget.OpenFor(context.WithoutCancel(ctx), key.Namespace)
+		e.dialing, e.lease = make(chan struct{}), lease
+		go p.attempt(leased, key, e, settings, e.wasRejected())
 	}
 	return e.dialing, err
 }
 
-func (p *Pool) attempt(key types.NamespacedName, e *entry, settings Settings, onProbation bool) {
-	conn, err := p.dial(key, settings)
+func (p *Pool) attempt(ctx context.Context, key types.NamespacedName, e *entry, settings Settings, onProbation bool) {
+	conn, err := p.dial(ctx, key, settings)
 	if err == nil && onProbation {
 		<-time.After(probation)
 	}
 	defer p.notify(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case err != nil:
+	if err != nil {
 		e.err = dialError(err, e.conn != nil)
-	case p.entries[key] != e:
-		go conn.Close()
-	default:
+		e.end()
+	} else {
 		e.conn, e.err = conn, nil
 	}
 	close(e.dialing)
 	e.dialing, e.dialedAt = nil, time.Now()
 }
 
-func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, error) {
+func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings Settings) (*nats.Conn, error) {
+	if err := budget.Keep(ctx, 3*budget.SizeOf(settings)); err != nil { // certificates are also kept parsed
+		return nil, err
+	}
 	options, err := settings.loginOptions()
 	if err != nil {
 		return nil, err
@@ -206,10 +218,10 @@ func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, er
 		dialer = p.Dialer(key.Namespace)
 		options = append(options, nats.SetCustomDialer(dialer))
 	}
-	conn, err := guard.Connect(key.Namespace, settings.Servers, options...)
+	conn, err := guard.Connect(ctx, settings.Servers, options...)
 	if err != nil && p.TryHeadless {
 		options = append(options, nats.SetCustomDialer(headlessDialer(dialer.Dial)))
-		if unready, err := guard.Connect(key.Namespace, settings.Servers, options...); err == nil {
+		if unready, err := guard.Connect(ctx, settings.Servers, options...); err == nil {
 			return unready, nil
 		}
 	}
@@ -267,8 +279,8 @@ func (p *Pool) replace(key types.NamespacedName, e *entry) {
 }
 
 func (p *Pool) remove(key types.NamespacedName) {
-	if e := p.entries[key]; e != nil && e.conn != nil {
-		go e.conn.Close() // Close flushes, which can block
+	if e := p.entries[key]; e != nil {
+		e.end()
 	}
 	delete(p.entries, key)
 }

@@ -2,14 +2,17 @@ package connect
 
 import (
 	"errors"
+	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nats-io/nats.go"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/test/support/hostile"
 )
 
 // noSuchHost fails as the resolver does.
@@ -43,5 +46,25 @@ func TestErrorsDoNotQuoteURLs(t *testing.T) {
 			strings.Contains(strings.ToUpper(failure.Message), "CANARY") {
 			t.Errorf("%s: got %#v, want reason %s", servers, err, want)
 		}
+	}
+}
+
+func TestAnEditEndsThePreviousAttempt(t *testing.T) {
+	var accepted atomic.Int32
+	server := hostile.Listen(t, func(conn net.Conn) {
+		accepted.Add(1)
+		_, _ = io.Copy(io.Discard, conn)
+	})
+	pool, connection := &Pool{Preset: "test"}, &natsv1beta1.NatsConnection{}
+	defer pool.Close()
+	connection.Spec.Servers = []string{server, server, server}
+	dialing, err := pool.refresh(t.Context(), connection)
+	if err != nil {
+		t.Fatal(err)
+	}
+	connection.Generation, connection.Spec.Servers = 1, []string{"127.0.0.1:1"}
+	_, _ = pool.Sync(t.Context(), connection)
+	if <-dialing; accepted.Load() > 1 {
+		t.Errorf("the old attempt went on to %d servers", accepted.Load())
 	}
 }

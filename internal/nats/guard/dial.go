@@ -30,9 +30,9 @@ const (
 
 var webSocketPorts = map[string]string{"ws": "80", "wss": "443"}
 
-// Connect is like nats.Connect, and charges the connection's memory to the namespace. The connection never reconnects.
+// Connect is like nats.Connect, but the connection never reconnects, ends with ctx and is charged to its namespace.
 // A custom dialer opens the TCP connection, and resolves host names.
-func Connect(namespace string, servers []string, options ...nats.Option) (connection *nats.Conn, err error) {
+func Connect(ctx context.Context, servers []string, options ...nats.Option) (connection *nats.Conn, err error) {
 	settings := nats.GetDefaultOptions()
 	for _, option := range options {
 		if err := option(&settings); err != nil {
@@ -55,7 +55,7 @@ func Connect(namespace string, servers []string, options ...nats.Option) (connec
 	}
 	err = nats.ErrNoServers
 	for _, server := range urls {
-		if connection, err = (dialer{namespace, server, settings}).connect(); err == nil {
+		if connection, err = (dialer{server, settings}).connect(ctx); err == nil || ctx.Err() != nil {
 			break
 		}
 	}
@@ -64,38 +64,43 @@ func Connect(namespace string, servers []string, options ...nats.Option) (connec
 
 // A dialer connects to one server.
 type dialer struct {
-	namespace string
-	server    *url.URL
-	settings  nats.Options
+	server   *url.URL
+	settings nats.Options
 }
 
 // connect presents every server to the library as one that speaks plain TCP.
-func (d dialer) connect() (*nats.Conn, error) {
+func (d dialer) connect(ctx context.Context) (*nats.Conn, error) {
 	plain := d.settings
 	plain.Url = d.server.String()
 	if port, found := webSocketPorts[d.server.Scheme]; found {
 		plain.Url = "nats://" + net.JoinHostPort(d.server.Hostname(), cmp.Or(d.server.Port(), port))
 	}
 	plain.Secure, plain.TLSHandshakeFirst, plain.TLSConfig = false, false, nil
-	plain.CustomDialer, plain.SkipHostLookup, plain.FlusherTimeout = d, true, writeTimeout
+	plain.CustomDialer = dialFunc(func(address string) (net.Conn, error) { return d.dial(ctx, address) })
+	plain.SkipHostLookup, plain.FlusherTimeout = true, writeTimeout
 	plain.AllowReconnect, plain.IgnoreDiscoveredServers = false, true
 	return plain.Connect()
 }
 
+type dialFunc func(address string) (net.Conn, error)
+
 // SkipTLSHandshake tells the library that Dial has set up TLS.
-func (dialer) SkipTLSHandshake() bool { return true }
+func (dialFunc) SkipTLSHandshake() bool { return true }
 
 // Dial implements nats.CustomDialer.
-func (d dialer) Dial(network, address string) (net.Conn, error) {
-	tcp := d.settings.CustomDialer
-	if tcp == nil {
-		tcp = &net.Dialer{Timeout: d.settings.Timeout}
+func (dial dialFunc) Dial(_, address string) (net.Conn, error) { return dial(address) }
+
+func (d dialer) dial(ctx context.Context, address string) (_ net.Conn, err error) {
+	var socket net.Conn
+	if d.settings.CustomDialer != nil {
+		socket, err = d.settings.CustomDialer.Dial("tcp", address)
+	} else {
+		socket, err = (&net.Dialer{Timeout: d.settings.Timeout}).DialContext(ctx, "tcp", address)
 	}
-	socket, err := tcp.Dial(network, address)
 	if err != nil {
 		return nil, err
 	}
-	leased, lease := budget.OpenFor(context.Background(), d.namespace)
+	leased, lease := budget.Open(ctx)
 	context.AfterFunc(leased, func() { _ = socket.Close() })
 	_ = socket.SetDeadline(time.Now().Add(d.settings.Timeout)) // the library resets it
 	c := &conn{Conn: socket, from: bufio.NewReaderSize(socket, maxLine), lease: lease, credit: idleCredit}
@@ -135,7 +140,7 @@ func (d dialer) startTLS(c *conn) error {
 	config := cmp.Or(d.settings.TLSConfig, &tls.Config{MinVersion: tls.VersionTLS12}).Clone()
 	config.ServerName = cmp.Or(config.ServerName, d.server.Hostname())
 	secured := tls.Client(c.Conn, config)
-	if err := secured.HandshakeContext(context.Background()); err != nil {
+	if err := secured.Handshake(); err != nil {
 		return fmt.Errorf("%w: %w", nats.ErrTLS, err)
 	}
 	c.Conn = secured

@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"regexp"
 	"strconv"
@@ -35,6 +36,8 @@ const (
 	idleCredit    = 256
 	requestCredit = 1024
 	maxCredit     = 16 * requestCredit
+	// bytesPerCredit prices a message that is discarded for lack of memory.
+	bytesPerCredit = 256 << 10
 )
 
 // ErrRejected means that the connection was closed because of what the server sent.
@@ -62,7 +65,7 @@ type conn struct {
 
 // Read returns only data that has been checked.
 func (c *conn) Read(p []byte) (int, error) {
-	if len(c.checked) == 0 {
+	for len(c.checked) == 0 {
 		if err := c.readOperation(); err != nil {
 			return 0, err
 		}
@@ -101,7 +104,7 @@ func (c *conn) readOperation() error {
 	switch {
 	case sizes == nil && !controlLine.Match(line):
 		return fmt.Errorf("%w: it is not the NATS protocol", ErrRejected)
-	case !c.spendCredit(sizes != nil):
+	case !c.spendCredit(1, sizes != nil):
 		return fmt.Errorf("%w: it was not requested", ErrRejected)
 	case sizes == nil:
 		c.checked = net.Buffers{line}
@@ -112,10 +115,10 @@ func (c *conn) readOperation() error {
 	return c.readMessage(line, header, size)
 }
 
-func (c *conn) spendCredit(isMessage bool) bool {
+func (c *conn) spendCredit(amount int, isMessage bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.credit--
+	c.credit -= amount
 	return c.credit >= 0 && (!isMessage || time.Since(c.requested) < replyWindow)
 }
 
@@ -123,14 +126,20 @@ func (c *conn) readMessage(line []byte, header, size int) error {
 	if size > maxMessage || header > min(size, budget.MaxHeaderBytes) {
 		return fmt.Errorf("%w: a message exceeds 64 MiB, or its headers 16 KiB", ErrRejected)
 	}
-	payload, err := c.lease.ReadAll(c.from, size+2)
+	rest := io.LimitReader(c.from, int64(size)+2)
+	payload, err := c.lease.ReadAll(rest, size+2)
 	queued := len(line) + header*headerFactor + size
 	if err == nil {
 		err = c.lease.Add(queued - 2*len(payload))
 	}
 	switch {
 	case errors.Is(err, budget.ErrExhausted):
-		return fmt.Errorf("%w: %w", ErrRejected, err)
+		// Only this request fails, because other tenants may share the connection.
+		if c.lease.Add(-2*len(payload)) != nil || !c.spendCredit(size/bytesPerCredit, true) {
+			return fmt.Errorf("%w: %w", ErrRejected, err)
+		}
+		_, err = io.Copy(io.Discard, rest)
+		return err
 	case err != nil:
 		return err
 	case len(payload) < size+2:

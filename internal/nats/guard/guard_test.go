@@ -15,6 +15,7 @@ import (
 	"github.com/gorilla/websocket"
 	"github.com/nats-io/nats.go"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/test/support/hostile"
 )
 
@@ -33,7 +34,7 @@ func serveEverywhere(t *testing.T, server hostile.NATS) map[string]func() (*nats
 	trust := nats.Secure(wss.Client().Transport.(*http.Transport).TLSClientConfig)
 	to := func(address string, options ...nats.Option) func() (*nats.Conn, error) {
 		return func() (*nats.Conn, error) {
-			return Connect("tenant", []string{address}, append(options, nats.Timeout(time.Minute))...)
+			return Connect(t.Context(), []string{address}, append(options, nats.Timeout(time.Minute))...)
 		}
 	}
 	return map[string]func() (*nats.Conn, error){
@@ -89,6 +90,27 @@ func TestLargeRepliesPass(t *testing.T) {
 	}
 }
 
+func TestAReplyBeyondTheBudgetKeepsTheConnection(t *testing.T) {
+	ctx, lease := budget.Open(t.Context())
+	defer lease.Release()
+	for size := 1 << 30; size > 0; size /= 2 {
+		_ = lease.Add(size)
+	}
+	_ = lease.Add(-1 << 20)
+	c, err := Connect(ctx, []string{hostile.Listen(t, hostile.NATS{Reply: func(w io.Writer, inbox string) {
+		for _, size := range []int{2 << 20, 400 << 10} {
+			_, _ = fmt.Fprintf(w, "MSG %s 1 %d\r\n%s\r\n", inbox, size, make([]byte, size))
+		}
+	}}.Serve)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if reply, err := c.Request("a", nil, time.Minute); err != nil || len(reply.Data) != 400<<10 {
+		t.Errorf("the second reply did not arrive: %v", err)
+	}
+}
+
 func TestTLSIsRequiredAndVerified(t *testing.T) {
 	plain, untrusted := hostile.Listen(t, hostile.NATS{}.Serve), httptest.NewTLSServer(nil)
 	defer untrusted.Close()
@@ -103,7 +125,7 @@ func TestTLSIsRequiredAndVerified(t *testing.T) {
 		{[]string{"ws" + untrusted.URL[4:]}, false, nats.ErrTLS},
 	} {
 		secure := func(o *nats.Options) error { o.Secure = test.secure; return nil }
-		if _, err := Connect("", test.servers, secure); !errors.Is(err, test.want) {
+		if _, err := Connect(t.Context(), test.servers, secure); !errors.Is(err, test.want) {
 			t.Errorf("%+v: got %v", test, err)
 		}
 	}
@@ -133,7 +155,7 @@ func FuzzServerData(f *testing.F) {
 			io.MultiReader(strings.NewReader(hostile.Info+"PONG\r\n"), pause, strings.NewReader(data)),
 		}
 		// The name counts as a request, so that messages are accepted.
-		c, err := Connect("", []string{"server"}, nats.SetCustomDialer(server), nats.Name("PUB "),
+		c, err := Connect(t.Context(), []string{"server"}, nats.SetCustomDialer(server), nats.Name("PUB "),
 			nats.ClosedHandler(func(*nats.Conn) { close(closed) }),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		if err != nil {

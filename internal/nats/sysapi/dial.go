@@ -1,6 +1,7 @@
 package sysapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,7 +12,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/nats/guard"
 )
 
@@ -75,30 +75,12 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	if options.TLS != nil {
 		settings = append(settings, nats.Secure(options.TLS))
 	}
-	type result struct {
-		conn *nats.Conn
-		err  error
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)() // ctx ends only the attempt
+	if client.conn, err = guard.Connect(lifetime, options.URLs, settings...); err != nil {
+		return nil, fmt.Errorf("connect to the system account: %w", cmp.Or(ctx.Err(), err))
 	}
-	done := make(chan result, 1)
-	go func() {
-		conn, err := guard.Connect(budget.Namespace(ctx), options.URLs, settings...)
-		done <- result{conn, err}
-	}()
-	select {
-	case <-ctx.Done():
-		go func() { // nats.Connect cannot be cancelled, so close a late connection
-			if late := <-done; late.conn != nil {
-				late.conn.Close()
-			}
-		}()
-		return nil, fmt.Errorf("connect to the system account: %w", ctx.Err())
-	case got := <-done:
-		if got.err != nil {
-			return nil, fmt.Errorf("connect to the system account: %w", got.err)
-		}
-		client.conn = got.conn
-		return client, nil
-	}
+	return client, nil
 }
 
 func (o Options) login() (nats.Option, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -70,12 +71,15 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 	if !known {
 		return errors.New(response.Why())
 	}
+	counted, lease := budget.Open(ctx) // the list is not kept
+	defer lease.Release()
 	var failed adminapi.Answer[[]adminapi.BlockError]
 	if adminapi.MayHaveBlockErrors(workers) {
-		if failed, err = api.ListBlockErrors(ctx); err != nil {
+		if failed, err = api.ListBlockErrors(counted); err != nil {
 			return err
 		}
 	}
+	failed.Node = n.id() // a reply must not choose the key under which it is remembered
 	count := len(failed.Value) - dangling.Count(ctx, api, failed, resync.IgnoreParts)
 	if count > 0 || !adminapi.AwaitsRetry(workers, len(failed.Value)) {
 		n.BlockErrors = observe.Magnitude(uint64(count))

@@ -7,9 +7,11 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
+	"context"
 	"encoding/json"
-	"io"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
@@ -32,6 +35,9 @@ const (
 	MaxKeys = 8192
 	// maxDecoded limits the decompressed size of a record, in bytes.
 	maxDecoded = 8 << 20
+	// maxCost limits the memory for decoding a record, at itemBytes for each item of a list. No valid one reaches it.
+	maxCost   = 64 << 20
+	itemBytes = 256
 	// maxIssuers limits the issuers of one revocation that is read from a Secret.
 	maxIssuers = 256
 )
@@ -205,10 +211,32 @@ func encode(r Record) []byte {
 	return buffer.Bytes()
 }
 
-// decode reports whether content is a record. It drops invalid parts, so that they reach no JWT, status or log.
-func decode(content []byte) (r Record, ok bool) {
+// decode reports whether content is a record. It returns an error if the memory budget does not allow an answer.
+func decode(ctx context.Context, content []byte) (r Record, ok bool, err error) {
+	leased, lease := budget.Open(ctx)
+	defer lease.Release()
+	var text []byte
 	reader, err := gzip.NewReader(bytes.NewReader(content))
-	if err != nil || json.NewDecoder(io.LimitReader(reader, maxDecoded)).Decode(&r) != nil {
+	if err == nil {
+		text, err = lease.ReadAll(lease.InTurn(leased, reader), maxDecoded)
+	}
+	if errors.Is(err, budget.ErrExhausted) || ctx.Err() != nil {
+		return Record{}, false, cmp.Or(ctx.Err(), err)
+	}
+	cost := budget.DecodingCost(text, itemBytes)
+	if cost > maxCost {
+		return Record{}, false, nil
+	}
+	if err := lease.Add(cost); err != nil {
+		return Record{}, false, err
+	}
+	r, ok = parse(text)
+	return r, ok, budget.Keep(ctx, budget.SizeOf(&r))
+}
+
+// parse drops the invalid parts of a record, so that they reach no JWT, status or log.
+func parse(text []byte) (r Record, ok bool) {
+	if json.Unmarshal(text, &r) != nil {
 		return Record{}, false
 	}
 	for _, key := range []string{r.PublicKey, r.Operator, r.System} {
@@ -233,5 +261,5 @@ func validRevocations(list []v1beta1.Revocation) []v1beta1.Revocation {
 			len(entry.Issuers) > maxIssuers || len(entry.Tenant) > validation.DNS1123LabelMaxLength ||
 			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
 	})
-	return list[:min(len(list), revocation.Limit)]
+	return slices.Clone(list[:min(len(list), revocation.Limit)])
 }

@@ -1,7 +1,10 @@
 package record
 
 import (
+	"bytes"
+	"compress/gzip"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -156,14 +160,14 @@ func TestFullRecordsFitIntoASecret(t *testing.T) {
 	for _, full := range []Record{account, operator} {
 		content := encode(full)
 		g.Expect(len(content)).To(gomega.BeNumerically("<", corev1.MaxSecretSize-1024))
-		decoded, _ := decode(content)
+		decoded, _, _ := decode(t.Context(), content)
 		g.Expect(digest.Of(decoded)).To(gomega.Equal(digest.Of(full)))
 	}
 }
 
 func TestDecodeDropsInvalidContent(t *testing.T) {
 	g, valid := gomega.NewWithT(t), randomKey(nkeys.PrefixByteUser)
-	decoded, _ := decode(encode(Record{
+	decoded, _, _ := decode(t.Context(), encode(Record{
 		Keys:        map[string]Entry{valid: {}, "text": {}},
 		Revocations: []v1beta1.Revocation{{RevokedKey: v1beta1.RevokedKey{PublicKey: "text", At: metav1.Now()}}},
 	}))
@@ -172,7 +176,25 @@ func TestDecodeDropsInvalidContent(t *testing.T) {
 	for _, content := range [][]byte{
 		[]byte("text"), encode(Record{PublicKey: "text"}), encode(Record{Holder: strings.Repeat("x", maxDecoded)}),
 	} {
-		_, ok := decode(content)
+		_, ok, _ := decode(t.Context(), content)
 		g.Expect(ok).To(gomega.BeFalse())
+	}
+}
+
+func TestDecodingStaysWithinTheBudget(t *testing.T) {
+	var bomb bytes.Buffer
+	writer := gzip.NewWriter(&bomb)
+	_, _ = writer.Write([]byte(`{"revocations":[` + strings.Repeat("{},", 300_000) + `{}]}`))
+	_ = writer.Close()
+	if _, ok, err := decode(t.Context(), bomb.Bytes()); ok || err != nil {
+		t.Errorf("a record of tiny items must count as malformed: got %t and %v", ok, err)
+	}
+	ctx, lease := budget.Open(t.Context())
+	defer lease.Release()
+	for size := 1 << 30; size > 0; size /= 2 {
+		_ = lease.Add(size)
+	}
+	if _, _, err := decode(ctx, encode(Record{})); !errors.Is(err, budget.ErrExhausted) {
+		t.Errorf("a full budget must not make a record absent: got %v", err)
 	}
 }

@@ -3,17 +3,18 @@ package record
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -25,8 +26,7 @@ const (
 	// dataKey has the record, as compressed JSON, in the records Secret and in the seed Secret with its copy.
 	dataKey = "records.json.gz"
 
-	cacheSize = 1024
-	cacheTTL  = 2 * time.Minute
+	cacheTTL = 2 * time.Minute
 )
 
 // Stored is a record as it was read.
@@ -50,47 +50,71 @@ func (s Stored) Exists() bool { return s.PublicKey != "" }
 type Store struct {
 	secrets *keys.Store
 	writer  client.Client
-	cache   *utilcache.LRUExpireCache
+	cache   sync.Map // UID to *cached
 }
 
 // NewStore returns a Store.
 func NewStore(secrets *keys.Store, writer client.Client) *Store {
-	return &Store{secrets: secrets, writer: writer, cache: utilcache.NewLRUExpireCache(cacheSize)}
+	return &Store{secrets: secrets, writer: writer}
 }
 
 // Load reads the record of an account or NatsOperator, of which it needs only the kind, namespace and name.
 // Malformed content counts as absent.
 func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, err error) {
+	if namespace := object.GetNamespace(); namespace != budget.Namespace(ctx) { // its tenant chooses the size
+		leased, lease := budget.OpenFor(ctx, namespace)
+		defer lease.Release()
+		ctx = leased
+	}
 	stored.owner = keys.OwnerOf(object)
 	stored.secret, err = s.secrets.Get(ctx, object.GetNamespace(), stored.owner.Generated().Records)
 	if err != nil {
 		return Stored{}, err
 	}
 	if secret := stored.secret; isGenerated(secret, stored.owner) {
-		if record, ok := decode(secret.Data[dataKey]); ok {
+		if record, ok, err := decode(ctx, secret.Data[dataKey]); err != nil {
+			return Stored{}, err
+		} else if ok {
 			stored.Record, stored.digest, stored.IsCopy = record, digest.Of(record), !isOriginal(secret)
 			stored.HasSecret = true
-			s.cache.Add(object.GetUID(), record, cacheTTL)
+			s.remember(object, record)
 			return stored, nil
 		}
 	}
 	seed, err := s.seedSecret(ctx, stored.owner)
 	if stored.HasSecret = seed != nil; seed != nil {
-		if record, ok := decode(seed.Data[dataKey]); ok {
+		if record, ok, err := decode(ctx, seed.Data[dataKey]); err != nil {
+			return Stored{}, err
+		} else if ok {
 			stored.Record, stored.IsCopy = record, true
 		}
 	}
 	if err == nil {
-		s.cache.Add(object.GetUID(), stored.Record, cacheTTL)
+		s.remember(object, stored.Record)
 	}
 	return stored, err
 }
 
+type cached struct {
+	Record
+	charge budget.Cached
+}
+
+func (s *Store) remember(owner client.Object, record Record) {
+	uid, entry := owner.GetUID(), &cached{Record: record}
+	fits := entry.charge.Set(owner.GetNamespace(), &record, cacheTTL, func() { s.cache.Delete(uid) })
+	if old, found := s.cache.Swap(uid, entry); found {
+		old.(*cached).charge.Release()
+	}
+	if !fits {
+		s.cache.Delete(uid)
+	}
+}
+
 // Cached returns the record of an object that exists, as this process last read or wrote it.
 func (s *Store) Cached(ctx context.Context, object client.Object) (Record, error) {
-	cached, _ := s.cache.Get(object.GetUID())
-	if record, ok := cached.(Record); ok {
-		return record, nil
+	if entry, ok := s.cache.Load(object.GetUID()); ok {
+		return entry.(*cached).Record, nil
 	}
 	stored, err := s.Load(ctx, object)
 	return stored.Record, err
@@ -141,7 +165,7 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 	if err != nil && !s.secrets.IsClosed(ctx, owner.GetNamespace(), err) {
 		return fmt.Errorf("writing Secret %s: %w", name, err)
 	}
-	s.cache.Add(owner.GetUID(), next, cacheTTL)
+	s.remember(owner, next)
 	return nil
 }
 

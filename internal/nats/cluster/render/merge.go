@@ -70,7 +70,7 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	plain, err := json.Marshal(withoutDirectives(fields))
-	if err := cmp.Or(err, common.CheckQuantities(raw)); err != nil {
+	if err := cmp.Or(err, common.CheckQuantities[corev1.PodSpec](plain)); err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
 	}
 	if err := unmarshalStrict(plain, &corev1.PodSpec{}); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -277,7 +278,9 @@ func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statist
 	case blocks.ResyncErrors == 0:
 		return wait.Wait{}
 	}
-	failed, err := api.ListBlockErrors(ctx)
+	counted, lease := budget.Open(ctx) // the list is not kept
+	defer lease.Release()
+	failed, err := api.ListBlockErrors(counted)
 	if err != nil {
 		return layout.GateAnswers.Closedf("did not report its block errors: %v", err)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -238,9 +239,10 @@ func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time)
 }
 
 func (r *repair) allSeenIdle(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
-	all := len(workers) > 0
+	all, before := len(workers) > 0, r.idle
+	r.idle = map[uint64]bool{} // forgets the workers that are no longer listed
 	for _, worker := range workers {
-		r.idle[worker.ID] = r.idle[worker.ID] || !busy(worker) && worker.ConsecutiveErrors == 0
+		r.idle[worker.ID] = before[worker.ID] || !busy(worker) && worker.ConsecutiveErrors == 0
 		all = all && r.idle[worker.ID]
 	}
 	return all
@@ -355,8 +357,10 @@ func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 			return c.repair == adminapi.RepairBlocks && slices.ContainsFunc(adminapi.ResyncWorkers(all), busy)
 		})
 	}
+	counted, lease := budget.Open(ctx) // the list is not kept
+	defer lease.Release()
 	if err == nil && c.repair == adminapi.RepairBlocks {
-		failed, err = api.ListBlockErrors(ctx)
+		failed, err = api.ListBlockErrors(counted)
 	}
 	if err == nil && c.progress.round == secondPass && c.progress.repairs[id] == nil {
 		member.Unfit, err = merkleBacklog(ctx, api)

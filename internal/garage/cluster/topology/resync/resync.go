@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -157,9 +158,10 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, faile
 // allSeenIdle reports whether each worker has been seen idle at some point. Under write load they are never all idle at
 // once.
 func (s *memberProgress) allSeenIdle(workers []adminapi.Worker) bool {
-	all := true
+	all, before := true, s.idle
+	s.idle = map[uint64]bool{} // forgets the workers that are no longer listed
 	for _, worker := range workers {
-		s.idle[worker.ID] = s.idle[worker.ID] || worker.State == adminapi.WorkerIdle
+		s.idle[worker.ID] = before[worker.ID] || worker.State == adminapi.WorkerIdle
 		all = all && s.idle[worker.ID]
 	}
 	return all
@@ -307,7 +309,9 @@ func queryWorkers(
 	if !adminapi.MayHaveBlockErrors(workers) {
 		return fact.Known(report)
 	}
-	blocks, err := api.ListBlockErrors(ctx)
+	counted, lease := budget.Open(ctx) // the list is not kept
+	defer lease.Release()
+	blocks, err := api.ListBlockErrors(counted)
 	if err != nil {
 		return fact.Unknown[MemberState](err.Error())
 	}
