@@ -219,6 +219,8 @@ spec:
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       description: |-
@@ -295,6 +297,8 @@ spec:
                       update.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   servers:
                     description: servers is the number of known servers.
@@ -319,6 +323,8 @@ spec:
                   have that JWT, so a deletion of the account is repeated until then. The year 9999 means never.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               holder:
                 description: holder records that this object has written the account
@@ -342,6 +348,8 @@ spec:
                       this object took the account.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   uid:
                     description: uid is the metadata.uid that the other fields apply
@@ -378,6 +386,8 @@ spec:
                         that second are invalid.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     expiredBy:
                       description: |-
@@ -385,6 +395,8 @@ spec:
                         set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     issuers:
                       description: |-
@@ -467,6 +479,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -544,6 +558,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

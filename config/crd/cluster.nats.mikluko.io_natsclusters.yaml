@@ -3049,6 +3049,8 @@ spec:
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       description: |-
@@ -3369,6 +3371,8 @@ spec:
                   routes to a majority. It is absent otherwise.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
@@ -3424,11 +3428,15 @@ spec:
                         NATS admits a server of this name to the meta group again.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     since:
                       description: since is when the phase began.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     volumeUID:
                       description: volumeUID identifies the volume whose loss was
@@ -3547,6 +3555,8 @@ spec:
                     description: since is when the request was accepted.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                 required:
                 - groups
@@ -3581,6 +3591,8 @@ spec:
                         description: since is when the next restart was first blocked.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       waitingFor:
                         description: waitingFor is the first gate that has not passed.
@@ -3731,6 +3743,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -3808,6 +3822,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

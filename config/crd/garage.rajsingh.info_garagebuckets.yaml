@@ -263,6 +263,8 @@ spec:
                           description: expirationDate deletes objects from this date
                             on. It must be midnight UTC, such as 2030-01-01T00:00:00Z.
                           format: date-time
+                          maxItems: 0
+                          minItems: 1
                           pattern: ^2[0-9-]{9}T00:00:00Z$
                           type: string
                         expirationDays:
@@ -567,6 +569,8 @@ spec:
                     lastTransitionTime:
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       maxLength: 32768
@@ -606,6 +610,8 @@ spec:
                 description: createdAt is when the bucket was created.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               globalAlias:
                 description: globalAlias is the bucket's current name.
@@ -780,6 +786,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -857,6 +865,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

@@ -5683,6 +5683,8 @@ spec:
                     lastTransitionTime:
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       maxLength: 32768
@@ -5766,6 +5768,8 @@ spec:
                       abandoned.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   fromFactor:
                     description: fromFactor is the previous replication factor.
@@ -5794,6 +5798,8 @@ spec:
                     description: phaseStartedAt is when the current phase began.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   purgeId:
                     description: purgeId identifies this migration in the names of
@@ -5806,11 +5812,15 @@ spec:
                       and the downtime ended.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   startedAt:
                     description: startedAt is when the downtime began.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   toFactor:
                     description: toFactor is the new replication factor.
@@ -5939,6 +5949,8 @@ spec:
                     description: triggeredAt is when the operation started.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   type:
                     description: type is the annotation name without its prefix.
@@ -6232,6 +6244,8 @@ spec:
                         It is unset while the site is connected.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     name:
                       description: name is the site's name in spec.remoteClusters.
@@ -6283,6 +6297,8 @@ spec:
                     description: verifiedAt is when the last verification ended.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                 type: object
               replicationFactor:
@@ -6315,6 +6331,8 @@ spec:
                       left. The GarageCluster can then be deleted.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   drainedNodeIds:
                     description: drainedNodeIds are the nodes whose drain has completed,
@@ -6346,6 +6364,8 @@ spec:
                     description: startedAt is when the operator accepted the request.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                 type: object
               storageDrain:
@@ -6381,6 +6401,8 @@ spec:
                             without errors.
                           format: date-time
                           pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
                           type: string
                         idle:
                           description: idle lists the IDs of the resync workers seen
@@ -6410,6 +6432,8 @@ spec:
                             the repair.
                           format: date-time
                           pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
                           type: string
                         worker:
                           description: worker is the ID of the repair's worker. It
@@ -6431,6 +6455,8 @@ spec:
                     description: completedAt is when every phase had passed.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   copies:
                     description: copies are the block repairs with which the remaining
@@ -6450,6 +6476,8 @@ spec:
                             without errors.
                           format: date-time
                           pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
                           type: string
                         idle:
                           description: idle lists the IDs of the resync workers seen
@@ -6479,6 +6507,8 @@ spec:
                             the repair.
                           format: date-time
                           pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
                           type: string
                         worker:
                           description: worker is the ID of the repair's worker. It
@@ -6508,6 +6538,8 @@ spec:
                       can complete, given Garage's fixed delays.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   garageNodeId:
                     description: garageNodeId is the Garage node ID whose role is
@@ -6541,6 +6573,8 @@ spec:
                           scan.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       token:
                         description: token uniquely identifies the scan and its Pod.
@@ -6577,6 +6611,8 @@ spec:
                           scan.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       token:
                         description: token uniquely identifies the scan and its Pod.
@@ -6627,6 +6663,8 @@ spec:
                       empty.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   recount:
                     description: |-
@@ -6644,6 +6682,8 @@ spec:
                           without errors.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       idle:
                         description: idle lists the IDs of the resync workers seen
@@ -6672,6 +6712,8 @@ spec:
                           the repair.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       worker:
                         description: worker is the ID of the repair's worker. It is
@@ -6750,6 +6792,8 @@ spec:
                       layout versions.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   sourceRepair:
                     description: sourceRepair is the block repair of the draining
@@ -6766,6 +6810,8 @@ spec:
                           without errors.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       idle:
                         description: idle lists the IDs of the resync workers seen
@@ -6794,6 +6840,8 @@ spec:
                           the repair.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         type: string
                       worker:
                         description: worker is the ID of the repair's worker. It is
@@ -6810,6 +6858,8 @@ spec:
                     description: startedAt is when the drain started.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   step:
                     description: |-
@@ -6961,6 +7011,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -7038,6 +7090,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

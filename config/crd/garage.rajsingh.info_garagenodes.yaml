@@ -2034,6 +2034,8 @@ spec:
                     lastTransitionTime:
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       maxLength: 32768
@@ -2132,6 +2134,8 @@ spec:
                     description: completedAt is when the final check passed.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   layoutVersion:
                     description: layoutVersion is the layout version in which the
@@ -2193,6 +2197,8 @@ spec:
                   that the operator scheduled began.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               layoutVersion:
                 description: layoutVersion is the layout version that inLayout, zone,
@@ -2403,6 +2409,8 @@ spec:
                       if the operator has not seen a completed one.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   corruptBlocks:
                     description: corruptBlocks is the number of corrupt blocks that
@@ -2437,6 +2445,8 @@ spec:
                   can be deleted without a drain. It is cleared if the node runs again.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               version:
                 description: version is the Garage version that the node reports.

@@ -243,6 +243,8 @@ spec:
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       description: |-
@@ -298,6 +300,8 @@ spec:
                   this status. It does not advance in steady state.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               name:
                 description: name is the name on the server.
@@ -309,6 +313,8 @@ spec:
                   again under terminalPolicy Retry.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
@@ -361,6 +367,8 @@ spec:
                         description: time is when the server reported it.
                         format: date-time
                         pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
                         maxLength: 64
                         minLength: 1
                         type: string
@@ -372,6 +380,8 @@ spec:
                     description: created is when the object was created on the server.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -434,6 +444,8 @@ spec:
                             but has been since the stream's leader started.
                           format: date-time
                           pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
                           type: string
                         name:
                           description: name is the name of the origin stream, followed
@@ -538,6 +550,8 @@ spec:
                     description: started is when the servers began the move.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   to:
                     description: to is the target NATS cluster.
@@ -566,6 +580,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -643,6 +659,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

@@ -28,6 +28,7 @@ func (hangingReader) Get(ctx context.Context, key client.ObjectKey, _ client.Obj
 func TestHangingSourcesDelayNoOtherRevocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := Access{Session: &resource.Session{Env: resource.Env{Live: hangingReader{}}}, Status: &v1alpha1.OperationStatus{}}
+		a.Owner = &v1alpha1.HoldfastBackup{}
 		for _, namespace := range []string{"a", "b", "c", "d", "shared"} {
 			a.Status.Credentials = append(a.Status.Credentials, v1alpha1.Credential{
 				Type: v1alpha1.TemporaryUser, Job: "job", Source: v1alpha1.ObjectReference{Namespace: namespace},

@@ -326,6 +326,8 @@ spec:
                       An acknowledgement does not cover later ones.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                   missing:
                     description: missing objects are only at the source.
@@ -370,6 +372,8 @@ spec:
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       description: |-
@@ -504,6 +508,8 @@ spec:
                         at the latest.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     id:
                       description: id is the ID of the Garage key, or the name of
@@ -571,6 +577,8 @@ spec:
                 description: finishedAt is when it completed or failed.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               heldBy:
                 description: heldBy is the Kubernetes cluster that had written the
@@ -681,6 +689,8 @@ spec:
                       unavailable.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                 type: object
               missing:
@@ -851,6 +861,8 @@ spec:
                       description: startedAt is when the backup began.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     verified:
                       description: verified reports whether the run has a copy that
@@ -866,6 +878,8 @@ spec:
                 description: startedAt is when the operation started.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               total:
                 description: total sums up the streams and buckets.
@@ -903,6 +917,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -980,6 +996,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

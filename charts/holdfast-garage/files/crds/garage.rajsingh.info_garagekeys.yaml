@@ -182,6 +182,8 @@ spec:
                   expiresAt is when Garage stops accepting the key, such as 2030-01-01T00:00:00Z. Removing the field removes
                   the expiry. If this GarageKey never had the field, the key keeps its current expiry. A new key has none.
                 format: date-time
+                maxItems: 0
+                minItems: 1
                 pattern: ^[2-9][0-9-]{9}T[0-9:]{8}(\.[0-9]{1,9})?(Z|[+-][01][0-9]:[0-5][0-9])$
                 type: string
               importKey:
@@ -467,6 +469,8 @@ spec:
                     lastTransitionTime:
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       maxLength: 32768
@@ -506,11 +510,15 @@ spec:
                 description: createdAt is when the key was created in Garage.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               expiresAt:
                 description: expiresAt is when Garage stops accepting the key.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               holder:
                 description: |-
@@ -607,6 +615,8 @@ spec:
                       which starts the overlap.
                     format: date-time
                     pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
                     type: string
                 required:
                 - accessKeyId
@@ -616,6 +626,8 @@ spec:
                   key.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               rotationRevision:
                 description: rotationRevision is the spec.rotation.revision of the
@@ -669,6 +681,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -746,6 +760,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation

@@ -280,6 +280,8 @@ spec:
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     message:
                       description: |-
@@ -335,6 +337,8 @@ spec:
                   only with spec.jwtTTL.
                 format: date-time
                 pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                maxItems: 0
+                minItems: 1
                 type: string
               issuedJWT:
                 description: |-
@@ -377,6 +381,8 @@ spec:
                         that second are invalid.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     expiredBy:
                       description: |-
@@ -384,6 +390,8 @@ spec:
                         set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     publicKey:
                       description: publicKey is the user key, or * for all users.
@@ -419,6 +427,8 @@ spec:
                         can take any time, such as copying data.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     done:
                       description: done is the number of steps that have finished.
@@ -496,6 +506,8 @@ spec:
                       description: since is when this gate closed in this step.
                       format: date-time
                       pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      maxItems: 0
+                      minItems: 1
                       type: string
                     step:
                       description: step is the member or phase that the operation
