@@ -18,9 +18,11 @@ func (a *app) recoverCommand() *cobra.Command {
 		overwrite, accept []string
 	)
 	command := &cobra.Command{
-		Use: "recover (-f FILE | -k DIRECTORY)", GroupID: "operate", Args: cobra.NoArgs,
-		Short: "Rebuild everything from manifests and backups after a total loss",
-		Long: `Read the backups of every HoldfastBackupSchedule in the manifests, and ask for the previous Kubernetes cluster's
+		Use:     "recover (-f FILE | -k DIRECTORY)",
+		GroupID: "operate",
+		Args:    cobra.NoArgs,
+		Short:   "Rebuild everything from manifests and backups after a total loss",
+		Long: `Read the backups of every schedule in the manifests, and ask for the previous Kubernetes cluster's
 ID. Then restore the identities, apply the servers and their resources, and restore the data. The schedules and your
 applications are applied last. It needs permission to apply the manifests, and to read and create Secrets.
 

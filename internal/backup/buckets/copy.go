@@ -78,8 +78,15 @@ func (c *Copy) Run(ctx context.Context) (*Survey, error) {
 	case copied.failed.count > 0:
 		return after, failure.New(task.Differs, "%w", copied.failed.describe("were not copied"))
 	}
-	return after, failure.New(task.Differs, "the buckets differ: %d objects are missing, %d changed, %d unreadable and %d "+
-		"only in the target", after.Missing, after.Changed, after.Unreadable, after.Extra)
+	return after, failure.New(
+		task.Differs,
+		"the buckets differ: %d objects are missing, %d changed, %d unreadable and %d "+
+			"only in the target",
+		after.Missing,
+		after.Changed,
+		after.Unreadable,
+		after.Extra,
+	)
 }
 
 func (c *Copy) deletions(s *Survey) int64 {

@@ -62,8 +62,10 @@ func (c *copyIn) step(ctx context.Context) error {
 	spec, status := c.object.Spec, &c.object.Status
 	if overwrite := c.consent(); status.Phase == v1alpha1.PhaseBlocked && len(status.Conflicts) > 0 {
 		if status.OverwriteToken = overwrite.Token; !overwrite.Given() {
-			return resource.Blocked(gateOverwrite.Closedf("In GarageBucket %s, %s", spec.BucketName, status.Conflicts[0].Problem).
-				With(c.Deletion("To keep them, delete this copy"), overwrite.Remedy("Otherwise, acknowledge that")))
+			return resource.Blocked(
+				gateOverwrite.Closedf("In GarageBucket %s, %s", spec.BucketName, status.Conflicts[0].Problem).
+					With(c.Deletion("To keep them, delete this copy"), overwrite.Remedy("Otherwise, acknowledge that")),
+			)
 		}
 		c.Events.Discard(c.object, nil, "the overwrite was acknowledged", overwrite.Loss)
 	}

@@ -22,7 +22,11 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 	if err := a.Live.Get(ctx, name, declared); client.IgnoreNotFound(err) != nil {
 		return explainRead(err, garagev1beta1.KindGarageBucket, name.Namespace)
 	}
-	unready := notReady(inspect(garagev1beta1.KindGarageBucket, name), "GarageBucket %s is missing or not Ready", name.Name)
+	unready := notReady(
+		inspect(garagev1beta1.KindGarageBucket, name),
+		"GarageBucket %s is missing or not Ready",
+		name.Name,
+	)
 	if !meta.IsStatusConditionTrue(declared.Status.Conditions, resource.ConditionReady) {
 		return unready
 	}

@@ -57,7 +57,13 @@ func TestRecover(t *testing.T) {
 	f.await(f.home, "NatsUser", "app", "True")
 	f.Must(f.bucket("photos").Put(ctx, f.garage, "a", []byte("old")))
 
-	f.create(f.home, schedule, "thief", "%s, sources: {identities: true}", strings.Replace(destination, "password", "kept", 1))
+	f.create(
+		f.home,
+		schedule,
+		"thief",
+		"%s, sources: {identities: true}",
+		strings.Replace(destination, "password", "kept", 1),
+	)
 	expect("backup thief", cli.ExitNo, "cannot be in a Secret that Holdfast generates")
 
 	f.create(f.home, schedule, "nightly", "%s", spec)
