@@ -12,6 +12,7 @@ require (
 	github.com/holdfast-dev/holdfast/test/ledger v0.0.0
 	github.com/holdfast-dev/holdfast/tools/toolbox v0.0.0
 	github.com/nats-io/nats.go v1.55.0
+	github.com/onsi/gomega v1.44.0
 	github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring v0.92.1
 	golang.org/x/term v0.47.0
 	k8s.io/api v0.37.2
@@ -40,6 +41,7 @@ require (
 	github.com/docker/docker-credential-helpers v0.9.5 // indirect
 	github.com/fsnotify/fsnotify v1.10.1 // indirect
 	github.com/google/cel-go v0.29.2 // indirect
+	github.com/google/go-cmp v0.7.0 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/pelletier/go-toml/v2 v2.4.3 // indirect
 	github.com/sirupsen/logrus v1.10.2 // indirect

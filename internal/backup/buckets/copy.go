@@ -109,19 +109,6 @@ func (c *Copy) checkRoom(s *Survey) error {
 	return nil
 }
 
-// checkConsent allows for a source that is still in use, but asks again if the deletions have more than doubled.
-func (c *Copy) checkConsent(s *Survey) error {
-	if s.unacknowledged == "" && c.deletions(s) <= 2*c.Extra {
-		return nil
-	}
-	example := ""
-	if s.unacknowledged != "" {
-		example = fmt.Sprintf(", such as %.100q", s.unacknowledged)
-	}
-	return failure.New(task.WouldOverwrite, "the copy overwrites %d objects (%d of them with older ones) and deletes %d%s",
-		s.Changed, s.newer, c.deletions(s), example)
-}
-
 // pass compares every key of both buckets, and with write removes the differences.
 func (c *Copy) pass(ctx context.Context, write bool) (*Survey, error) {
 	s, seed := &Survey{}, maphash.MakeSeed()
@@ -239,14 +226,6 @@ func (c *Copy) count(s *Survey, d difference, isSame bool) {
 	if (d.source != nil || c.DeleteExtra) && c.checkReplace(d.target) != nil {
 		s.unacknowledged = d.target.Key
 	}
-}
-
-// checkReplace fails unless the target's object, if any, existed when the user was asked.
-func (c *Copy) checkReplace(target *repository.Object) error {
-	if target != nil && (c.Until.IsZero() || target.Modified.After(c.Until)) {
-		return failure.New(task.WouldOverwrite, "it has changed on one side since the comparison")
-	}
-	return nil
 }
 
 func (c *Copy) resolve(ctx context.Context, key string, d difference) error {

@@ -87,6 +87,8 @@ func TestExpired(t *testing.T) {
 		"damaged copies push out no others":   {"5 5?v 5?v 5", last(2), ""},
 		"complete but for a damaged file":     {"5?v 5?v 5~", last(1), "a"},
 		"complete, and without the damage":    {"5 5?v 5~", last(1), ""},
+		"three adopted writers":               {"5* 5** 5***", adopt(1, "c"), ""},
+		"a shrinking stream has no new gap":   {"90 0 90_", last(1), "a"},
 		"before a gap":                        {"5 5 5_ 5_", last(1), "ac"},
 		"a loss after a deleted message":      {"5_ 9_ 9_ 6____ 6____", last(1), "abd"},
 		"the three largest gaps":              {"5 5_ 5__ 5___ 5____ 5______", last(1), "cd"},

@@ -169,11 +169,6 @@ func (r *Restore) peer(link object) *Restore {
 	return r.Peers[link.text("name")]
 }
 
-func (r *Restore) restoresOriginsOf(config object) bool {
-	links := linksOf(config)
-	return len(links) > 0 && !slices.ContainsFunc(links, func(link object) bool { return r.peer(link) == nil })
-}
-
 // Origins returns the restores that must end before this one begins.
 func (r *Restore) Origins() (origins []*Restore) {
 	for _, link := range linksOf(r.archived.Config) {

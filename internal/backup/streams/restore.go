@@ -53,10 +53,6 @@ type Restore struct {
 
 func (r *Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
 
-func (r *Restore) hasMark(current *description, key string) bool {
-	return current != nil && r.ID != "" && current.Config.child("metadata").text(key) == r.ID
-}
-
 // Conflicts returns the effects of the restore on this stream, and the target with its current size if that has data
 // and no acknowledgement. Call it before any other method.
 func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
@@ -85,24 +81,6 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		conflicts = append(conflicts, target)
 	}
 	return conflicts, err
-}
-
-// mayReplace allows an acknowledged target, an unused one, and one to which no client has written: a partial restore,
-// or a stream without subjects that has only just taken messages from a restored origin.
-func (r *Restore) mayReplace(current *description) bool {
-	if current == nil || r.Target.Overwrite || isUnused(current) {
-		return true
-	}
-	isUnwritten := current.State.Msgs == 0 || !current.State.LastTime.After(r.Item.Finished)
-	isPartial := r.hasMark(current, restoringKey) && !current.isLeaderless() && isUnwritten
-	isDerived := r.wasUnused && current.Config["subjects"] == nil && r.restoresOriginsOf(current.Config)
-	return isPartial || isDerived
-}
-
-// isUnused reports whether a stream has never had a message. Being empty is not enough: a busy work queue often is.
-func isUnused(stream *description) bool {
-	return !stream.isLeaderless() && stream.State.Msgs == 0 &&
-		int64(stream.State.LastSeq) < max(stream.Config.number("first_seq"), 1)
 }
 
 // Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.

@@ -42,3 +42,35 @@ func TestCopyOfAMirrorDoesNotFollowItsOrigin(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAStreamWithoutClientWritesIsReplaced(t *testing.T) {
+	const (
+		old     = `"state":{"messages":1,"last_seq":1}`
+		written = `"state":{"messages":1,"last_seq":1,"last_ts":"2030-01-01T00:00:00Z"}`
+		partial = `,"config":{"metadata":{"` + restoringKey + `":"id"}}`
+		derived = written + `,"config":{"sources":[{"name":"ORIGIN"}`
+	)
+	for name, c := range map[string]struct {
+		info            string
+		wasUnused, want bool
+	}{
+		"used":                        {old, true, false},
+		"drained":                     {`"state":{"last_seq":1}`, false, false},
+		"before its first sequence":   {`"state":{"last_seq":4},"config":{"first_seq":5}`, false, true},
+		"partial":                     {old + partial, false, true},
+		"partial, and written to":     {written + partial, false, false},
+		"filled by a restored origin": {derived + `]}`, true, true},
+		"filled earlier":              {derived + `]}`, false, false},
+		"has another origin":          {derived + `,{"name":"OTHER"}]}`, true, false},
+		"has subjects":                {derived + `],"subjects":["a"]}`, true, false},
+	} {
+		var current description
+		if err := json.Unmarshal([]byte("{"+c.info+"}"), &current); err != nil {
+			t.Fatal(err)
+		}
+		r := Restore{ID: "id", wasUnused: c.wasUnused, Peers: map[string]*Restore{"ORIGIN": {}}}
+		if got := r.mayReplace(&current); got != c.want {
+			t.Errorf("%s: mayReplace is %t", name, got)
+		}
+	}
+}

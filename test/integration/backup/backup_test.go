@@ -70,6 +70,7 @@ func TestBackupAndRestore(t *testing.T) {
 		{"an adopted bucket is restored", (*fixture).checkAdoptedBucket, true},
 		{"a bucket is copied in", (*fixture).checkCopy, true},
 		{"an unavailable target does not stop a restore", (*fixture).checkUnavailableTarget, true},
+		{"a Job learns of damaged replicas", (*fixture).checkDamagedReplicas, true},
 		{"scheduled runs do not overlap", (*fixture).checkSchedule, true},
 		{"the idle controller writes nothing", (*fixture).checkIdle, true},
 	} {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -137,4 +138,18 @@ func (f *fixture) checkUnavailableTarget() {
 	f.Expect(f.restore(f.home, "half").Phase).To(gomega.Equal(v1alpha1.PhasePartial))
 	f.Expect(f.bucket("half").List(f.Context(), f.garage)).To(gomega.ContainElement("a"))
 	f.delete(f.home, restore, "half")
+}
+
+func (f *fixture) checkDamagedReplicas() {
+	created := value(f.jetStream().Stream(f.Context(), "orders"))(f).CachedInfo().Created
+	f.create(f.home, "NatsCluster", "demo", "version: 2.15.3, replicas: 3")
+	cluster := env.Get(f, "demo", &clusterv1beta1.NatsCluster{})
+	cluster.Status.DamagedStreams = []clusterv1beta1.DamagedStream{{
+		GroupReference: clusterv1beta1.GroupReference{Account: "A", Stream: "orders"}, ID: "1", Reason: "MessagesMissing",
+		Created: created.Format(time.RFC3339Nano), Damaged: []string{"demo-1"}, Message: "It is short.",
+	}}
+	f.Must(f.Client.Status().Update(f.Context(), cluster))
+	work := f.heldTask(task.Backup, func() { f.create(f.home, backup, "damaged", "scheduleName: nightly") })
+	f.Expect(work.NATS[0].Damaged).To(gomega.Equal(map[string][]string{task.StreamID("orders", created): {"demo-1"}}))
+	f.delete(f.home, backup, "damaged")
 }
