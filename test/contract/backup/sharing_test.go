@@ -68,8 +68,8 @@ func TestFollowerInAnotherAccountIsPredicted(t *testing.T) {
 	s := schedule{Destination: directory(t, ""), nats: accounts[0].asSource()}
 	s.nats = append(s.nats, task.NATS{Source: "audit", Connection: accounts[1].Connection})
 	s.backUpAndVerify(t, 1)
-	check(accounts[0].DeleteStream(t.Context(), "ORDERS"))
 	succeed(t, s.restoreStreams(1, accounts[0], "ORDERS>COPY"))
+	check(accounts[0].DeleteStream(t.Context(), "ORDERS"))
 	restore := s.restoreStreams(1, accounts[0], "ORDERS")
 	restore.Accepted = fail(t, restore, task.WouldOverwrite, "audit/ALL").Conflicts
 	equal(t, "restored", copies(fail(t, restore, task.Differs, "as accepted").Items), []string{"ORDERS@1"})
