@@ -1,8 +1,14 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"io"
+	"maps"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
@@ -11,10 +17,31 @@ import (
 
 const secretsFile = "secrets.json"
 
+// storeIdentities counts a replaced seed as a loss. Fewer Secrets are none, because that is how a revocation looks.
 func storeIdentities(ctx context.Context, draft *repository.Draft, item repository.Item) (*repository.Item, error) {
+	var list struct {
+		Items []struct {
+			Metadata struct{ Name string }
+			Data     struct{ Seed []byte }
+		}
+	}
+	earlier, _ := draft.Earlier(item)
+	base, err := draft.Base(ctx, earlier)
+	if err := cmp.Or(err, json.Unmarshal(item.Settings, &list)); err != nil {
+		return nil, err
+	}
+	item.Seeds, item.Gaps, item.Weight = map[string]string{}, base.Gaps, min(item.Entries, 1)
+	maps.Copy(item.Seeds, base.Seeds)
+	for _, secret := range list.Items {
+		if name := secret.Metadata.Name; secret.Data.Seed != nil && strings.HasSuffix(name, "-identity") {
+			item.Seeds[name] = fmt.Sprintf("%.8x", sha256.Sum256(secret.Data.Seed))
+			if previous, existed := base.Seeds[name]; existed && previous != item.Seeds[name] {
+				item.Gaps++
+			}
+		}
+	}
 	digest, err := draft.PutBytes(ctx, item.Path(draft.Run, secretsFile), item.Settings)
-	item.Settings, item.Files = nil, map[string]repository.Digest{secretsFile: digest}
-	item.Bytes, item.Weight = digest.Size, item.Entries
+	item.Settings, item.Bytes, item.Files = nil, digest.Size, map[string]repository.Digest{secretsFile: digest}
 	return &item, err
 }
 
@@ -34,7 +61,11 @@ func (a *agent) readIdentities(ctx context.Context, name task.Item) (content []b
 	return content, err
 }
 
+// reportIdentities ignores those without encryption, which any writer of the destination could have forged.
 func (a *agent) reportIdentities(ctx context.Context, name task.Item) error {
+	if name.IsData() || a.ReportKey == nil || a.Destination.Password == "" {
+		return nil
+	}
 	cipher, err := a.Cipher()
 	if err != nil {
 		return err

@@ -54,9 +54,7 @@ func (a *agent) inspect(ctx context.Context) error {
 			}
 			c.Settings = record.Settings
 		}
-		if c.Kind == task.Secrets && a.ReportKey != nil {
-			a.fail(c.Item, a.reportIdentities(ctx, c.Item))
-		}
+		a.fail(c.Item, a.reportIdentities(ctx, c.Item))
 		a.succeed(c.Item)
 	}
 	return nil
@@ -66,7 +64,11 @@ func (a *agent) inspect(ctx context.Context) error {
 func (a *agent) choose(catalog repository.Catalog, choice task.Choice) (copies []*repository.Copy) {
 	all := catalog.Latest()
 	for _, latest := range all {
-		run, doubt, vanished := retention.Choose(catalog.History(latest.Folder()), choice, a.Writer)
+		own := a.Writer
+		if !latest.IsData() { // a copy shows by itself whether it continues the earlier identities
+			own = catalog.Find(latest.Run).Writer
+		}
+		run, doubt, vanished := retention.Choose(catalog.History(latest.Folder()), choice, own)
 		if run != "" {
 			c := catalog.Find(run).Copy(latest.Folder())
 			c.Problem, c.Vanished, copies = doubt, vanished, append(copies, c)

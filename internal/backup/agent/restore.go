@@ -46,6 +46,7 @@ func (a *agent) restore(ctx context.Context) error {
 		for _, target := range account.Streams {
 			peers[target.As] = &streams.Restore{
 				Client: client, Repository: a.repo, Target: target, ID: a.RestoreID, Accepts: a.accepts, Peers: peers,
+				Clusters: account.Clusters,
 			}
 			add(peers[target.As], &peers[target.As].Item, task.Stream, account.Source, target)
 			steps[len(steps)-1].err = err

@@ -11,6 +11,10 @@ import (
 // checkConsent allows for a source that is still in use, but asks again if the deletions have more than doubled.
 func (c *Copy) checkConsent(s *Survey) error {
 	if s.unacknowledged == "" && c.deletions(s) <= 2*c.Extra {
+		if s.Missing > 0 && s.Extra > 0 && c.Until.IsZero() {
+			return failure.New(task.WouldOverwrite, "%d objects are not from the source. If clients already use this "+
+				"bucket, the copy brings back up to %d objects that they have deleted", s.Extra, s.Missing)
+		}
 		return nil
 	}
 	example := ""

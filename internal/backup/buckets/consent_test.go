@@ -20,11 +20,13 @@ func TestCopyAsksForWhatIsNotAcknowledged(t *testing.T) {
 		differences []difference
 		question    string
 	}{
-		"missing and extra":         {differences: []difference{{source: at(1)}, extra}},
+		"missing":                   {differences: []difference{{source: at(1)}}},
+		"extra":                     {differences: []difference{extra}},
+		"a target in use":           {task.CopyOptions{}, []difference{{source: at(1)}, extra}, "brings back up to 1"},
 		"changed":                   {task.CopyOptions{}, []difference{changed}, `such as "k"`},
-		"changed at no time":        {task.CopyOptions{}, []difference{{at(1), &repository.Object{Key: "k"}}}, "overwrites 1"},
+		"changed at no time":        {task.CopyOptions{}, []difference{{at(1), &repository.Object{Key: "k"}}}, "writes 1"},
 		"to delete":                 {task.CopyOptions{DeleteExtra: true}, []difference{extra}, "deletes 1"},
-		"acknowledged":              {agreed, []difference{changed, extra, extra}, ""},
+		"acknowledged":              {agreed, []difference{changed, extra, extra, {source: at(1)}}, ""},
 		"far more to delete":        {agreed, []difference{extra, extra, extra}, "deletes 3"},
 		"written after the consent": {agreed, []difference{{target: at(6)}}, "deletes 1"},
 	} {

@@ -250,6 +250,9 @@ func (c *Copy) remove(ctx context.Context, key string) error {
 		return failure.New(task.WouldOverwrite, "the source has lost more objects than were acknowledged")
 	}
 	_, err := c.Target.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &c.To, Key: &key})
+	if err != nil {
+		c.removed.Add(-1)
+	}
 	return err
 }
 

@@ -147,7 +147,7 @@ func (b *backup) backUp(ctx context.Context) error {
 	if isPartial := len(result.Items) > 0 && !wasStopped(result); isPartial || result.Failure == nil {
 		b.reportUnmatched(b.Unmatched(ctx, b.of.Spec.Sources, slices.Concat(result.Items, result.Missing)))
 	}
-	if result.Failure == nil && len(result.Items) == 0 { // as a verified run, it would silence the alerts
+	if b.isEmpty(result) { // as a verified run, it would silence the alerts
 		result.Failure = &task.Failure{Reason: v1alpha1.ReasonNothingSelected, Message: "No stream or bucket was selected"}
 	}
 	b.recordFailure(result)
@@ -156,6 +156,14 @@ func (b *backup) backUp(ctx context.Context) error {
 		b.Status.Phase = v1alpha1.PhaseVerifying
 	}
 	return nil
+}
+
+func (b *backup) expectsData() bool {
+	return len(b.of.Spec.Sources.NATS)+len(b.of.Spec.Sources.Garage) > 0
+}
+
+func (b *backup) isEmpty(result *task.Result) bool {
+	return result.Failure == nil && b.expectsData() && !slices.ContainsFunc(result.Items, task.Item.IsData)
 }
 
 func wasStopped(result *task.Result) bool {
@@ -182,7 +190,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 			return err
 		}
 	}
-	if len(t.NATS)+len(t.Garage) == 0 && t.Identities == nil {
+	if len(t.NATS)+len(t.Garage) == 0 && (t.Identities == nil || b.expectsData()) {
 		b.Status.Job.WaitingSince = nil // the first source that returns is usually followed by the others
 		return cmp.Or(cmp.Or(problems...), nothingSelected(b.of))
 	}
@@ -193,7 +201,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
 	b.Status.StartedAt = b.now()
 	t.Run = b.Status.StartedAt.UTC().Format("20060102T150405Z") + "-" + digest.Of(b.Status.Job.Name)[:8]
-	b.Status.Run, t.Writer, t.Clusters = t.Run, string(b.of.UID), admitted(b.ClusterID, b.of)
+	b.Status.Run, t.Writer, t.Clusters = t.Run, string(b.of.UID), admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
 	return nil
 }
 
@@ -239,6 +247,7 @@ func (b *backup) addAccount(ctx context.Context, t *task.Task, account sources.A
 
 func addBuckets(ctx context.Context, t *task.Task, cluster *sources.Cluster, source v1alpha1.GarageSource) error {
 	buckets, err := cluster.Select(ctx, source, t.Destination)
+	t.Unavailable = append(t.Unavailable, cluster.Unheld...)
 	if len(buckets) == 0 {
 		return err
 	}
@@ -275,7 +284,7 @@ func (b *backup) prune(ctx context.Context) error {
 		policy = task.Retention{Writer: policy.Writer}
 	}
 	job := b.job(task.Prune, func(_ context.Context, t *task.Task) error {
-		t.Run, t.Retention, t.Clusters = b.Status.Run, policy, admitted(b.ClusterID, b.of)
+		t.Run, t.Retention, t.Clusters = b.Status.Run, policy, admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
 		return nil
 	})
 	if secret != "" && !policy.KeepsAll() {

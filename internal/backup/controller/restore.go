@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -98,7 +99,7 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 		t.Run, t.Until, t.Choice, t.Writer = spec.Run, r.Status.Run, task.Choice(spec.Copies), string(schedule.UID)
 		switch {
 		case spec.ScheduleName != "": // a path, unlike a schedule's name, says whose backups the user wants
-			t.Clusters = admitted(r.ClusterID, schedule)
+			t.Clusters = admitted(owner.Site{Cluster: r.ClusterID, Via: schedule})
 		case spec.Path == "":
 			t.Operation = task.List
 		case spec.DryRun:
@@ -336,10 +337,16 @@ func (r *restore) issueCredentials(ctx context.Context, t *task.Task, routes []r
 func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func() error, error) {
 	if route.kind == task.Stream {
 		account, err := r.Account(ctx, route.to)
+		var site owner.Site
+		if err == nil {
+			site, err = sources.SiteOf(ctx, r.Live, account.Name, r.ClusterID)
+		}
 		return func() error {
 			connection, err := r.Login(ctx, account, route.targets)
 			if err == nil {
-				t.NATS = append(t.NATS, task.NATS{Source: route.source, Connection: connection, Streams: route.targets})
+				t.NATS = append(t.NATS, task.NATS{
+					Source: route.source, Connection: connection, Streams: route.targets, Clusters: admitted(site),
+				})
 			}
 			return err
 		}, err

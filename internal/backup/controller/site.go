@@ -11,10 +11,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// admitted returns task.Task.Clusters for the Jobs of a schedule.
-func admitted(own owner.Cluster, schedule *v1alpha1.HoldfastBackupSchedule) []string {
-	clusters := []string{string(own)}
-	list := strings.ReplaceAll(consent.Value(schedule, owner.AnnotationPreviousCluster), ",", " ")
+// admitted lists the Kubernetes clusters that a site admits, its own first, or returns nil for all.
+func admitted(site owner.Site) []string {
+	if site.RunsServers {
+		return nil
+	}
+	clusters := []string{string(site.Cluster)}
+	list := strings.ReplaceAll(consent.Value(site.Via, owner.AnnotationPreviousCluster), ",", " ")
 	for previous := range strings.FieldsSeq(list) {
 		clusters = append(clusters, string(owner.ParseCluster(previous)))
 	}

@@ -3,6 +3,7 @@
 package identities
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -74,7 +75,7 @@ func Collect(
 				case client.IgnoreNotFound(err) != nil:
 					return nil, nil, err
 				case Owns(&resource, &secret):
-					secrets = append(secrets, export(secret, text(&resource, "status", "rotationRevision")))
+					secrets = append(secrets, export(secret, &resource))
 				case resource.GetDeletionTimestamp() == nil:
 					missing = append(missing, name)
 				}
@@ -98,9 +99,13 @@ func secretNames(resource *unstructured.Unstructured) []string {
 }
 
 // export drops the owner references, with which Kubernetes would delete a restored Secret at once.
-func export(secret corev1.Secret, revision string) corev1.Secret {
+func export(secret corev1.Secret, resource *unstructured.Unstructured) corev1.Secret {
+	// During a rotation, the status has the new key before the Secret does.
+	idKey := cmp.Or(text(resource, "spec", "secretTemplate", "accessKeyIdKey"), "access-key-id")
+	isCurrent := string(secret.Data[idKey]) == text(resource, "status", "accessKeyId")
+	revision := text(resource, "status", "rotationRevision")
 	delete(secret.Annotations, corev1.LastAppliedConfigAnnotation)
-	if delete(secret.Annotations, annotationRevision); revision != "" {
+	if delete(secret.Annotations, annotationRevision); revision != "" && isCurrent {
 		secret.Annotations[annotationRevision] = revision
 	}
 	secret.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}

@@ -51,6 +51,9 @@ type Item struct {
 	// Files has the files in the item's folder. A bucket's objects are in its index instead.
 	Files map[string]Digest `json:"files"`
 
+	// Seeds has a hash of each NATS identity that the folder's identities have ever had, by the name of its Secret.
+	Seeds map[string]string `json:"seeds,omitempty"`
+
 	// The other fields are those of a stream. Fingerprint changes with its configuration, messages and consumers.
 	Upkeep
 	Fingerprint  string `json:"fingerprint,omitempty"`
@@ -271,8 +274,13 @@ func (catalog Catalog) Latest() []*Copy {
 
 // Omits reports whether the run shows that an item no longer existed, or was not selected.
 func (run *Run) Omits(folder string) bool {
-	// A run that found nothing at all may have seen an empty server.
-	isListing := run.Ended && len(run.Items) > 0
+	// A run that found no stream or bucket may have seen an empty server.
+	isListing := false
+	for _, item := range run.Items {
+		if isListing = run.Ended && item.IsData(); isListing {
+			break
+		}
+	}
 	return isListing && run.Items[folder] == nil && !slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
 		failed := Summary{Item: missing}.Folder()
 		isBelow, _ := path.Match(failed, folder) // task.Any is a pattern

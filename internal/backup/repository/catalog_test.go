@@ -15,6 +15,7 @@ func TestOmits(t *testing.T) {
 	}{
 		"it has only others":    {has: other, want: true},
 		"it has the item":       {has: wanted},
+		"it has no data":        {has: task.Item{Kind: task.Secrets, Name: "identities"}},
 		"it has nothing":        {},
 		"it did not end":        {has: other, unfinished: true},
 		"the item failed":       {has: other, missing: wanted},

@@ -27,7 +27,8 @@ type Copy struct {
 	// WasVerified is true if the copy has ever passed a verification. One damaged file leaves the rest of it usable.
 	WasVerified bool
 	// Gaps counts the messages that are missing within a stream for no reason in its configuration. A client may have
-	// deleted them, but a server that drops a damaged block while it starts leaves no other trace.
+	// deleted them, but a server that drops a damaged block while it starts leaves no other trace. For identities, it
+	// counts the seeds that were replaced.
 	Gaps int
 	// Pinned is true while a restore reads the copy. Released is true if the user has given up its hold.
 	Pinned, Released bool

@@ -198,13 +198,20 @@ func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) 
 	}
 	own, err := c.resources(ctx, selector)
 	ids := map[string]bool{}
+	var unheld error
 	for _, bucket := range own {
 		markers, exists := marker.Listed(all, bucket.Status.BucketID)
 		if exists && c.isTenant() && !c.holds(&bucket, adminapi.Bucket{Markers: markers}) {
 			name := client.ObjectKeyFromObject(&bucket)
-			return nil, notReady(inspect("GarageBucket", name), "GarageBucket %s does not hold the bucket in its status", name)
+			unheld = notReady(inspect("GarageBucket", name), "GarageBucket %s does not hold the bucket in its status", name)
+			item := task.Item{Kind: task.Bucket, Source: c.Name.Name, Name: cmp.Or(bucket.Spec.GlobalAlias, bucket.Name)}
+			c.Unheld = append(c.Unheld, item.Failed("%v", unheld))
+			continue
 		}
 		ids[bucket.Status.BucketID] = true
+	}
+	if len(ids) == 0 {
+		return nil, cmp.Or(err, unheld)
 	}
 	return slices.DeleteFunc(all, func(bucket adminapi.Bucket) bool { return !ids[bucket.ID] }), err
 }

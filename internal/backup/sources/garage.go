@@ -31,6 +31,8 @@ type Cluster struct {
 	Target connect.Target
 	// Err is why a cluster that Clusters returns cannot be used.
 	Err error
+	// Unheld has the buckets that Select has left out, because their GarageBuckets do not hold them.
+	Unheld []task.Item
 
 	access Access
 	garage connect.Connection

@@ -21,6 +21,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -277,4 +278,11 @@ func (a Access) revokeUser(ctx context.Context, credential v1alpha1.Credential) 
 		err = a.Client.Delete(ctx, user, client.Preconditions{UID: &user.UID})
 	}
 	return client.IgnoreNotFound(err)
+}
+
+// SiteOf returns the site of a NatsConnection, for markers that name any cluster.
+func SiteOf(
+	ctx context.Context, live client.Reader, name client.ObjectKey, own kitowner.Cluster,
+) (kitowner.Site, error) {
+	return connect.Site(ctx, live, live, name, kitowner.Site{Cluster: own}, task.Any)
 }

@@ -1,6 +1,11 @@
 package streams
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
 
 func (r *Restore) hasMark(current *description, key string) bool {
 	return current != nil && r.ID != "" && current.Config.child("metadata").text(key) == r.ID
@@ -27,4 +32,16 @@ func isUnused(stream *description) bool {
 func (r *Restore) restoresOriginsOf(config object) bool {
 	links := linksOf(config)
 	return len(links) > 0 && !slices.ContainsFunc(links, func(link object) bool { return r.peer(link) == nil })
+}
+
+// checkHolder refuses a target that belongs to a resource in another Kubernetes cluster.
+func (r *Restore) checkHolder(current *description) error {
+	if current == nil || r.Clusters == nil || r.hasMark(current, restoringKey) || r.hasMark(current, restoredKey) {
+		return nil
+	}
+	if holder := current.Config.child("metadata").text(clusterKey); holder != "" && !slices.Contains(r.Clusters, holder) {
+		return failure.New(task.HeldByOtherCluster, "Kubernetes cluster %.8q holds it. If this cluster replaces that one, "+
+			"name it in the NatsConnection's annotation holdfast.dev/previous-cluster", holder)
+	}
+	return nil
 }

@@ -29,6 +29,7 @@ const (
 	markerPrefix = "jetstream.nats.mikluko.io/"
 	ownerKey     = markerPrefix + "owner"
 	identityKey  = markerPrefix + "identity"
+	clusterKey   = markerPrefix + "kubernetes-cluster"
 )
 
 // A Restore restores one stream of a run.
@@ -39,6 +40,8 @@ type Restore struct {
 	Target     task.Target
 	// ID is task.Task.RestoreID.
 	ID string
+	// Clusters is task.NATS.Clusters.
+	Clusters []string
 	// Accepts reports whether the user has acknowledged an effect.
 	Accepts func(task.Item) bool
 	// Peers has the restores into the same account, by Target.As.
@@ -61,7 +64,7 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 			"under another name. Restore into 2.15 or later", r.Client.conn.ConnectedServerVersion())
 	}
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if err == nil {
+	if err = cmp.Or(err, r.checkHolder(current)); err == nil {
 		r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
 	}
 	if err != nil || r.hasMark(current, restoredKey) {

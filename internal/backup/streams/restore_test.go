@@ -74,3 +74,16 @@ func TestOnlyAStreamWithoutClientWritesIsReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamOfAnotherKubernetesClusterIsRefused(t *testing.T) {
+	r := Restore{ID: "id", Clusters: []string{"own", "previous"}}
+	for _, c := range []struct {
+		holder, mark string
+		isRefused    bool
+	}{{"other", "", true}, {"previous", "", false}, {}, {"other", restoringKey, false}, {"other", restoredKey, false}} {
+		current := &description{Config: object{"metadata": map[string]any{clusterKey: c.holder, c.mark: r.ID}}}
+		if err := r.checkHolder(current); (err != nil) != c.isRefused || new(Restore).checkHolder(current) != nil {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}

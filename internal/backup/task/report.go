@@ -195,6 +195,9 @@ type Item struct {
 // String names the item.
 func (i Item) String() string { return fmt.Sprintf("%s %s/%s", i.Kind, i.Source, i.Name) }
 
+// IsData reports whether the item is a stream or a bucket.
+func (i Item) IsData() bool { return i.Kind != Secrets }
+
 // Covers reports whether the item is the other one, or stands for it.
 func (i Item) Covers(other Item) bool {
 	matches := func(own, name string) bool { return own == name || own == Any }

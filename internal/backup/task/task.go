@@ -151,6 +151,8 @@ type NATS struct {
 	Select Selection `json:"select,omitzero"`
 	// Damaged has, by StreamID, the servers whose replicas may lack messages that others have. Either can be Any.
 	Damaged map[string][]string `json:"damaged,omitempty"`
+	// Clusters, if set, has the Kubernetes clusters whose streams a Restore may replace.
+	Clusters []string `json:"clusters,omitempty"`
 	// Streams lists the streams of a Restore.
 	Streams []Target `json:"streams,omitempty"`
 }

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,110 +22,160 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // A folder has the backups of one schedule.
 type folder struct {
 	schedule   *v1alpha1.HoldfastBackupSchedule
 	spec       v1alpha1.HoldfastRestoreSpec
-	heldBy     string
 	found      task.Result
 	secrets    corev1.SecretList
 	secretsRun string
+	// excluded has the buckets that are left out, by source.
+	excluded map[string][]string
 }
 
 func (r *Recovery) readBackups(ctx context.Context) error {
-	unused := sets.KeySet(r.Runs).Insert(r.Skip...)
+	unused := sets.KeySet(r.Runs).Union(sets.KeySet(r.Identities)).Insert(r.Skip...)
 	for _, manifest := range r.Manifests {
 		if manifest.GetKind() != v1alpha1.KindSchedule {
 			continue
 		}
-		f, name := folder{schedule: &v1alpha1.HoldfastBackupSchedule{}}, nameOf(manifest)
+		f, name := folder{schedule: &v1alpha1.HoldfastBackupSchedule{}, excluded: map[string][]string{}}, nameOf(manifest)
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(manifest.Object, f.schedule); err != nil {
 			return err
 		}
 		unused.Delete(name)
 		r.Printer.Heading("Reading the backups of " + name)
-		switch err := r.inspect(ctx, &f); {
-		case err == nil:
-			r.folders = append(r.folders, f)
-		case slices.Contains(r.Skip, name):
-			r.Printer.Field(view.Yellow, "Skipped", err.Error())
-		default:
-			return refuse("%v\nTo recover without these backups, add --skip %s", err, name)
+		if err := r.createPrerequisites(ctx, f.schedule); err != nil {
+			return err
 		}
+		if err := r.read(ctx, &f); err != nil {
+			return err
+		}
+		r.folders = append(r.folders, f)
 	}
 	if len(unused) > 0 {
 		return fmt.Errorf("the manifests have no schedule %s", sets.List(unused)[0])
 	}
 	if len(r.folders) == 0 {
-		return errors.New("the manifests have no HoldfastBackupSchedule with backups")
+		return errors.New("the manifests have no HoldfastBackupSchedule")
 	}
 	return nil
 }
 
-// inspect reads a folder with a dry run.
-func (r *Recovery) inspect(ctx context.Context, f *folder) error {
-	s, schedule := r.Session, f.schedule
-	id := s.OwnerID(ctx, "backup-controller", schedule.Namespace)
-	f.spec = v1alpha1.HoldfastRestoreSpec{
-		Destination: schedule.Spec.Destination, Path: path.Join(id.String(), nameOf(schedule)), Job: schedule.Spec.Job,
+// read chooses the data and the identities apart, because older data must not bring back older revocations.
+func (r *Recovery) read(ctx context.Context, f *folder) (err error) {
+	spec, name := f.schedule.Spec, nameOf(f.schedule)
+	id := r.Session.OwnerID(ctx, "backup-controller", f.schedule.Namespace)
+	f.spec = v1alpha1.HoldfastRestoreSpec{Destination: spec.Destination, Path: path.Join(id.String(), name), Job: spec.Job}
+	if f.spec.Run = r.Identities[name]; spec.Sources.Identities && f.spec.Run != "none" {
+		if err := r.readIdentities(ctx, f); err != nil {
+			return refuse("%v\nTo choose the identities, add --identities %s=RUN. With the run none, resources get new keys",
+				err, name)
+		}
 	}
-	if f.spec.Run = r.Runs[nameOf(schedule)]; f.spec.Run == "" {
-		f.spec.Copies = r.Copies
+	if slices.Contains(r.Skip, name) || len(spec.Sources.NATS)+len(spec.Sources.Garage) == 0 {
+		f.found = task.Result{HeldBy: f.found.HeldBy}
+		return nil
 	}
-	dryRun := &v1alpha1.HoldfastRestore{
-		ObjectMeta: metav1.ObjectMeta{Namespace: schedule.Namespace, GenerateName: schedule.Name + "-"}, Spec: f.spec,
+	if err := r.readData(ctx, f); err != nil {
+		return refuse("%v\nTo recover without this data, add --skip %s", err, name)
 	}
-	dryRun.Spec.DryRun = true
-	if err := r.createPrerequisites(ctx, schedule); err != nil {
-		return err
-	}
-	if err := s.Create(ctx, dryRun); err != nil {
-		return err
-	}
-	defer r.Withdraw(dryRun)
-	var contents corev1.Secret
-	err, status := r.Follow(ctx, dryRun), &dryRun.Status
-	if err == nil {
-		err = s.Get(ctx, client.ObjectKey{Namespace: dryRun.Namespace, Name: status.ContentsSecretName}, &contents)
-	}
-	backups.Listings{{
-		Title: "Runs in " + f.spec.Path, Runs: status.Runs, Run: status.Run, Total: status.Total, Items: status.Items,
-		Missing: status.Missing,
-	}}.Print(r.Printer)
-	f.heldBy = status.HeldBy
-	return cmp.Or(err, f.decode(ctx, contents.Data[jobs.TaskKey]))
+	return nil
 }
 
-func (f *folder) decode(ctx context.Context, contents []byte) (err error) {
-	if f.found, err = task.Decode[task.Result](ctx, contents); err != nil || len(f.found.Items) == 0 {
-		return cmp.Or(err, errors.New("the folder has no verified copy. Check the chart's ownerID and the destination"))
+func (r *Recovery) readIdentities(ctx context.Context, f *folder) error {
+	if err := r.inspect(ctx, f); err != nil || f.found.Identities == nil {
+		return cmp.Or(err, errors.New("the folder has no verified identities"))
+	}
+	for _, item := range slices.DeleteFunc(slices.Clone(f.found.Items), task.Item.IsData) {
+		if f.secretsRun = item.Run; item.Problem != "" || item.Lacks > 0 && f.spec.Run == "" {
+			return errors.New(msgfmt.Because("Secrets may be missing or replaced in run "+item.Run, item.Problem))
+		}
+	}
+	return json.Unmarshal(f.found.Identities, &f.secrets)
+}
+
+func (r *Recovery) readData(ctx context.Context, f *folder) (err error) {
+	previous := f.spec.Run
+	if f.spec.Run = r.Runs[nameOf(f.schedule)]; f.spec.Run == "" {
+		f.spec.Copies = r.Copies
+	}
+	if f.secretsRun == "" || f.spec.Run != previous || f.spec.Copies != "" {
+		err = r.inspect(ctx, f)
+	}
+	isIgnored := func(item task.Item) bool { return !item.IsData() || r.leavesOut(f, item) }
+	f.found.Items = slices.DeleteFunc(f.found.Items, isIgnored)
+	f.found.Missing = slices.DeleteFunc(f.found.Missing, isIgnored)
+	if err != nil || len(f.found.Items) == 0 {
+		return cmp.Or(err, errors.New("the folder has no verified data. Check the chart's ownerID and the destination"))
 	}
 	for _, item := range f.found.Items {
 		if item.Problem != "" {
 			return fmt.Errorf("%s: %s. Choose with --copies BeforeLoss, --copies Newest or --run", item, item.Problem)
 		}
-		if item.Kind == task.Secrets {
-			f.secretsRun, err = item.Run, json.Unmarshal(f.found.Identities, &f.secrets)
-		}
+	}
+	return nil
+}
+
+// leavesOut reports a bucket that a tenant can no longer restore, because its GarageBucket has left the manifests.
+func (r *Recovery) leavesOut(f *folder, item task.Item) bool {
+	schedule := f.schedule
+	isTenant := cmp.Or(sources.NamespaceOf(item, schedule.Spec.Sources), schedule.Namespace) != schedule.Namespace
+	declares := func(m *unstructured.Unstructured) bool {
+		alias, _, _ := unstructured.NestedString(m.Object, "spec", "globalAlias")
+		return m.GetKind() == "GarageBucket" && m.GetNamespace() == schedule.Namespace &&
+			cmp.Or(alias, m.GetName()) == item.Name
+	}
+	if item.Kind != task.Bucket || item.Name == task.Any || !isTenant || slices.ContainsFunc(r.Manifests, declares) {
+		return false
+	}
+	r.Printer.Field(view.Yellow, "Left out", item.String()+", because the manifests have no GarageBucket for it.")
+	f.excluded[item.Source] = append(f.excluded[item.Source], item.Name)
+	return true
+}
+
+// inspect reads a folder with a dry run.
+func (r *Recovery) inspect(ctx context.Context, f *folder) error {
+	dryRun := &v1alpha1.HoldfastRestore{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.schedule.Namespace, GenerateName: f.schedule.Name + "-"}, Spec: f.spec,
+	}
+	dryRun.Spec.DryRun = true
+	if err := r.Session.Create(ctx, dryRun); err != nil {
+		return err
+	}
+	defer r.Withdraw(dryRun)
+	var contents corev1.Secret
+	err, status := r.Follow(ctx, dryRun), &dryRun.Status
+	backups.Listings{{
+		Title: "Runs in " + f.spec.Path, Runs: status.Runs, Run: status.Run, Total: status.Total, Items: status.Items,
+		Missing: status.Missing,
+	}}.Print(r.Printer)
+	if err == nil {
+		err = r.Session.Get(ctx, client.ObjectKey{Namespace: dryRun.Namespace, Name: status.ContentsSecretName}, &contents)
+	}
+	if err == nil {
+		f.found, err = task.Decode[task.Result](ctx, contents.Data[jobs.TaskKey])
 	}
 	return err
 }
 
 // restore names its HoldfastRestore after the copies, so that another attempt follows the same one, or finds it done.
 func (r *Recovery) restore(ctx context.Context, f folder) error {
-	if slices.Contains(r.Skip, nameOf(f.schedule)) {
-		r.Printer.Field(view.Yellow, "Skipped", "As requested.")
-		return nil
+	spec, isShared := f.withTargets()
+	if err := r.checkRehearsal(ctx, spec); err != nil {
+		return err
+	}
+	if !isShared { // the list has a limit
+		spec = f.spec
 	}
 	var lacking error
 	if len(f.found.Missing) > 0 {
 		lacking = errors.New(task.Problems(f.found.Missing))
-	}
-	if !slices.ContainsFunc(f.found.Items, func(item task.Item) bool { return item.Kind != task.Secrets }) {
-		return lacking
 	}
 	name := metav1.ObjectMeta{
 		Namespace: f.schedule.Namespace, Name: f.schedule.Name + "-" + digest.Of([]any{f.spec, f.found.Items})[:8],
@@ -136,27 +187,47 @@ func (r *Recovery) restore(ctx context.Context, f folder) error {
 	} else if phase.IsFinal() {
 		err = r.Session.Delete(ctx, earlier)
 	}
-	restore := &v1alpha1.HoldfastRestore{ObjectMeta: name, Spec: f.withTargets()}
+	restore := &v1alpha1.HoldfastRestore{ObjectMeta: name, Spec: spec}
 	if err := cmp.Or(client.IgnoreNotFound(err), client.IgnoreAlreadyExists(r.Session.Create(ctx, restore))); err != nil {
 		return err
 	}
 	return cmp.Or(r.Follow(ctx, restore), lacking)
 }
 
-// withTargets lists the targets if any is in another namespace, where a restore without its schedule does not look.
-func (f *folder) withTargets() v1alpha1.HoldfastRestoreSpec {
-	spec, isShared := f.spec, false
+// withTargets lists the targets. isShared is true if any is in another namespace, which a restore must be told.
+func (f *folder) withTargets() (spec v1alpha1.HoldfastRestoreSpec, isShared bool) {
+	spec, isShared = f.spec, len(f.excluded) > 0
 	isSameSource := func(a, b task.Item) bool { return a.Kind == b.Kind && a.Source == b.Source }
 	for _, item := range slices.CompactFunc(slices.Clone(f.found.Items), isSameSource) {
-		ref := v1alpha1.ObjectReference{Namespace: sources.NamespaceOf(item, f.schedule.Spec.Sources), Name: item.Source}
-		if isShared = isShared || ref.Namespace != ""; item.Kind == task.Stream {
+		namespace := sources.NamespaceOf(item, f.schedule.Spec.Sources)
+		ref := v1alpha1.ObjectReference{Namespace: cmp.Or(namespace, f.schedule.Namespace), Name: item.Source}
+		if isShared = isShared || namespace != ""; item.Kind == task.Stream {
 			spec.NATS = append(spec.NATS, v1alpha1.NATSTarget{ConnectionRef: ref})
-		} else if item.Kind == task.Bucket {
-			spec.Garage = append(spec.Garage, v1alpha1.GarageTarget{ClusterRef: ref})
+		} else {
+			selection := v1alpha1.Selection{Exclude: f.excluded[item.Source]}
+			spec.Garage = append(spec.Garage, v1alpha1.GarageTarget{ClusterRef: ref, Buckets: selection})
 		}
 	}
-	if isShared {
-		return spec
+	return spec, isShared
+}
+
+// checkRehearsal refuses targets on servers that the original cluster may use too.
+func (r *Recovery) checkRehearsal(ctx context.Context, spec v1alpha1.HoldfastRestoreSpec) error {
+	if !r.Rehearsal {
+		return nil
 	}
-	return f.spec
+	const external = "a rehearsal does not write to %s, whose servers do not run in this cluster alone"
+	for _, t := range spec.NATS {
+		name := client.ObjectKey{Namespace: t.ConnectionRef.Namespace, Name: t.ConnectionRef.Name}
+		if site, err := sources.SiteOf(ctx, r.Session, name, ""); !site.RunsServers {
+			return cmp.Or(err, fmt.Errorf(external, name))
+		}
+	}
+	for _, t := range spec.Garage {
+		name := client.ObjectKey{Namespace: t.ClusterRef.Namespace, Name: t.ClusterRef.Name}
+		if target, err := garageconnect.Find(ctx, r.Session, name); err != nil || !target.IsLocal() {
+			return cmp.Or(err, fmt.Errorf(external, name))
+		}
+	}
+	return nil
 }

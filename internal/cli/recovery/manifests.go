@@ -37,8 +37,8 @@ const (
 	servers
 	// applications has everything unknown, and the schedules. It follows the data.
 	applications
-	// never has the backups, restores and copies, which ran in the previous cluster.
-	never
+	// finished has the backups, restores and copies, which ran in the previous cluster.
+	finished
 )
 
 var configurationGroups = []string{
@@ -46,14 +46,16 @@ var configurationGroups = []string{
 	"bitnami.com", "cert-manager.io", "external-secrets.io",
 }
 
+var applicationKinds = []string{v1alpha1.KindSchedule, "Ingress", "Pod", "PushSecret", "ReplicationController"}
+
 func stageOf(manifest *unstructured.Unstructured) stage {
 	switch kind := manifest.GroupVersionKind(); {
 	case kind.Kind == "Namespace":
 		return namespaces
-	case slices.Contains([]string{v1alpha1.KindSchedule, "Pod", "ReplicationController"}, kind.Kind):
+	case slices.Contains(applicationKinds, kind.Kind):
 		return applications
 	case kind.Group == v1alpha1.GroupVersion.Group:
-		return never
+		return finished
 	case kube.OwnsGroup(kind.Group):
 		return servers
 	case slices.Contains(configurationGroups, kind.Group):
@@ -98,6 +100,9 @@ func (r *Recovery) createPrerequisites(ctx context.Context, schedule *v1alpha1.H
 // manager is the field manager of kubectl apply, from which Flux and later applies take over.
 const manager = client.FieldOwner("kubectl")
 
+// lasting is a field manager whose edits Flux keeps.
+const lasting = client.FieldOwner("flux-client-side-apply")
+
 // apply applies the manifests of some stages, and gives the consent to those that reach data outside this cluster.
 func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
 	consenting := []string{v1alpha1.KindSchedule, natsv1beta1.KindNatsConnection, v1beta2.KindGarageCluster}
@@ -107,11 +112,16 @@ func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
 				continue
 			}
 			live := manifest.DeepCopy()
-			err := r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
+			var err error
+			if stage == finished { // GitOps would otherwise create it, and it would run again
+				live.SetAnnotations(map[string]string{v1alpha1.AnnotationRanAs: r.Previous})
+				err = client.IgnoreAlreadyExists(r.Session.Create(ctx, live, lasting))
+			} else {
+				err = r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
+			}
 			if err == nil && !r.Rehearsal && slices.Contains(consenting, live.GetKind()) {
 				patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, r.Previous)
-				err = r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch),
-					client.FieldOwner("flux-client-side-apply")) // Flux keeps what this manager wrote
+				err = r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch), lasting)
 			}
 			if err != nil {
 				return fmt.Errorf("applying %s %s: %w", manifest.GetKind(), manifest.GetName(), err)
@@ -173,8 +183,6 @@ func (r *Recovery) observe(
 	case meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady):
 		lost := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionHistoryLost)
 		return cmp.Or(lost, &metav1.Condition{}).Message, false, nil
-	case r.Rehearsal && wait.Reason(status.Waits) == owner.ReasonHeldByOtherCluster:
-		return "", false, refuse("%s %s is on a server that the other cluster uses", live.GetKind(), nameOf(live))
 	}
 	return cmp.Or(wait.Message(status.Waits), "It is not Ready yet."), !wait.NeedsUser(status.Waits), nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // A Recovery is one attempt.
@@ -32,7 +33,7 @@ type Recovery struct {
 	Manifests []*unstructured.Unstructured
 	// These are the command's flags.
 	Previous, Copies string
-	Runs             map[string]string
+	Runs, Identities map[string]string
 	Skip             []string
 	Rehearsal        bool
 	// Confirm asks the user to type a text. Follow waits until a restore has completed, and Withdraw deletes one.
@@ -60,11 +61,11 @@ func (r *Recovery) Run(ctx context.Context) error {
 	}
 	if !r.Rehearsal {
 		r.Printer.Heading("Applying the schedules and the applications")
-		if err := r.apply(ctx, applications); err != nil {
+		if err := r.apply(ctx, applications, finished); err != nil {
 			return err
 		}
 	}
-	r.Printer.Field(view.Green, "Done", "The backups are restored. To see what remains, run: kubectl holdfast status -A")
+	r.Printer.Field(view.Green, "Done", "The recovery is complete. To see what remains, run: kubectl holdfast status -A")
 	return nil
 }
 
@@ -89,7 +90,7 @@ func (r *Recovery) planIdentities(ctx context.Context) error {
 	for _, m := range r.Manifests {
 		isSaved := slices.ContainsFunc(all, func(secret corev1.Secret) bool { return identities.Owns(m, &secret) })
 		if !isSaved && slices.Contains(identities.Kinds, m.GroupVersionKind()) && m.GetKind() != authv1beta1.KindNatsUser {
-			r.Printer.Field(view.Red, "Not in backup", m.GetKind()+" "+nameOf(m)+" gets new keys, unless you supply them.")
+			r.Printer.Field(view.Red, "Not restored", m.GetKind()+" "+nameOf(m)+" gets new keys, unless you supply them.")
 		}
 	}
 	r.Printer.Field(view.Green, "To restore", fmt.Sprintf("%d Secrets", len(r.secrets)))
@@ -119,10 +120,17 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 	return nil
 }
 
-func (r *Recovery) askConsent(context.Context) error {
+func (r *Recovery) askConsent(ctx context.Context) error {
 	var holders []string
 	for _, f := range r.folders {
-		holders = append(holders, f.heldBy)
+		if f.found.HeldBy != "" {
+			holders = append(holders, string(owner.ParseCluster(f.found.HeldBy)))
+		}
+	}
+	if own, err := owner.ReadCluster(ctx, r.Session); err != nil || r.Rehearsal && slices.Contains(holders, string(own)) {
+		return cmp.Or(err, refuse("this Kubernetes cluster wrote the backups, so rehearse in another"))
+	} else if slices.Contains(holders, string(own)) {
+		r.Printer.Field(view.Red, "Warning", "This is the Kubernetes cluster that wrote the backups. Check your context.")
 	}
 	previous := cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(holders))), ","), "unknown")
 	r.Printer.Heading("These backups are from Kubernetes cluster " + previous)
@@ -152,6 +160,9 @@ func (r *Recovery) restoreIdentities(ctx context.Context) error {
 func (r *Recovery) restoreData(ctx context.Context) (failed error) {
 	var incomplete []string
 	for _, f := range r.folders {
+		if len(f.found.Items) == 0 {
+			continue
+		}
 		r.Printer.Heading("Restoring the data of " + nameOf(f.schedule))
 		if err := r.restore(ctx, f); err != nil {
 			failed, incomplete = errors.Join(failed, err), append(incomplete, nameOf(f.schedule))

@@ -133,3 +133,21 @@ func TestIdentitiesAreNeverReportedInTheClear(t *testing.T) {
 	s.Path = ""
 	equal(t, "folders", succeed(t, s.task(task.List, 0)).Folders, []string{"default/shop/nightly"})
 }
+
+func TestOnlyAReplacedSeedIsALossOfIdentities(t *testing.T) {
+	t.Parallel()
+	s := schedule{Destination: directory(t, "")}
+	for i, seed := range []string{"AAAA", "AAAA", "BBBB", "BBBB"} {
+		backup := s.task(task.Backup, 1+i)
+		backup.Identities = &task.Item{
+			Kind: task.Secrets, Source: "shop", Name: "identities", Entries: max(100-100*int64(i), 1),
+			Settings: []byte(`{"items":[{"metadata":{"name":"a-identity"},"data":{"seed":"` + seed + `"}}]}`),
+		}
+		succeed(t, backup)
+		succeed(t, s.task(task.Verify, 1+i))
+	}
+	equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"identities@2"})
+	inspect := s.task(task.Inspect, 0)
+	inspect.ReportKey = random(32)
+	equal(t, "identities without encryption", succeed(t, inspect).Sealed, nil)
+}

@@ -55,6 +55,8 @@ func TestRecover(t *testing.T) {
 		f.await(f.home, "GarageKey", name, "True")
 	}
 	f.await(f.home, "GarageBucket", "photos", "True")
+	f.create(f.home, "NatsAccount", "spare", "operatorRef: {name: demo}")
+	f.await(f.home, "NatsAccount", "spare", "True")
 	f.await(f.home, "NatsUser", "app", "True")
 	f.Must(f.bucket("photos").Put(ctx, f.garage, "a", []byte("old")))
 
@@ -72,7 +74,7 @@ func TestRecover(t *testing.T) {
 		copy(work.Clusters, []string{"old"})
 		return run
 	})
-	expect("backup nightly", 0, "Secrets "+f.home+"/identities 15")
+	expect("backup nightly", 0, "Secrets "+f.home+"/identities 18")
 	f.kubelet.decide(t, nil)
 	expect("backup nightly", cli.ExitNo, owner.AnnotationPreviousCluster+"=old")
 	expect("restore nightly", cli.ExitNo, owner.ReasonHeldByOtherCluster)
@@ -81,7 +83,7 @@ func TestRecover(t *testing.T) {
 	expect("backups -f "+f.manifests(restore+" all "+destination), 0, "default/"+f.home+"/nightly")
 
 	kept := env.Get(f, "kept", &corev1.Secret{})
-	f.patch(f.home, "GarageKey", "kept", "spec: {deletionPolicy: Retain}")
+	f.patch(f.home, "GarageKey", "kept", `{"spec":{"deletionPolicy":"Retain"}}`)
 	for _, name := range []string{"kept", "removed", "rotated"} {
 		f.delete(f.home, "GarageKey", name)
 		_ = f.Client.Delete(ctx, f.Object("Secret", name)) // in place of the garbage collector
@@ -93,19 +95,29 @@ func TestRecover(t *testing.T) {
 	f.Must(f.admin.DeleteBucket(ctx, id))
 	command := "recover -f " + f.manifests(schedule+" nightly "+spec, "GarageBucket photos "+cluster,
 		"GarageKey kept "+cluster, "GarageKey later "+cluster, "GarageKey rotated "+cluster+", rotation: {revision: b}",
-		"NatsOperator demo systemAccountRef: {name: demo}")
+		"NatsAccount spare operatorRef: {name: demo}", backup+" once scheduleName: nightly")
 	expect(command+" <<< yes", cli.ExitNo, "--previous-cluster old", "do not declare GarageKey removed",
 		"rotated was rotated after the backup", "/later gets new keys", "To restore 1 Secrets")
 	f.Expect(f.Exists("Secret", "kept") || f.Exists("GarageBucket", "photos")).To(gomega.BeFalse())
-	expect(command+" --rehearsal <<< old", 0, "demo/photos 1 of 1")
+	expect(command+" --skip "+f.home+"/nightly", cli.ExitNo, "To restore 1 Secrets")
+	expect(command+" --rehearsal <<< old", cli.ExitNo, "a rehearsal does not write")
 	f.Expect(f.Exists(schedule, "nightly") || f.Exists("Secret", "removed")).To(gomega.BeFalse())
 	f.Expect(env.Get(f, "kept", &corev1.Secret{}).Data["access-key-id"]).To(gomega.Equal(kept.Data["access-key-id"]))
+	expect(command+" <<< old", 0, "demo/photos 1 of 1")
 	f.Expect(value(f.admin.GetBucketByAlias(ctx, "photos"))(f).Website.Enabled).To(gomega.BeFalse())
 	expect(command+" --previous-cluster old", 0, "has done this")
-	expect("backup nightly", 0, "Done")
-	f.patch(f.home, "Secret", "demo-operator-identity", "stringData: {seed: other}")
-	expect(command, cli.ExitNo, "--copies Newest")
-	expect(command+" --copies Newest", cli.ExitNo, "has another seed than the backup")
+	f.await(f.home, backup, "once", v1alpha1.ReasonSkipped)
+	f.checkChoiceOfIdentities(expect, command)
+}
+
+func (f *fixture) checkChoiceOfIdentities(expect func(string, int, ...string), command string) {
+	f.patch(f.home, "Secret", "spare-account-identity", `{"stringData":{"seed":"other"}}`)
+	f.patch(f.home, schedule, "nightly", `{"spec":{"sources":{"garage":null,"nats":[{"connectionRef":{"name":"app"}}]}}}`)
+	expect("backup nightly", cli.ExitNo, v1alpha1.ReasonNothingSelected)
+	f.Eventually(func() any { return f.schedule().Runs }).Should(gomega.HaveLen(2))
+	first := f.home + "/nightly=" + f.schedule().Runs[0].Name
+	expect(command+" --copies Newest --run "+first, cli.ExitNo, "missing or replaced", "add --identities")
+	expect(command+" --identities "+first, cli.ExitNo, "has another seed than the backup")
 }
 
 func (f *fixture) checkCopy() {

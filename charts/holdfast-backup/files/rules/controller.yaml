@@ -36,10 +36,10 @@
 - apiGroups: [nats.mikluko.io]
   resources: [natsconnections, natsreferencegrants]
   verbs: [get, list]
-# The streams whose replicas differ.
+# The streams whose replicas differ, and whether this cluster runs their servers.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
-  verbs: [list]
+  verbs: [get, list]
 # The resources whose Secrets a backup of identities includes.
 - apiGroups: [auth.nats.mikluko.io]
   resources: [natsoperators, natssystemaccounts, natsaccounts]
