@@ -74,7 +74,7 @@ func (r *Recovery) read(ctx context.Context, f *folder) (err error) {
 	f.spec = v1alpha1.HoldfastRestoreSpec{Destination: spec.Destination, Path: path.Join(id.String(), name), Job: spec.Job}
 	if f.spec.Run = r.Identities[name]; spec.Sources.Identities && f.spec.Run != "none" {
 		if err := r.readIdentities(ctx, f); err != nil {
-			return refuse("%v\nTo choose the identities, add --identities %s=RUN. With the run none, resources get new keys",
+			return refuse("%v. To choose the identities, add --identities %s=RUN. With the run none, resources get new keys",
 				err, name)
 		}
 	}
@@ -83,7 +83,7 @@ func (r *Recovery) read(ctx context.Context, f *folder) (err error) {
 		return nil
 	}
 	if err := r.readData(ctx, f); err != nil {
-		return refuse("%v\nTo recover without this data, add --skip %s", err, name)
+		return refuse("%v. To recover without this data, add --skip %s", err, name)
 	}
 	return nil
 }

@@ -169,7 +169,7 @@ func (r *Recovery) restoreData(ctx context.Context) (failed error) {
 		}
 	}
 	if failed != nil {
-		return refuse("%v\nThe schedules and the applications are not applied. Fix the cause and run this command again, "+
+		return refuse("%v. The schedules and the applications are not applied. Fix the cause and run this command again, "+
 			"or go on with what is restored by adding --skip %s", failed, strings.Join(incomplete, ","))
 	}
 	return nil
