@@ -107,7 +107,10 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		saved := settings{
 			Website: observed.Website, Quotas: observed.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
 		}
-		if marked := marker.OfBucket(listed); marked.Identity != "" {
+		site, marked := c.Target.Site(c.access.ClusterID), marker.OfBucket(listed)
+		if marked.IsFrom(c.access.OwnerID) && !site.Admits(marked.Cluster) {
+			return nil, resource.Blocked(site.Refusal("bucket "+bucket.Name, marked.Cluster))
+		} else if marked.Identity != "" {
 			saved.Marker = marked.String()
 		}
 		if bucket.Settings, err = json.Marshal(saved); err != nil {
@@ -335,7 +338,7 @@ func (c *Cluster) ensureBucket(
 	}
 	observed, err := c.garage.GetBucketByAlias(ctx, target.As)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return c.createBucket(ctx, target, manager)
+		return c.createWithinLimits(ctx, target, manager)
 	}
 	return observed, err
 }
@@ -343,6 +346,33 @@ func (c *Cluster) ensureBucket(
 func (c *Cluster) markerOf(manager *garagev1beta1.GarageBucket, alias string) marker.Bucket {
 	identity := c.access.OwnerID.Of(garagev1beta1.KindGarageBucket, manager)
 	return marker.NewBucket(identity, marker.Holder(manager), alias, manager.Status.ManagedSettings)
+}
+
+// creations keeps two restores of one tenant from counting its buckets at the same time.
+var creations = managed.NewInventory()
+
+// createWithinLimits applies the limits of a tenant's grants to a bucket that the operator does not create.
+func (c *Cluster) createWithinLimits(
+	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
+) (created adminapi.Bucket, _ error) {
+	if !c.isTenant() {
+		return c.createBucket(ctx, target, manager)
+	}
+	s := managed.ForBucket(c.access.Session, creations, c.Target, manager)
+	limits, err := s.Limits(ctx, c.access.Live)
+	if err != nil {
+		return created, err
+	}
+	err = s.WithinLimit(limits.Buckets, func(time.Time) (int, error) {
+		all, err := c.garage.ListBuckets(ctx)
+		return marker.CountBuckets(all, s.Identity()), err
+	}, func() (err error) {
+		if created, err = c.createBucket(ctx, target, manager); err == nil && limits.HasQuotas() {
+			created, err = c.garage.UpdateBucket(ctx, created.ID, adminapi.BucketUpdate{Quotas: &limits.Quotas})
+		}
+		return err
+	})
+	return created, err
 }
 
 // createBucket creates the bucket together with the marker by which its GarageBucket takes it back.

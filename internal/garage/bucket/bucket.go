@@ -98,15 +98,13 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
 		return err
 	}
-	var err error
-	s.limits, err = s.Limits(ctx)
-	if err := cmp.Or(err, s.AddFinalizer(ctx)); err != nil {
+	if err := cmp.Or(s.enforceLimits(ctx), s.AddFinalizer(ctx)); err != nil {
 		return err
 	}
 	if err := s.ensureBucket(ctx); err != nil {
 		return err
 	}
-	err = s.configure(ctx)
+	err := s.configure(ctx)
 	if resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.IgnoreProblem(err) != nil {
 		s.Buckets.Forget(s.Target, s.observed.ID)
 		return err
@@ -172,7 +170,8 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	case !isHeld:
 		return nil
 	}
-	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef); err != nil {
+	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef)
+	if err := cmp.Or(s.enforceLimits(ctx), denied); err != nil { // the deletion can wait while keys still write
 		return managed.Skippable(err)
 	}
 	bucket.Status.BucketID = s.observed.ID

@@ -278,14 +278,9 @@ func (s *syncer) create(ctx context.Context) error {
 	if err := s.recheckRejectedAlias(ctx); err != nil {
 		return err
 	}
-	return s.WithinLimit(s.limits.Buckets, func(after time.Time) (used int, _ error) {
+	return s.WithinLimit(s.limits.Buckets, func(after time.Time) (int, error) {
 		all, err := s.Inventory.Buckets(ctx, s.Garage, after)
-		for _, bucket := range all {
-			if marker.OfBucket(bucket).SharesNamespace(s.Identity()) {
-				used++
-			}
-		}
-		return used, err
+		return marker.CountBuckets(all, s.Identity()), err
 	}, func() error { return s.createMarked(ctx) })
 }
 

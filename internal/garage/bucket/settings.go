@@ -160,6 +160,31 @@ func cors(spec *v1beta1.BucketCORS) []adminapi.CORSRule {
 	return rules
 }
 
+// enforceLimits reads the limits, and lowers the quotas of an existing bucket to them. Like a revocation, it depends on
+// no write to the GarageBucket, no other setting, and no reply whose size the tenant controls.
+func (s *syncer) enforceLimits(ctx context.Context) (err error) {
+	usage := s.bucket.Status.QuotaUsage
+	if s.limits, err = s.Limits(ctx, s.Client); err != nil || usage == nil {
+		return err
+	}
+	known := adminapi.Quotas{MaxSize: usage.SizeLimit, MaxObjects: usage.ObjectLimit}
+	capped := s.limits.Cap(known)
+	if equality.Semantic.DeepEqual(capped, known) {
+		return nil
+	}
+	listed, err := s.readMarkers(ctx)
+	if err != nil || !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
+		return adminapi.IgnoreNotFound(err)
+	}
+	s.Buckets.Forget(s.Target, listed.ID)
+	_, err = s.Garage.UpdateBucket(ctx, listed.ID, adminapi.BucketUpdate{Quotas: &capped})
+	if err = adminapi.IgnoreTooLarge(err); err == nil {
+		usage.SizeLimit, usage.ObjectLimit = capped.MaxSize, capped.MaxObjects
+		s.Emit("BucketUpdated", "Applied the grant's quotas")
+	}
+	return err
+}
+
 // imposed returns the settings that the bucket has because of a grant.
 func (s *syncer) imposed() []string {
 	if s.limits.HasQuotas() {

@@ -115,7 +115,7 @@ func (e editor) markRetained(ctx context.Context) error {
 // abandon reports the keys that stay valid, in a place that outlives the GarageKey's namespace.
 func (e editor) abandon(ctx context.Context, holder, cause string) error {
 	if ready := meta.FindStatusCondition(e.key.Status.Conditions, v1beta1.ConditionReady); ready != nil &&
-		(ready.Reason == v1beta1.ReasonDisplaced || ready.Reason == owner.ReasonHeldByOtherCluster) {
+		(ready.Reason == v1beta1.ReasonDisplaced || ready.Reason == owner.ReasonHeldByOtherCluster && !hasOwnStatus(e.key)) {
 		return nil
 	}
 	command := "/garage key delete"

@@ -41,7 +41,11 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 // key out of the Secret.
 func (s *syncer) grant(ctx context.Context) (unconfirmed error) {
 	for _, entry := range s.declared.access.Without(accessOf(s.observed)).List() {
-		switch err := s.add(ctx, entry); {
+		err := cmp.Or(s.checkpoint(ctx), checkBucket(ctx, s.Session, entry.BucketID, s.declared.vouchers[entry.BucketID]))
+		if err == nil {
+			err = s.add(ctx, entry)
+		}
+		switch {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
 			if slices.Contains(s.declared.required, entry.BucketID) {
 				s.declared.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "Bucket %s no longer exists in Garage.",
@@ -50,7 +54,7 @@ func (s *syncer) grant(ctx context.Context) (unconfirmed error) {
 		case isRejected(err):
 			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage rejected a local alias: %v.", err).
 				With(wait.Do("Correct the GarageBucket")))
-		case resource.ReasonOf(err) == v1beta1.ReasonBucketNotReady:
+		case resource.ReasonOf(err) != "":
 			unconfirmed = err
 		case err != nil:
 			return err
@@ -66,9 +70,6 @@ func isRejected(err error) bool {
 // add gives the current key access to one bucket.
 func (s *syncer) add(ctx context.Context, entry v1beta1.BucketAccess) error {
 	if err := s.checkpoint(ctx); err != nil {
-		return err
-	}
-	if err := checkVouchers(ctx, s.Session, entry.BucketID, s.declared.vouchers[entry.BucketID]); err != nil {
 		return err
 	}
 	bucket, err := s.change(ctx, s.observed.ID, entry, s.Garage.AllowBucketKey, s.Garage.AddBucketAlias)

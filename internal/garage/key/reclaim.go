@@ -61,7 +61,8 @@ func (e editor) listed(ctx context.Context, id string, after time.Time) (adminap
 		return adminapi.Key{}, adminapi.IgnoreTooLarge(err)
 	}
 	key, err := e.Garage.GetKey(ctx, id)
-	return key, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
+	return adminapi.Key{ID: key.ID, Name: key.Name, Expiration: key.Expiration},
+		adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
 }
 
 // checkHeld returns a Problem if another resource has taken the key.
@@ -69,6 +70,9 @@ func (e editor) checkHeld(ctx context.Context) error {
 	key, err := e.listed(ctx, e.key.Status.AccessKeyID, e.Started)
 	if err == nil {
 		_, err = e.verdict(ctx, key)
+	}
+	if isDenied(err) {
+		return reportUnmarked(ctx, e, key.ID)
 	}
 	return err
 }
@@ -200,6 +204,11 @@ func (s *syncer) verify(ctx context.Context) error {
 			return err
 		}
 		return s.takeBack(ctx, key.ID)
+	}
+	if verdict == owner.Unmarked {
+		if err := markEarly(ctx, s); err != nil {
+			return err
+		}
 	}
 	s.restoreJournal()
 	isRestored := !hasOwnStatus(s.key)

@@ -211,7 +211,14 @@ func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermis
 
 func isDenied(err error) bool { return resource.ReasonOf(err) == v1beta1.ReasonReferenceNotPermitted }
 
-func isCreated(bucket v1beta1.GarageBucket) bool { return bucket.Status.CreatedAt != nil }
+func isCreated(bucket v1beta1.GarageBucket) bool {
+	return bucket.Status.CreatedAt != nil && !isReleased(bucket)
+}
+
+// isReleased reports whether only other finalizers keep a GarageBucket. No limit applies to its bucket any more.
+func isReleased(bucket v1beta1.GarageBucket) bool {
+	return bucket.DeletionTimestamp != nil && !slices.Contains(bucket.Finalizers, v1beta1.FinalizerBucket)
+}
 
 // lookUp finds a bucket by ID or global alias. It sends no request if the key already has access to the bucket.
 func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (id, name string, err error) {
@@ -244,7 +251,7 @@ func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if len(managers) == 0 {
+	if managers = slices.DeleteFunc(managers, isReleased); len(managers) == 0 {
 		return r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
 	for _, manager := range managers { // a false claim must not end the access that the true one allows

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // dropForeignPrevious removes status.previousKey unless that key was issued for this GarageKey. A rotation would copy
@@ -48,16 +50,22 @@ func (s *syncer) restoreJournal() {
 	}
 }
 
-// checkVouchers returns a Problem unless the bucket's marker names each GarageBucket whose status led to it.
-func checkVouchers(ctx context.Context, s *managed.Session, id string, vouchers []*v1beta1.GarageBucket) error {
+// checkBucket returns a Problem unless the bucket's marker names each GarageBucket whose status led to it. It also
+// refuses a bucket of the same owner ID in another Kubernetes cluster. Sharing on purpose takes different IDs.
+func checkBucket(ctx context.Context, s *managed.Session, id string, vouchers []*v1beta1.GarageBucket) error {
 	bucket, _ := s.Buckets.Get(s.Target, id, "", true)
-	isFalse := func(voucher *v1beta1.GarageBucket) bool { return !marker.OfBucket(bucket).Names(s.OwnerID, voucher) }
-	if !slices.ContainsFunc(vouchers, isFalse) {
+	isFalse := func(voucher *v1beta1.GarageBucket) bool {
+		return !isCreated(*voucher) || !marker.OfBucket(bucket).Names(s.OwnerID, voucher)
+	}
+	if !slices.ContainsFunc(vouchers, isFalse) && (s.Target.IsLocal() || marker.OfBucket(bucket).Cluster == s.ClusterID) {
 		return nil
 	}
 	bucket, err := s.Garage.GetBucket(ctx, id)
 	if bucket.ID = id; adminapi.IgnoreTooLarge(err) == nil {
 		bucket.Markers, err = s.Inventory.Markers(ctx, s.Garage, bucket, s.Started)
+	}
+	if marked := marker.OfBucket(bucket); marked.IsFrom(s.OwnerID) {
+		err = s.CheckSite("bucket "+id, marked.Cluster)
 	}
 	i := slices.IndexFunc(vouchers, isFalse)
 	if err != nil || i < 0 {
@@ -66,6 +74,27 @@ func checkVouchers(ctx context.Context, s *managed.Session, id string, vouchers 
 	name := client.ObjectKeyFromObject(vouchers[i])
 	return resource.Waiting(v1beta1.ReasonBucketNotReady, "GarageBucket %s does not hold the bucket in its status.", name).
 		With(resource.Inspect("Check its Ready condition", v1beta1.KindGarageBucket, name))
+}
+
+// markEarly marks a tenant's key while a grant vouches for it, before any step that the tenant can make fail.
+func markEarly(ctx context.Context, s *syncer) error {
+	if _, suspended := policy.SuspensionOf(s.observed); suspended || s.observed.ID == "" || !s.IsTenant() {
+		return nil
+	}
+	s.observed.Name = s.name()
+	return s.rename(ctx, s.observed.ID, s.observed.Name)
+}
+
+// reportUnmarked tells the cluster's owner, once, that nothing can be revoked from a key that has lost its marker.
+func reportUnmarked(ctx context.Context, e editor, id string) error {
+	problem := resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s has no marker, so it keeps its access.", id).
+		With(wait.Do("If it was issued for this GarageKey, allow {kind: GarageKey, name: " + id +
+			"} in a GarageReferenceGrant of namespace " + e.Target.Cluster.Namespace))
+	ready := meta.FindStatusCondition(e.key.Status.Conditions, v1beta1.ConditionReady)
+	if ready != nil && ready.Reason == problem.Reason {
+		return problem
+	}
+	return cmp.Or[error](e.RecordUnrevoked(ctx, id, "", e.key.Spec.ClusterRef, problem.Message), problem)
 }
 
 // isEvicted reports whether the GarageKey has lost the grant for its cluster. A restore has time to create that grant.
@@ -122,7 +151,7 @@ func checkCreateBucket(ctx context.Context, e editor) error {
 	if !e.key.Spec.Permissions.CreateBucket {
 		return nil
 	}
-	limits, err := e.Limits(ctx)
+	limits, err := e.Limits(ctx, e.Client)
 	if limits.Buckets == nil && !limits.HasQuotas() {
 		return err
 	}
@@ -132,7 +161,7 @@ func checkCreateBucket(ctx context.Context, e editor) error {
 
 // withinKeyLimit calls create unless the namespace has too many keys. A GarageKey can always replace its own.
 func withinKeyLimit(ctx context.Context, e editor, create func() error) error {
-	limits, err := e.Limits(ctx)
+	limits, err := e.Limits(ctx, e.Client)
 	if err != nil {
 		return err
 	}

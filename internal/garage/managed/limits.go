@@ -9,21 +9,29 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// ForBucket returns a session in which another controller checks the limits of a GarageBucket.
+func ForBucket(loop *resource.Session, locks *Inventory, target connect.Target, bucket *v1beta1.GarageBucket) *Session {
+	return &Session{
+		Session: loop, Services: Services{Inventory: locks}, Target: target, kind: v1beta1.KindGarageBucket, object: bucket,
+	}
+}
+
 // Limits returns the limits of the object's namespace in the connected cluster. A grant for buckets also binds keys,
 // which could otherwise create buckets, and one for a GarageCluster also binds those that lead to it.
-func (s *Session) Limits(ctx context.Context) (limits policy.Limits, _ error) {
+func (s *Session) Limits(ctx context.Context, reader client.Reader) (limits policy.Limits, _ error) {
 	if !s.IsTenant() {
 		return limits, nil
 	}
 	var grants v1beta1.GarageReferenceGrantList
 	namespace := s.Target.Cluster.Namespace
-	if err := s.Client.List(ctx, &grants, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
+	if err := reader.List(ctx, &grants, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return limits, fmt.Errorf("listing GarageReferenceGrants: %w", err)
 	}
 	for _, grant := range grants.Items {
@@ -47,7 +55,8 @@ func (s *Session) Limits(ctx context.Context) (limits policy.Limits, _ error) {
 // OverLimit returns the problem of a request that the limits do not allow.
 func (s *Session) OverLimit(cause, advice string) error {
 	return resource.Stalled(v1beta1.ReasonGrantLimitExceeded, "%s", cause).With(wait.Do(advice),
-		wait.Do("Otherwise, ask for other spec.limits in the GarageReferenceGrant of namespace "+s.Target.Cluster.Namespace))
+		wait.Do("Otherwise, ask for other spec.limits in the GarageReferenceGrant of namespace "+s.Target.Cluster.Namespace),
+	).After(s.RetryPeriod)
 }
 
 // WithinLimit calls create unless the namespace has reached the limit for the object's kind. count must use a list from

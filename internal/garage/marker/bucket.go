@@ -122,9 +122,15 @@ func Listed(buckets []adminapi.Bucket, id string) (markers []adminapi.Alias, fou
 // IsFrom reports whether the installation with the given owner ID wrote the marker.
 func (b Bucket) IsFrom(id owner.ID) bool { return b.installation == short(id.String()) }
 
-// SharesNamespace reports whether the marker is from the installation and the namespace of the identity.
-func (b Bucket) SharesNamespace(identity owner.Identity) bool {
-	return b.namespace == namespaceDigest(identity)
+// CountBuckets returns the number of buckets from the installation and the namespace of the identity.
+func CountBuckets(buckets []adminapi.Bucket, identity owner.Identity) (count int) {
+	namespace := namespaceDigest(identity)
+	for _, bucket := range buckets {
+		if OfBucket(bucket).namespace == namespace {
+			count++
+		}
+	}
+	return count
 }
 
 // Names reports whether this incarnation of a GarageBucket is the holder. Its status proves nothing.

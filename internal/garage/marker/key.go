@@ -62,8 +62,8 @@ func (k Key) Name(label string) string {
 		values["expiry"] = strconv.FormatInt(k.Expiration.Unix(), 10)
 	}
 	for name, value := range values {
-		if value != "" {
-			fields = append(fields, name+"="+value)
+		if value != "" { // with a space, a value from a status could add a field or a whole marker
+			fields = append(fields, name+"="+strings.Join(strings.Fields(value), "_"))
 		}
 	}
 	slices.Sort(fields)

@@ -37,6 +37,15 @@ func TestSpecCannotForgeKeyMarker(t *testing.T) {
 	}
 }
 
+func TestStatusCannotForgeKeyMarker(t *testing.T) {
+	for _, text := range []string{"x [holdfast " + alice.String() + " 11111111", "x retained", "x\u00a0retained"} {
+		name := marker.Key{Identity: eve, Holder: "22222222", Previous: text, Grants: marker.Grants(text)}.Name("app")
+		if _, got := marker.SplitKey(name); got.Identity != eve || got.Retained {
+			t.Errorf("%q: got %+v", text, got)
+		}
+	}
+}
+
 func TestCurrentKey(t *testing.T) {
 	key := func(id string, created int64, previous string) adminapi.Key {
 		name := marker.Key{Identity: alice, Holder: "1", Previous: previous}.Name("app")
@@ -95,7 +104,8 @@ func TestBucketMarkerFormats(t *testing.T) {
 		identity := owner.Identity{ID: owner.ID(fmt.Sprint(i)), Namespace: "alice"}
 		want := marker.NewBucket(identity, "ffffffff", "photos", []string{marker.SettingCORS})
 		want.Cluster, want.Serial = "0000000f", 1<<36-1
-		if got := parse(want.String()); got != want || !got.SharesNamespace(identity) || got.SharesNamespace(alice) {
+		all, got := []adminapi.Bucket{{Markers: []adminapi.Alias{{Local: want.String()}}}}, parse(want.String())
+		if got != want || marker.CountBuckets(all, identity) != 1 || marker.CountBuckets(all, alice) != 0 {
 			t.Fatalf("got %#v, want %#v", got, want)
 		}
 	}

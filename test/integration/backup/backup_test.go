@@ -62,6 +62,8 @@ func TestBackupAndRestore(t *testing.T) {
 		{"an overwrite needs an acknowledgement", (*fixture).checkOverwrite, true},
 		{"a killed Job never looks complete", (*fixture).checkKilledJob, true},
 		{"a tenant is limited to its own data", (*fixture).checkTenant, true},
+		{"a forged status selects no bucket", (*fixture).checkForgedBucketID, true},
+		{"a restore stays within the grant", (*fixture).checkRestoreLimits, true},
 		{"a tenant cannot obstruct a revocation", (*fixture).checkObstruction, true},
 		{"removing the finalizer keeps no credentials", (*fixture).checkRemovedFinalizer, true},
 		{"a bucket is not restored into another tenant's", (*fixture).checkTakenName, true},
@@ -315,7 +317,6 @@ func (f *fixture) checkTenant() {
 	f.create(tenant, restore, "everything", "scheduleName: garage") // into the cluster that the schedule names
 	f.await(tenant, restore, "everything", v1alpha1.ReasonCompleted)
 
-	f.checkForgedBucketID()
 	work := f.heldTask(task.Backup, func() { f.create(tenant, backup, "withdrawn", "scheduleName: both") })
 	f.delete(f.home, "NatsReferenceGrant", "tenant")
 	f.expectRevoked(work)

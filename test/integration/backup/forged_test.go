@@ -5,6 +5,7 @@ package backup
 import (
 	"fmt"
 
+	"github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -28,4 +29,23 @@ func (f *fixture) checkForgedBucketID() {
 	f.create(forger, schedule, "forged", f.destination(forger)+", sources: {garage: [{%s}]}", cluster)
 	f.create(forger, backup, "forged", "scheduleName: forged")
 	f.await(forger, backup, "forged", v1alpha1.ReasonSourceNotReady)
+}
+
+func (f *fixture) checkRestoreLimits() {
+	tenant, cluster := f.tenant()
+	f.create(tenant, "GarageBucket", "bounded", "%s", cluster)
+	f.await(tenant, "GarageBucket", "bounded", "True")
+	f.create(tenant, schedule, "own", f.destination(tenant)+", sources: {garage: [{%s}]}", cluster)
+	f.create(tenant, backup, "own", "scheduleName: own")
+	f.await(tenant, backup, "own", v1alpha1.ReasonCompleted)
+	id := value(f.admin.GetBucketByAlias(f.Context(), "bounded"))(f).ID
+	f.patch(tenant, "GarageBucket", "bounded", `{"spec":{"bucketId":%q}}`, id) // the operator does not replace it
+	f.In(tenant).Await("GarageBucket", "bounded", "Ready", garagev1beta1.ReasonBucketReady)
+	f.Must(f.admin.DeleteBucket(f.Context(), id))
+	f.patch(f.home, "GarageReferenceGrant", tenant, `{"spec":{"limits":{"maxBuckets":0,"bucketQuotas":{"maxObjects":3}}}}`)
+	f.create(tenant, restore, "own", "scheduleName: own")
+	f.await(tenant, restore, "own", garagev1beta1.ReasonGrantLimitExceeded)
+	f.patch(f.home, "GarageReferenceGrant", tenant, `{"spec":{"limits":{"maxBuckets":1}}}`)
+	f.await(tenant, restore, "own", v1alpha1.ReasonCompleted)
+	f.Expect(value(f.admin.GetBucketByAlias(f.Context(), "bounded"))(f).Quotas.MaxObjects).To(gomega.Equal(new(int64(3))))
 }

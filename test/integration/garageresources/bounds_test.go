@@ -5,12 +5,15 @@ package garageresources
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"sync/atomic"
 	"testing"
 
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -77,7 +80,7 @@ func TestForgedStatusGrantsNothing(t *testing.T) {
 		eve.forge(keyKind, name, `"accessKeyId":%q`, target.id)
 		eve.await(keyKind, name, target.reason)
 		eve.apply(keyKind, name, `name: %q, expiresAt: "2020-01-01T00:00:00Z"`, f.garageKey(target.id).Name)
-		eve.await(keyKind, name, denied)
+		eve.await(keyKind, name, v1beta1.ReasonKeyConflict)
 		f.Expect(eve.secret(name)).To(gomega.Equal(secret))
 	}
 	f.Must(errors.Join(victim.write(), s3Client{legacy, f}.write()))
@@ -146,4 +149,60 @@ func TestGrantLimitsATenant(t *testing.T) {
 	alice.await(bucketKind, "third", v1beta1.ReasonBucketReady)
 	alice.await(keyKind, "second", v1beta1.ReasonKeyReady)
 	f.Eventually(quota).Should(gomega.BeNil())
+}
+
+func TestTenantCannotHideFromItsGrant(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := startHandle(t, 2)
+	alice, _ := f.startTenants()
+	alice.ready(bucketKind, "photos", "deletionPolicy: Delete")
+	alice.ready(keyKind, "app", readWrite+"permissions: {createBucket: true}")
+	alice.ready(keyKind, "renamed", "bucketPermissions: [{globalAlias: photos, read: true}]")
+	app, renamed := alice.s3("app", "photos"), alice.s3("renamed", "photos")
+	f.Must(app.write())
+
+	// A deletion that never ends.
+	alice.Delete(bucketKind, "photos")
+	alice.await(bucketKind, "photos", v1beta1.ReasonBucketNotEmpty)
+	f.apply(grantKind, "tenants", clusterGrant+"limits: {bucketQuotas: {maxObjects: 1}}")
+	f.Eventually(func() *int64 { return f.observed("photos").Quotas.MaxObjects }).Should(gomega.Equal(new(int64(1))))
+	alice.ready(bucketKind, "music", "keyPermissions: [{keyRef: {name: renamed}, read: true}]")
+	f.Eventually(alice.s3("renamed", "music").list).Should(gomega.Succeed())
+	alice.Patch(alice.Object(bucketKind, "music"), `{"metadata":{"finalizers":["example.com/own"]}}`)
+	alice.Delete(bucketKind, "music")
+	f.Eventually(alice.s3("renamed", "music").list).Should(beForbidden())
+
+	// Keys without markers. The first has a grant, as after a takeover, and a spec that is refused.
+	alice.ready(keyKind, "renamed", readOnly)
+	alice.await(keyKind, "app", v1beta1.ReasonGrantLimitExceeded)
+	f.apply(grantKind, "takeover", allTenants+", to: [{kind: GarageKey, name: %s}]", app.AccessKey)
+	for _, id := range []string{app.AccessKey, renamed.AccessKey} {
+		f.Expect(f.admin.UpdateKey(t.Context(), id, adminapi.KeyUpdate{Name: "plain"})).Error().To(gomega.Succeed())
+	}
+	f.Eventually(func() string { return f.garageKey(app.AccessKey).Name }).ShouldNot(gomega.Equal("plain"))
+	f.Delete(grantKind, "takeover")
+	f.Delete(grantKind, "tenants")
+	f.Eventually(app.list).Should(beForbidden())
+	f.Eventually(alice.unrevoked).Should(gomega.ConsistOf(renamed.AccessKey))
+	f.apply(grantKind, "remedy", allTenants+", to: [{kind: GarageKey, name: %s}]", renamed.AccessKey)
+	f.Eventually(renamed.list).Should(beForbidden())
+}
+
+func TestInterruptedSuspensionOfATenantsKeyNeedsNoGrant(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	var denials atomic.Int32
+	f := newFixture(t, 2)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if endpointOf(request) == "DenyBucketKey" && denials.Add(1) == 1 {
+			return nil, errors.New("lost")
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	alice, _ := f.startTenants()
+	alice.ready(keyKind, "app", readOnly+inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
+	alice.deleteAndWait(keyKind, "app")
+	f.Expect(f.observed("photos").Keys).To(gomega.BeEmpty())
 }

@@ -161,7 +161,11 @@ func TestForgedStatusRevokesAndTakesNothing(t *testing.T) {
 	victim := l.account("victim")
 	l.stop()
 	l.lose(l.backup().only("NatsAccount/victim"))
-	eve.editStatus(accountKind, "thief", fmt.Sprintf("{publicKey: %s, jwt: %s}", victim.PublicKey, victim.JWT))
+	eve.editStatus(
+		accountKind,
+		"thief",
+		fmt.Sprintf("{publicKey: %s, jwt: %s, holder: null}", victim.PublicKey, victim.JWT),
+	)
 	l.start()
 	l.Eventually(func() string { return eve.account("thief").PublicKey }).ShouldNot(gomega.Equal(victim.PublicKey))
 	l.Expect(storedJWT(l.servers[0], victim.PublicKey)).To(gomega.Equal(victim.JWT))

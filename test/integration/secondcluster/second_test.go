@@ -124,6 +124,10 @@ func checkGarage(prod, staging site) {
 	staging.Create("GarageKey", "adopter", cluster,
 		fmt.Sprintf("importKey: {accessKeyId: %q, secretAccessKey: %q}", app.AccessKey, app.SecretKey))
 	staging.expectRefused(prod, "adopter", kinds...)
+	for i, spec := range []string{"allBuckets: {read: true}", "bucketPermissions: [{globalAlias: shop-prod, read: true}]"} {
+		staging.Create("GarageKey", fmt.Sprint("new", i), cluster, spec)
+		staging.expectRefused(prod, fmt.Sprint("new", i), "GarageKey")
+	}
 	prod.Must(app.Put(prod.Context(), server, "order", []byte("1")))
 
 	applyShop(staging, "prod")

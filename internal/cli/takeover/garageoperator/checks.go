@@ -51,6 +51,10 @@ func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) (err err
 		plan.Note("Deleting a GarageCluster will delete no GarageBucket. Deleting a GarageBucket will keep the bucket, " +
 			"unless its deletionPolicy is Delete")
 	}
+	for _, grant := range s.tenantGrants() {
+		plan.Note("GarageReferenceGrant %s/%s will let namespace %s keep what its statuses name: %v",
+			grant.Namespace, grant.Name, grant.Spec.From[0].Namespace, grant.Spec.To)
+	}
 	plan.Notes, plan.Blockers = slices.Compact(plan.Notes), slices.Compact(plan.Blockers)
 	var pinned []client.Object
 	for _, resource := range s.objects.resources() {

@@ -107,6 +107,12 @@ func (s *State) isGenuine(creds keys.Credentials) bool {
 	return s.isSigner(header.Issuer) && header.Subject == creds.Key.Public
 }
 
+// mayWork reports whether a JWT is neither expired nor revoked. A tenant can collect any number of the others.
+func (s *State) mayWork(token jwt.ClaimsData) bool {
+	return (token.Expires == 0 || token.Expires > s.Now.Unix()) &&
+		(s.Claims == nil || !s.Claims.Revocations.IsRevoked(token.Subject, time.Unix(token.IssuedAt, 0)))
+}
+
 // RevokeOutdated journals the recorded key if the spec no longer matches it, even if no replacement can be issued.
 func (s *State) RevokeOutdated() {
 	if key, cause := revocation.Outdated(s.User.Spec, s.User.Status, s.Now); cause != "" {
@@ -126,7 +132,7 @@ func (s *State) RevokeUnless(key string) {
 func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 	owned, at := sets.New(s.User.Status.PublicKey), s.lastIssue(creds.Token)
 	owned.Insert(s.Issued.KeysOf(record.UserOwner(s.User))...)
-	if granted || s.isGenuine(creds) {
+	if granted || s.isGenuine(creds) && s.mayWork(claims.Header(creds.Token)) {
 		owned.Insert(creds.Key.Public)
 	}
 	if granted && len(s.User.Status.Conditions) == 0 && nkeys.IsValidPublicUserKey(s.User.Spec.PublicKey) {

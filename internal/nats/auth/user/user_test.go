@@ -111,6 +111,22 @@ func TestRevokeAllNeedsEvidenceForAnUnrecordedKey(t *testing.T) {
 	}
 }
 
+func TestUselessJWTTakesNoRoomInTheRevocationList(t *testing.T) {
+	expired, revoked := issue(signer), issue(signer)
+	old := claims.DecodeUser(expired.Token)
+	old.Expires = 1
+	expired.Token, _ = old.Encode(signer.Pair)
+	for _, creds := range []keys.Credentials{expired, revoked} {
+		s := newState(keys.Credentials{})
+		if creds.Token == revoked.Token {
+			s.Claims.Revoke(jwt.All)
+		}
+		if s.RevokeAll(creds, false); len(s.journalled()) > 0 {
+			t.Errorf("got %v", s.journalled())
+		}
+	}
+}
+
 func TestSignWaitsUntilANewJWTWouldBeValid(t *testing.T) {
 	creds := issue(signer)
 	s, wanted := newState(creds), jwt.NewUserClaims(creds.Key.Public)
