@@ -71,7 +71,9 @@ func (s *syncer) hasIdentity(bucket adminapi.Bucket) bool {
 // grant as an adoption, because a tenant may be able to write any ID into its status.
 func (s *syncer) verdict(ctx context.Context) (owner.Verdict, error) {
 	marked, id := marker.OfBucket(s.observed), s.observed.ID
-	if marked.Holder == "" {
+	if marked.Holder == "" && s.WasHeld("bucket "+id) {
+		return owner.Unmarked, nil
+	} else if marked.Holder == "" {
 		return owner.Unmarked, s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
 	return s.Verdict("bucket "+id, marked.Identity, marked.Holder, marked.Cluster, s.bucket.Status.Holder)

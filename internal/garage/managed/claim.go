@@ -2,6 +2,7 @@ package managed
 
 import (
 	"context"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
@@ -40,10 +41,21 @@ func (s *Session) Verdict(
 		HasHeld: statusHolder == s.Holder(), Reclaim: consent.Value(s.object, owner.AnnotationReclaim),
 		IsElsewhere: elsewhere != nil,
 	}.Verdict()
+	s.Inventory.held.Set(s.pair(what), verdict, time.Hour+s.ResyncPeriod)
 	if verdict == owner.Elsewhere {
 		return verdict, elsewhere
 	}
 	return verdict, s.checkVerdict(verdict, what, holder)
+}
+
+func (s *Session) pair(what string) any {
+	return [...]any{s.Target.Cluster.UID, s.object.GetUID(), what}
+}
+
+// WasHeld reports whether the last marker that this process saw on a bucket or key named the object.
+func (s *Session) WasHeld(what string) bool {
+	verdict, _ := s.Inventory.held.Get(s.pair(what))
+	return verdict == owner.Held
 }
 
 func (s *Session) checkVerdict(verdict owner.Verdict, what, holder string) error {

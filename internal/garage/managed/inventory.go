@@ -36,12 +36,14 @@ type Inventory struct {
 	mu sync.Mutex
 	// members has a *memberState for each connection, and marked has the time of the last write for each identity.
 	members, marked *utilcache.Expiring
-	locked          sync.Map
+	// held has the last verdict about each pair of a resource and a marked bucket or key.
+	held   *utilcache.Expiring
+	locked sync.Map
 }
 
 // NewInventory returns an empty Inventory.
 func NewInventory() *Inventory {
-	return &Inventory{members: utilcache.NewExpiring(), marked: utilcache.NewExpiring()}
+	return &Inventory{members: utilcache.NewExpiring(), marked: utilcache.NewExpiring(), held: utilcache.NewExpiring()}
 }
 
 type memberState struct {

@@ -154,7 +154,9 @@ func TestGrantLimitsATenant(t *testing.T) {
 func TestTenantCannotHideFromItsGrant(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	f := startHandle(t, 2)
+	f := newFixture(t, 2)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
 	alice, _ := f.startTenants()
 	alice.ready(bucketKind, "photos", "deletionPolicy: Delete")
 	alice.ready(keyKind, "app", readWrite+"permissions: {createBucket: true}")
@@ -177,9 +179,11 @@ func TestTenantCannotHideFromItsGrant(t *testing.T) {
 	alice.ready(keyKind, "renamed", readOnly)
 	alice.await(keyKind, "app", v1beta1.ReasonGrantLimitExceeded)
 	f.apply(grantKind, "takeover", allTenants+", to: [{kind: GarageKey, name: %s}]", app.AccessKey)
+	stop()
 	for _, id := range []string{app.AccessKey, renamed.AccessKey} {
 		f.Expect(f.admin.UpdateKey(t.Context(), id, adminapi.KeyUpdate{Name: "plain"})).Error().To(gomega.Succeed())
 	}
+	f.startOperator(nil, nil)
 	f.Eventually(func() string { return f.garageKey(app.AccessKey).Name }).ShouldNot(gomega.Equal("plain"))
 	f.Delete(grantKind, "takeover")
 	f.Delete(grantKind, "tenants")

@@ -124,7 +124,9 @@ func checkGarage(prod, staging site) {
 	staging.Create("GarageKey", "adopter", cluster,
 		fmt.Sprintf("importKey: {accessKeyId: %q, secretAccessKey: %q}", app.AccessKey, app.SecretKey))
 	staging.expectRefused(prod, "adopter", kinds...)
-	for i, spec := range []string{"allBuckets: {read: true}", "bucketPermissions: [{globalAlias: shop-prod, read: true}]"} {
+	for i, spec := range []string{
+		"allBuckets: {read: true}", "bucketPermissions: [{globalAlias: shop-prod, read: true}]",
+	} {
 		staging.Create("GarageKey", fmt.Sprint("new", i), cluster, spec)
 		staging.expectRefused(prod, fmt.Sprint("new", i), "GarageKey")
 	}
