@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"strings"
 	"context"
 	"slices"
 	"time"
@@ -17,6 +18,8 @@ type Scrub struct {
 	CompletedAt time.Time
 	// Corruptions is the number of corrupt blocks that all scrubs have found.
 	Corruptions uint64
+	// ReadError is the current process's last failure to read a block, or nil. Garage skips such a block.
+	ReadError *WorkerError
 }
 
 // ScrubOf returns the state of the scrub worker. The worker does not report CompletedAt while it is running.
@@ -28,6 +31,9 @@ func ScrubOf(workers []Worker) Scrub {
 	state := Scrub{Enabled: true}
 	_, state.Running = workers[i].Progress.Get()
 	state.Corruptions, _ = workers[i].PersistentErrors.Get()
+	if last := workers[i].LastError; last != nil && !strings.HasSuffix(last.Message, "not found on node") {
+		state.ReadError = last // and not a block that was deleted meanwhile
+	}
 	for _, line := range workers[i].Freeform {
 		if at, err := time.Parse("Last scrub completed at "+time.RFC3339, line); err == nil && at.Unix() > 0 {
 			state.CompletedAt = at

@@ -40,6 +40,17 @@ func (l *drainFixture) awaitReplication(reason string) {
 	l.waitForReason(l.cluster, v1beta2.ConditionFullyReplicated, reason)
 }
 
+// acceptMetadata gives that consent if the status asks for it, and reports whether it did.
+func (l *drainFixture) acceptMetadata() bool {
+	for _, w := range kitwait.ForUser(kitwait.Of(l.getCluster(l).Status.Waits, replication.Operation)) {
+		if w.Reason == v1beta2.ReasonMetadataUnconfirmed {
+			l.kubectl(w.Remedies[len(w.Remedies)-1].Command[1:])
+			return true
+		}
+	}
+	return false
+}
+
 // putBlock writes an object that consists of one block, and returns the block's hash.
 func (l *drainFixture) putBlock(server *realgarage.Server, key string) (string, error) {
 	content := make([]byte, 20_000)
@@ -187,9 +198,7 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	}
 	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
 	l.Consistently(l.blocksOf, time.Minute, time.Second).WithArguments(firstNode).Should(gomega.Equal(files))
-	remedies := kitwait.Remedies(kitwait.Of(l.getCluster(l).Status.Waits, replication.Operation))
-	l.Expect(remedies).To(gomega.HaveLen(2))
-	l.kubectl(remedies[1].Command[1:])
+	l.Expect(l.acceptMetadata()).To(gomega.BeTrue())
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
 	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
 }

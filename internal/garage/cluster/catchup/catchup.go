@@ -6,7 +6,7 @@
 //
 // # Guarantees
 //
-// A member has caught up once every other managed member has reached it over RPC, has started a table repair while the
+// A member has caught up once every managed member has reached it over RPC, has started a table repair while the
 // cluster was healthy, and has later reported idle sync workers. A process restart or an unhealthy observation
 // invalidates the round. External members cannot be instructed and are not waited for. Repairs are started only at the
 // end of a rollout step.
@@ -43,7 +43,7 @@ import (
 type Input struct {
 	// Restarted is the member that needs to catch up.
 	Restarted Member
-	// Members are the other managed members.
+	// Members are the managed members.
 	Members []Member
 	// Round is the current sync round, or nil if none was attempted.
 	Round *Round
@@ -276,11 +276,12 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	return step.Requeue(step.WhenBusy, "a table sync started")
 }
 
-// querySenders returns the members that stayed up, with the workers of those that have a sync in progress.
+// querySenders returns the managed members, with the workers of those that have a sync in progress. The restarted one
+// sends too, because a round counts for every member that is behind.
 func querySenders(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input) []Member {
 	all := health.Members(snap)
 	senders := slices.DeleteFunc(slices.Clone(all), func(m health.Member) bool {
-		return m.External || m.Name == in.Restarted.Name || !health.Counts(all, m)
+		return m.External || !health.Counts(all, m)
 	})
 	return observe.Concurrently(senders, func(m health.Member) Member {
 		if !in.Started() || slices.Contains(in.Round.Done, m.Name) {

@@ -29,6 +29,9 @@ const StablePeriod = 3 * time.Second
 // GateHealthy waits for every member to report that all storage nodes are up.
 var GateHealthy = wait.Gate{Name: "ClusterHealthy", Patience: wait.Startup}
 
+// GateFit waits for every member to have complete metadata before a drain or a migration, which repair blocks.
+var GateFit = wait.Gate{Name: "MetadataComplete", Patience: wait.Unlimited}
+
 // Wait blocks unless the result of Why or Unstable is empty. A layout that is syncing can take any time, and the layout
 // change reports the nodes that are down meanwhile.
 func Wait(advisor layout.Advisor, why string, syncing bool) wait.Wait {

@@ -20,8 +20,8 @@ func (n Node) UnfitForBlockRepair() string {
 	case record.State == "": // the operator does not run the node, or it has no role
 	case !n.CaughtUp():
 		return "has not caught up on metadata"
-	case record.Database == v1beta1.DatabaseIncomplete:
-		return "has an incomplete metadata database (see condition FullyReplicated)"
+	case record.Database != "":
+		return "may have an empty or rolled-back database (see condition FullyReplicated)"
 	}
 	return ""
 }

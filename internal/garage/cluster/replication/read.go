@@ -26,6 +26,8 @@ const (
 type reading struct {
 	// silent explains why the member did not answer, or is "".
 	silent string
+	// unreadable is true if a scrub of the current process has failed to read a block.
+	unreadable bool
 	// references is the number of rows in the block_ref table, if this reconcile has counted them.
 	references          fact.Fact[int64]
 	nextRead, nextCount time.Time
@@ -84,14 +86,19 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 	if count > 0 || !adminapi.AwaitsRetry(workers, len(failed.Value)) {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}
-	n.Backlog, n.scrub = observe.Magnitude(adminapi.ResyncQueue(workers)), scrubStatus(n.scrub, adminapi.ScrubOf(workers))
+	scrub := adminapi.ScrubOf(workers)
+	n.scrub, n.unreadable = scrubStatus(n.scrub, scrub), scrub.ReadError != nil
+	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
 	return nil
 }
 
 // scrubStatus derives the findings of the last scrub from Garage's running total.
 func scrubStatus(status v1beta1.NodeScrub, reported adminapi.Scrub) v1beta1.NodeScrub {
-	status.Running = &reported.Running
 	at, total := metav1.NewTime(reported.CompletedAt.Truncate(time.Second)), int64(reported.Corruptions)
+	if status.Running == nil && total > 0 && !at.IsZero() { // it is unknown which scrub found them
+		status.CompletedAt, status.TotalCorruptBlocks = &at, total
+	}
+	status.Running = &reported.Running
 	if !at.IsZero() && !at.Equal(status.CompletedAt) {
 		if total < status.TotalCorruptBlocks { // the metadata volume was replaced
 			status.TotalCorruptBlocks = 0

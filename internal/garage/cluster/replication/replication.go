@@ -32,7 +32,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
@@ -67,7 +66,7 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	m.unhealthy = health.Why(health.Members(snap), "")
 	m.missed = catchup.Missing(rounds.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), m.unhealthy == ""))
 	if m.missed == "" {
-		m.caughtUp(int(render.Factor(snap.Cluster)))
+		m.caughtUp(snap.Cluster)
 	}
 	if m.acceptance(snap.Cluster).Given() {
 		env.Events.Action(snap.Cluster, nil, "MetadataAccepted", "Accept",
@@ -91,6 +90,9 @@ func (m *Memory) Restore(
 		!slices.Contains(behind, snap.Cluster.Status.StorageRollout.GarageNodeName) {
 		out = catchup.Run(ctx, env, snap, rounds, behind[0])
 		out.Incomplete = true
+	}
+	if names := m.names(func(n *member) bool { return n.unreadable }); names != nil {
+		out.Warnings = []string{"A scrub could not read blocks on " + msgfmt.Names(names) + ". Check the disks and the logs."}
 	}
 	var pending wait.Wait
 	if len(m.members) > 0 && ptr.Deref(m.cluster.Outdated, m.cluster.VerifiedAt == nil) {

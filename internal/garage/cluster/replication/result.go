@@ -7,6 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -60,12 +62,18 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		pending = failed
 	}
 	r.Condition = m.condition(pending)
-	// Mere doubt does not stall the cluster, because every recreation from retained volumes causes it.
-	incomplete := m.names(func(n *member) bool { return n.Database == v1beta1.DatabaseIncomplete })
-	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || incomplete != nil) {
+	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}
 	return r
+}
+
+// doubtStalls reports whether rows are known to be missing, or an operation needs a block repair. Doubt alone does not
+// stall the cluster, because every recreation from retained volumes causes it.
+func (m *Memory) doubtStalls(snap observe.Snapshot) bool {
+	return m.names(func(n *member) bool { return n.Database == v1beta1.DatabaseIncomplete }) != nil ||
+		snap.Recovering() != "" || snap.Cluster.Status.FactorMigration.Running() ||
+		slices.ContainsFunc(snap.Cluster.Status.Waits, func(w common.Wait) bool { return w.Gate == health.GateFit.Name })
 }
 
 func (m *Memory) condition(pending wait.Wait) metav1.Condition {

@@ -80,7 +80,7 @@ func (m *Memory) track(snap observe.Snapshot) {
 	down, current := health.Replicas(snap).Down(), snap.Newest().Layout
 	moved, partitioned := current.Version > 0 && placement(current) != m.cluster.LayoutHash, len(down) > 0
 	for _, n := range m.members {
-		if moved && !n.isBehind() {
+		if cmp.Or(moved, n.BlockErrors > 0) && !n.isBehind() {
 			n.State = v1beta1.ReplicationResyncing
 		}
 		if n.State == "" || slices.Contains(down, n.node.Name()) {
@@ -102,25 +102,27 @@ func (m *Memory) track(snap observe.Snapshot) {
 func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
 	replicated, migrating := render.Factor(cluster) > 1, cluster.Status.FactorMigration.Running()
 	if n.Process != process.Incarnation() {
-		if n.inDoubt() || !n.keptDatabase(process) {
+		if n.inDoubt() || !migrating && !n.keptDatabase(process, replicated) {
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
 		n.State, n.Process = v1beta1.ReplicationCatchingUp, process.Incarnation()
 		// An only replica has no peer to fetch from, and a migration repairs every node itself.
 		n.NeedsBlockRepair = new(replicated && !migrating)
 	}
-	if migrating || process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID) {
-		n.trust() // its rows are moving to other nodes
+	if cmp.Or(migrating, process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)) {
+		n.MinBlockReferences, n.counts = 0, nil // its rows are moving to other nodes
 	} else if count, known := n.references.Get(); known {
 		n.trackReferences(count, replicated)
 	}
 }
 
 // keptDatabase reports whether there is evidence that a new process has the database of the previous one.
-func (n *member) keptDatabase(process observe.Process) bool {
+func (n *member) keptDatabase(process observe.Process, replicated bool) bool {
 	switch count, known := n.references.Get(); {
 	case n.Process == "": // a takeover finds the node in service, but a recreated cluster may be on restored volumes
 		return n.node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
+	case !replicated: // no peer could end the doubt that each collection of tombstones would cause
+		return !known || count >= n.MinBlockReferences
 	case !known || count < n.MinBlockReferences:
 		return false
 	case len(n.counts) > 0:
@@ -133,7 +135,7 @@ func (n *member) trackReferences(count int64, replicated bool) {
 	switch {
 	case n.inDoubt() && count < n.MinBlockReferences:
 		n.Database = v1beta1.DatabaseIncomplete
-	case n.Database == v1beta1.DatabaseUnconfirmed && !replicated: // it gets no block repair unasked
+	case n.Database == v1beta1.DatabaseUnconfirmed && !replicated && n.MinBlockReferences > 0: // it was put back
 		n.trust()
 	}
 	if n.inDoubt() {
@@ -149,9 +151,15 @@ func (n *member) trust() { n.Database, n.MinBlockReferences, n.counts = "", 0, n
 
 // caughtUp records that the members have pushed their tables to each other. That ends the doubt about a database if
 // every row had a replica on an intact one: any write quorum, or any set of replicas, must include such a node.
-func (m *Memory) caughtUp(factor int) {
+func (m *Memory) caughtUp(cluster *v1beta2.GarageCluster) {
+	factor, lost := int(render.Factor(cluster)), 0
+	for _, node := range cluster.Status.LostNodes {
+		if node.Step != v1beta2.RecoveryCompleted {
+			lost++
+		}
+	}
 	unproven := m.names(func(n *member) bool { return n.inDoubt() || n.isBehind() })
-	refilled := len(m.names((*member).inDoubt)) <= factor/2 || len(unproven) < factor
+	refilled := lost+len(m.names((*member).inDoubt)) <= factor/2 || lost+len(unproven) < factor
 	for _, n := range m.members {
 		if n.isCatchingUp() {
 			n.State = v1beta1.ReplicationResyncing

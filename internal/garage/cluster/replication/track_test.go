@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -122,6 +123,11 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 		"empty before the Pod shows the restart": {
 			1, func(f *fixture) { f.rows["a"] = 0; f.observe(); f.restart("a", 0) }, incomplete,
 		},
+		"only replica is recreated": {1, func(f *fixture) { f.recreate(nil) }, unconfirmed},
+		"one is empty, one is lost": {2, func(f *fixture) {
+			f.snap.Nodes, f.snap.Cluster.Status.LostNodes = f.snap.Nodes[:2], []v1beta2.LostNode{{NodeID: "c"}}
+			f.restart("a", 0)
+		}, incomplete},
 		"taken over": {3, func(f *fixture) { f.recreate(map[string]string{v1beta2.AnnotationPredecessor: "true"}) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -131,12 +137,18 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("may lack metadata"))
 			f.newLeader()
 			f.observe()
-			f.caughtUp(int(c.factor))
+			f.caughtUp(f.snap.Cluster)
+			node := f.snap.Nodes[0]
+			node.GarageNode.Status.Replication = f.members[0].NodeReplication
+			node.GarageNode.Status.Replication.Process = "pod/0"
+			g.Expect(node.UnfitForBlockRepair() != "").To(gomega.Equal(c.want != ""))
 			g.Expect(f.members[0].Database).To(gomega.Equal(c.want))
 			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
 			obstacle := f.obstacle(f.snap)
 			g.Expect(obstacle.Gate == gateAccepted).To(gomega.Equal(c.want != ""))
 			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want == incomplete))
+			f.snap.Cluster.Status.Waits = common.Waits{{Gate: health.GateFit.Name}}
+			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want != ""))
 		})
 	}
 }
@@ -167,6 +179,7 @@ func TestOnlyVerifiedNodesCountAsReplicas(t *testing.T) {
 		"new zone":          {"abc", func(p *process) { p.Layout.Roles[0].Zone = "y" }, []string{"a", "b", "c"}, true},
 		"new gateway": {"abc", func(p *process) {
 			p.Layout.Version, p.Layout.Roles = 2, append(p.Layout.Roles, adminapi.NodeRole{ID: "g"})
+			p.Layout.Roles[3].Capacity = adminapi.Gateway()
 		}, nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -203,6 +216,10 @@ func TestBlockErrorsAndSilenceEndTheReassurance(t *testing.T) {
 	f.members[1].BlockErrors = 1
 	g.Expect(f.result(f.snap, wait.Wait{}).Condition.Reason).To(gomega.Equal(v1beta2.ReasonBlockErrors))
 	g.Expect(f.result(f.snap, wait.Wait{}).Waits).To(gomega.HaveLen(1))
+	f.observe()
+	f.members[1].BlockErrors = 0 // cleared, but not fetched yet
+	f.observe()
+	g.Expect(f.cluster.Outdated).To(gomega.HaveValue(gomega.BeTrue()))
 	f.members[0].silent = "timeout"
 	g.Expect(f.result(f.snap, wait.Wait{}).Condition.Status).To(gomega.Equal(metav1.ConditionUnknown))
 }
@@ -221,7 +238,7 @@ func TestReferenceFloorChangesRarely(t *testing.T) {
 
 func TestScrubStatusHasTheFindingsOfTheLastScrub(t *testing.T) {
 	var (
-		status v1beta1.NodeScrub
+		status = scrubStatus(v1beta1.NodeScrub{}, adminapi.Scrub{})
 		got    []int64
 	)
 	for _, reported := range []adminapi.Scrub{
@@ -236,4 +253,6 @@ func TestScrubStatusHasTheFindingsOfTheLastScrub(t *testing.T) {
 		got = append(got, *status.CorruptBlocks)
 	}
 	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{2, 2, 2, 3, 0, 1}))
+	first := scrubStatus(v1beta1.NodeScrub{}, adminapi.Scrub{CompletedAt: time.Unix(1, 0), Corruptions: 5})
+	gomega.NewWithT(t).Expect(first.CorruptBlocks).To(gomega.BeNil())
 }

@@ -25,8 +25,6 @@ var (
 	GateBusy = wait.Gate{
 		Name: "NothingElseRuns", Patience: wait.Unlimited, Reason: v1beta2.ReasonWaitingForStorageRollout,
 	}
-	// GateFit waits for every member to have complete metadata before a drain removes a role or repairs blocks.
-	GateFit = wait.Gate{Name: "MetadataComplete", Patience: wait.Unlimited}
 	// GateVersions waits for all members to run one minor version of Garage that reports row counts.
 	GateVersions = wait.Gate{Name: "OneMinorVersion", Reason: v1beta2.ReasonUnsupportedVersion}
 	// GateEngine waits for the user to cancel the drain of a node whose database cannot count its rows.
@@ -67,7 +65,7 @@ func checkFit(p *proof) wait.Wait {
 			found.Add(m.Name, m.Name+" "+m.Unfit)
 		}
 	}
-	return p.Inspect(found.At(GateFit))
+	return p.Inspect(found.At(health.GateFit))
 }
 
 func checkDirectories(p *proof) wait.Wait {

@@ -13,6 +13,8 @@ import (
 var (
 	// GateScrubEnabled waits for the user to enable scrubs, without which a drain cannot check the contents of blocks.
 	GateScrubEnabled = wait.Gate{Name: "ScrubEnabled", Reason: v1beta2.ReasonUnsupportedStorage}
+	// GateReadable waits for the user to repair the disk of a remaining node whose scrub could not read a block.
+	GateReadable = wait.Gate{Name: "BlocksReadable"}
 	// GateScrubbed waits for every storage node to check the contents of its blocks before a drain.
 	GateScrubbed = wait.Gate{Name: "BlocksScrubbed", Patience: wait.Unlimited}
 )
@@ -53,15 +55,21 @@ func (p *proof) scrub() (seen stepResult) {
 			p.j.ScrubAfter = max(p.j.ScrubAfter, state.Scrub.CompletedAt.UnixMilli(), 1)
 		}
 	}
-	var found layout.Findings
+	var found, unreadable layout.Findings
 	for _, m := range p.toScrub() {
-		if state, _ := m.State.Get(); state.Scrub.CompletedAt.UnixMilli() <= p.j.ScrubAfter {
+		state, _ := m.State.Get()
+		if failure := state.Scrub.ReadError; failure != nil && !p.leaves(m.ID) &&
+			float64(failure.SecondsAgo) <= p.now.Sub(p.j.StartedAt).Seconds() {
+			unreadable.Add(m.Name, m.Name+" could not read a block: "+failure.Message)
+		}
+		if state.Scrub.CompletedAt.UnixMilli() <= p.j.ScrubAfter {
 			found.Add(m.Name, m.Name+" is checking the contents of its blocks")
 			if !state.Scrub.Running {
 				seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubStart}
 			}
 		}
 	}
-	seen.gates = wait.Closed(found.At(GateScrubbed))
+	seen.gates = wait.Closed(found.At(GateScrubbed), unreadable.At(GateReadable).With(
+		wait.Do("Cancel the drain, repair or replace that disk, and then drain again")))
 	return seen
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
@@ -24,6 +25,13 @@ func TestRoleStaysUntilEveryNodeHasScrubbed(t *testing.T) {
 		d.expect(0, PhaseRemovingRole, Launch, GateScrubbed)
 		editState(&d.w, i, func(s *MemberState) { s.Scrub.CompletedAt = earlier.Add(time.Millisecond) })
 	}
+	failRead := func(i int, age uint64) {
+		editState(&d.w, i, func(s *MemberState) { s.Scrub.ReadError = &adminapi.WorkerError{SecondsAgo: age} })
+	}
+	failRead(0, 1)
+	d.expect(0, PhaseRemovingRole, "", GateReadable)
+	failRead(0, 86400)
+	failRead(source, 1)
 	d.expect(0, PhaseRemovingRole, Remove)
 	editState(&d.w, 0, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{References: 1}} })
 	d.expect(0, PhaseRemovingRole, "", layout.GateErrors)
@@ -32,14 +40,14 @@ func TestRoleStaysUntilEveryNodeHasScrubbed(t *testing.T) {
 func TestIncompleteMetadataGetsNoBlockRepair(t *testing.T) {
 	d := &driver{T: t, w: newInput(), now: start}
 	d.w.Members[0].Unfit = "is empty"
-	d.expect(0, PhasePreflight, "", GateFit)
+	d.expect(0, PhasePreflight, "", health.GateFit)
 	d.w.Members[0].Unfit = ""
 	d.decide()
 	editAll(&d.w, applied)
 	editState(&d.w, source, empty)
 	d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
 	d.w.Members[0].Unfit = "is empty"
-	d.expect(0, PhaseCopyingBlocks, "", GateCopied, GateFit)
+	d.expect(0, PhaseCopyingBlocks, "", GateCopied, health.GateFit)
 }
 
 func TestScrubIsNeededIfOneReplicaStays(t *testing.T) {

@@ -174,6 +174,9 @@ func (in Input) busy() wait.Wait {
 	if closed := in.joining(); closed.Blocks() {
 		return closed
 	}
+	if closed := forEach(health.GateFit, in.Nodes, observe.Node.UnfitForBlockRepair); closed.Blocks() {
+		return closed
+	}
 	gate := rollout.GatePods
 	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // it reports the Pods that do not become ready
 		gate = GateBusy

@@ -229,6 +229,7 @@ func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time)
 	busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
 	switch {
 	case m.FailedBlocks > m.DanglingBlocks:
+		clear(r.idle) // a retry clears the errors before it fetches the blocks
 		return "is retrying blocks that it cannot fetch"
 	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
 		return resync.NotRetried
