@@ -1,9 +1,9 @@
 package adminapi
 
 import (
-	"strings"
 	"context"
 	"slices"
+	"strings"
 	"time"
 )
 

@@ -116,6 +116,33 @@ func (l *drainFixture) behind() []string {
 	return groups[0].Down()
 }
 
+// missWrites stops the first node while twenty blocks are written, and waits until the cluster is Ready again.
+func (l *drainFixture) missWrites(kept func() []string) {
+	l.Helper()
+	l.stopForGood(firstNode)
+	l.awaitReplication(v1beta2.ReasonNodesNotObserved)
+	l.Eventually(func() int { return len(kept()) }).Should(gomega.BeNumerically(">", len(kept())+20))
+	l.kubelet.MarkSchedulable(render.PodName(firstNode))
+	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
+	l.waitReady(l.cluster)
+}
+
+// With Garage's default timeout and the real clock, the missed blocks arrive ten minutes after the cluster is Ready.
+func TestFullyReplicatedWaitsForDelayedBlocks(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := &drainFixture{fixture: start(t)}
+	l.cluster, _, l.bucket = l.clusterWithObjects(func(c *v1beta2.GarageCluster) { *c.Spec.Storage.Replicas = 3 })
+	kept := l.churn()
+	l.missWrites(kept)
+	hashes, ready := kept(), time.Now()
+	before := l.countBlocks(3, hashes)
+	l.Expect(before[0]).To(gomega.BeNumerically("<=", len(hashes)-20))
+	l.Eventually(l.fullyReplicated, 25*time.Minute, time.Second).Should(gomega.HaveField("Status", metav1.ConditionTrue))
+	l.Expect(l.countBlocks(3, hashes)).To(gomega.HaveEach(len(hashes)))
+	t.Logf("%v of %d blocks when Ready, and all %s later", before, len(hashes), time.Since(ready).Round(time.Second))
+}
+
 func TestFullyReplicatedAgreesWithTheDisks(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -134,12 +161,7 @@ func TestFullyReplicatedAgreesWithTheDisks(t *testing.T) {
 		t.Logf("after %s: %v of %d blocks when Ready, and all when FullyReplicated", after, before, len(hashes))
 	}
 
-	l.stopForGood(firstNode)
-	l.awaitReplication(v1beta2.ReasonNodesNotObserved)
-	l.Eventually(func() int { return len(kept()) }).Should(gomega.BeNumerically(">", len(kept())+20))
-	l.kubelet.MarkSchedulable(render.PodName(firstNode))
-	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
-	l.waitReady(l.cluster)
+	l.missWrites(kept)
 	stop() // the statuses must be enough for a new leader
 	l.startController(controllerOptions{clock: l.clock})
 	l.Expect(l.behind()).To(gomega.ConsistOf(firstNode))
