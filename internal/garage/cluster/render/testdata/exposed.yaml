@@ -120,7 +120,6 @@ data:
     metadata_fsync = true
     data_fsync = true
     metadata_snapshots_dir = '/data/data/snapshots'
-    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
     rpc_public_addr = 'node0.example.com:3901'
 
@@ -141,7 +140,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 1372d06b6448f8aa
+    garage.rajsingh.info/config-hash: d5043a93b62829ea
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -151,14 +150,14 @@ metadata:
     garage.rajsingh.info/node: demo-storage-0
     garage.rajsingh.info/storage-group: default
     garage.rajsingh.info/tier: storage
-  name: demo-nodecfg-demo-storage-0-8c4fadf0-1372d06b6448f8aa
+  name: demo-nodecfg-demo-storage-0-8c4fadf0-d5043a93b62829ea
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 1372d06b6448f8aa
+    garage.rajsingh.info/config-hash: d5043a93b62829ea
     garage.rajsingh.info/pod-spec-hash: de9879f583ea3e14
   labels:
     app.kubernetes.io/component: storage
@@ -185,7 +184,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: 1372d06b6448f8aa
+        garage.rajsingh.info/config-hash: d5043a93b62829ea
         garage.rajsingh.info/pod-spec-hash: de9879f583ea3e14
       labels:
         app.kubernetes.io/component: storage
@@ -289,7 +288,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-nodecfg-demo-storage-0-8c4fadf0-1372d06b6448f8aa
+          name: demo-nodecfg-demo-storage-0-8c4fadf0-d5043a93b62829ea
         name: config
   updateStrategy:
     type: OnDelete

@@ -121,7 +121,6 @@ data:
     metadata_fsync = true
     data_fsync = true
     metadata_snapshots_dir = '/data/hdd1/snapshots'
-    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
 
     [[data_dir]]
@@ -150,7 +149,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: e9b6c20d26908dba
+    garage.rajsingh.info/config-hash: 3429b3a8f530e89f
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -158,14 +157,14 @@ metadata:
     app.kubernetes.io/name: garage
     garage.rajsingh.info/cluster: demo
     garage.rajsingh.info/tier: storage
-  name: demo-config-e9b6c20d26908dba
+  name: demo-config-3429b3a8f530e89f
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: e9b6c20d26908dba
+    garage.rajsingh.info/config-hash: 3429b3a8f530e89f
     garage.rajsingh.info/pod-spec-hash: 56536616bd2963c7
   labels:
     app.kubernetes.io/component: storage
@@ -192,7 +191,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: e9b6c20d26908dba
+        garage.rajsingh.info/config-hash: 3429b3a8f530e89f
         garage.rajsingh.info/pod-spec-hash: 56536616bd2963c7
       labels:
         app.kubernetes.io/component: storage
@@ -289,7 +288,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-config-e9b6c20d26908dba
+          name: demo-config-3429b3a8f530e89f
         name: config
   updateStrategy:
     type: OnDelete

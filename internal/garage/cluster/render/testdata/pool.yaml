@@ -10,7 +10,6 @@ data:
     metadata_fsync = true
     data_fsync = true
     metadata_snapshots_dir = '/data/data/snapshots'
-    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
 
     [s3_api]
@@ -27,7 +26,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
+    garage.rajsingh.info/config-hash: 1340e8683241fce8
     garage.rajsingh.info/storage-disk-layout: '{"version":1,"disks":[{"path":"/data/metadata","hostPath":"/m"},{"path":"/data/data","hostPath":"/d"}]}'
   labels:
     app.kubernetes.io/component: storage
@@ -38,7 +37,7 @@ metadata:
     garage.rajsingh.info/node-local-pool: single
     garage.rajsingh.info/storage-group: node-local
     garage.rajsingh.info/tier: storage
-  name: demo-storage-single-config-64da15fc9bf8b43a
+  name: demo-storage-single-config-1340e8683241fce8
   namespace: objects
 ---
 apiVersion: v1
@@ -51,7 +50,6 @@ data:
     metadata_fsync = true
     data_fsync = true
     metadata_snapshots_dir = '/data/new/snapshots'
-    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
 
     [[data_dir]]
@@ -76,7 +74,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 17b69e09b61fda49
+    garage.rajsingh.info/config-hash: 95986b1bb05d5944
     garage.rajsingh.info/storage-disk-layout: '{"version":1,"disks":[{"path":"/data/metadata","hostPath":"/m"},{"path":"/data/old","hostPath":"/old","readOnly":true},{"path":"/data/new","hostPath":"/new","create":true}]}'
   labels:
     app.kubernetes.io/component: storage
@@ -87,14 +85,14 @@ metadata:
     garage.rajsingh.info/node-local-pool: multi
     garage.rajsingh.info/storage-group: node-local
     garage.rajsingh.info/tier: storage
-  name: demo-storage-multi-config-17b69e09b61fda49
+  name: demo-storage-multi-config-95986b1bb05d5944
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 17b69e09b61fda49
+    garage.rajsingh.info/config-hash: 95986b1bb05d5944
     garage.rajsingh.info/node-local-pool-spec: '{"name":"multi","capacity":"1Gi","metadata":{"hostPath":"/m"},"dataPaths":[{"path":"/data/old","hostPath":"/old","readOnly":true},{"path":"/data/new","hostPath":"/new","hostPathType":"DirectoryOrCreate","capacity":"2Gi"}],"network":{"rpcPublicAddrTemplate":"{nodeName}.example.com:3901"},"podTemplate":{"extraContainers":[{"image":"sidecar","name":"sidecar"}]}}'
     garage.rajsingh.info/pod-spec-hash: 7e2b7d4067fd39f3
     garage.rajsingh.info/storage-disk-layout: '{"version":1,"disks":[{"path":"/data/metadata","hostPath":"/m"},{"path":"/data/old","hostPath":"/old","readOnly":true},{"path":"/data/new","hostPath":"/new","create":true}]}'
@@ -117,7 +115,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: 17b69e09b61fda49
+        garage.rajsingh.info/config-hash: 95986b1bb05d5944
         garage.rajsingh.info/pod-spec-hash: 7e2b7d4067fd39f3
       labels:
         app.kubernetes.io/component: storage
@@ -214,7 +212,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-storage-multi-config-17b69e09b61fda49
+          name: demo-storage-multi-config-95986b1bb05d5944
         name: config
       - hostPath:
           path: /m

@@ -113,7 +113,6 @@ data:
     metadata_fsync = true
     data_fsync = true
     metadata_snapshots_dir = '/data/data/snapshots'
-    metadata_auto_snapshot_interval = '21600s'
     rpc_bind_addr = '[::]:3901'
 
     [s3_api]
@@ -130,7 +129,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
+    garage.rajsingh.info/config-hash: 1340e8683241fce8
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -138,14 +137,14 @@ metadata:
     app.kubernetes.io/name: garage
     garage.rajsingh.info/cluster: demo
     garage.rajsingh.info/tier: storage
-  name: demo-config-64da15fc9bf8b43a
+  name: demo-config-1340e8683241fce8
   namespace: objects
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
+    garage.rajsingh.info/config-hash: 1340e8683241fce8
     garage.rajsingh.info/pod-spec-hash: fa0254c6808b9f6c
   labels:
     app.kubernetes.io/component: storage
@@ -172,7 +171,7 @@ spec:
   template:
     metadata:
       annotations:
-        garage.rajsingh.info/config-hash: 64da15fc9bf8b43a
+        garage.rajsingh.info/config-hash: 1340e8683241fce8
         garage.rajsingh.info/pod-spec-hash: fa0254c6808b9f6c
       labels:
         app.kubernetes.io/component: storage
@@ -265,7 +264,7 @@ spec:
       terminationGracePeriodSeconds: 60
       volumes:
       - configMap:
-          name: demo-config-64da15fc9bf8b43a
+          name: demo-config-1340e8683241fce8
         name: config
   updateStrategy:
     type: OnDelete
