@@ -2,8 +2,11 @@ package operate
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
@@ -36,6 +39,10 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 	if why := repair.Unsupported(node); why != "" {
 		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
 	}
+	suspects := slices.DeleteFunc(slices.Clone(r.Cluster.Members), func(m status.Member) bool {
+		return m.Name != object.Name && (m.Ready || m.Role == v1beta2.TierGateway)
+	})
+	r.Danger = strings.TrimSpace(repair.ReadHazard(r.Cluster.Object.(*v1beta2.GarageCluster), len(suspects)))
 	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
 		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
 	return r.annotating(object, fields{request.Key: request.Token}), nil

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -123,6 +124,8 @@ var createMetadataSnapshot = call{
 // CreateMetadataSnapshot copies the node's metadata database to a new snapshot directory and returns the node's ID when
 // it has finished. It is Refused while another snapshot is running.
 func (c *Client) CreateMetadataSnapshot(ctx context.Context) (NodeID, error) {
+	ctx, lease := budget.Open(ctx) // the call can outlast the reconcile that started it
+	defer lease.Release()
 	answer, err := invokeNode(ctx, c, createMetadataSnapshot, nil, readNull)
 	return answer.Node, err
 }

@@ -140,8 +140,8 @@ func (e editor) expire(ctx context.Context, id string) (adminapi.Key, error) {
 	if err != nil && adminapi.IgnoreTooLarge(err) == nil {
 		e.Events.Warning(e.key, nil, "KeyNotDeleted", "Delete", "Key "+id+" is expired but stays in Garage, because "+
 			"it has too many buckets to list. They may have no other name")
-	} else if err != nil {
-		return key, adminapi.IgnoreNotFound(err)
+	} else if adminapi.IgnoreNotFound(err) != nil { // a snapshot may have a key that is missing now
+		return key, err
 	}
 	return key, recordRevoked(ctx, e, revoked.Entry{ID: id, Created: key.Created})
 }
@@ -195,8 +195,8 @@ func (e editor) suspend(ctx context.Context) error {
 		Name: suspension.Name(), Expiration: policy.LongAgo,
 		Deny: adminapi.KeyPermissions{CreateBucket: e.key.Status.ManagedCreateBucket},
 	})
-	if e.Inventory.NoteMarked(e.Identity(), err); adminapi.IgnoreTooLarge(err) != nil {
-		return adminapi.IgnoreNotFound(err)
+	if e.Inventory.NoteMarked(e.Identity(), err); adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+		return err
 	}
 	// The next GarageKey has no journal of these permissions, and could not revoke them.
 	if err := e.revoke(ctx, policy.AccessOf(e.key.Status.ManagedGrants...)); err != nil {

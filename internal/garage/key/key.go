@@ -99,7 +99,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.retirePrevious}
 	if denied == nil {
 		steps = append(steps,
-			s.validate, s.AddFinalizer, s.ensureKey, s.updateKey, s.grant, s.prepareRotation, s.checkEndpoint,
+			s.validate, s.AddFinalizer, s.ensureKey, endSuspension(s), s.updateKey, s.grant, s.prepareRotation, s.checkEndpoint,
 			s.writeSecret, s.startOverlap)
 	}
 	for _, run := range steps {

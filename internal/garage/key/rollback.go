@@ -1,9 +1,11 @@
 package key
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -18,42 +20,69 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
+// keyTimeout bounds each request about one key, whose tenant can make the reply slow.
+const keyTimeout = 5 * time.Second
+
 func recordRevoked(ctx context.Context, e editor, entry revoked.Entry) error {
-	entry.Namespace = e.key.Namespace
+	entry.Namespace, entry.Local = e.key.Namespace, e.Target.IsLocal()
 	return revoked.Record(ctx, e.Client, e.Events, e.Target.Cluster, entry)
+}
+
+// endSuspension returns the step that removes the record of a disabled key, before the key becomes valid again.
+func endSuspension(s *syncer) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if !s.observed.Expiration.Equal(policy.LongAgo) || policy.Expiration(s.key, s.observed).Equal(policy.LongAgo) {
+			return nil
+		}
+		return revoked.Resume(ctx, s.Client, s.Target.Cluster, s.observed.ID)
+	}
 }
 
 // An Auditor revokes again what a rollback of Garage's metadata has brought back.
 type Auditor struct{ managed.Env }
 
 // CheckNode checks the keys through one node. Garage then also repairs that node's rows from those of its peers.
-func (a Auditor) CheckNode(ctx context.Context, cluster *v1beta2.GarageCluster, garage *adminapi.Client) error {
+func (a Auditor) CheckNode(
+	ctx context.Context, cluster *v1beta2.GarageCluster, garage *adminapi.Client, done map[string]bool,
+) error {
 	listed, err := garage.ListKeys(ctx)
-	if err != nil {
-		return adminapi.IgnoreTooLarge(err)
+	if adminapi.IgnoreTooLarge(err) != nil {
+		return err
+	} else if err != nil {
+		a.Events.Warning(cluster, nil, "KeysNotChecked", "Revoke", "The list of keys is too large to check for a rollback")
+		return nil
 	}
 	target, err := connect.Find(ctx, a.Client, client.ObjectKeyFromObject(cluster))
 	if err != nil { // edge gateways outlive the GarageCluster that they refer to
 		target = connect.Target{Cluster: cluster}
 	}
-	return a.Check(ctx, target, garage, listed)
+	return a.Check(ctx, target, garage, listed, done)
 }
 
-// Check checks the listed keys. The GarageKeys of those that are missing or changed read them in their next reconcile.
+// Check checks the listed keys that are not in done, and adds them. The GarageKeys of those that are missing or changed
+// read them in their next reconcile.
 func (a Auditor) Check(
-	ctx context.Context, target connect.Target, garage *adminapi.Client, listed []adminapi.Key,
+	ctx context.Context, target connect.Target, garage *adminapi.Client, listed []adminapi.Key, done map[string]bool,
 ) error {
 	records, failed := revoked.Read(ctx, a.Live, target.Cluster)
+	if failed != nil {
+		return failed
+	}
 	unchanged := map[string]adminapi.Key{}
 	for _, key := range listed {
-		manager, err := a.manager(ctx, a.Client, target, key)
 		var found []string
-		if err == nil && policy.DecideReturned(key, records[key.ID], manager, a.Clock.Now()) != (policy.Returned{}) {
-			// The journal is written before the marker, but the cache may be older than the list.
-			if manager, err = a.manager(ctx, a.Live, target, key); err == nil {
+		// The cache fails only for a namespace that is not watched, or a GarageCluster that does not exist.
+		manager, unknown := a.manager(ctx, a.Client, target, key)
+		r := policy.DecideReturned(key, records[key.ID], manager, a.Clock.Now())
+		if !done[key.ID] && r != (policy.Returned{}) {
+			var err error
+			if unknown == nil { // the journal is written before the marker, but the cache may be older than the list
+				manager, err = a.manager(ctx, a.Live, target, key)
+			}
+			if err == nil {
 				found, err = a.revoke(ctx, garage, key, records[key.ID], manager)
 			}
-			failed = errors.Join(failed, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)))
+			done[key.ID], failed = err == nil, cmp.Or(failed, adminapi.IgnoreNotFound(err))
 		}
 		if len(found) == 0 {
 			unchanged[key.ID] = key
@@ -93,29 +122,50 @@ func (a Auditor) manager(
 func (a Auditor) revoke(
 	ctx context.Context, garage *adminapi.Client, key adminapi.Key, records []revoked.Entry, manager *v1beta1.GarageKey,
 ) ([]string, error) {
-	unlock := a.Inventory.TryLock(key.ID)
-	if unlock == nil {
-		return nil, errors.New("key " + key.ID + " is being changed")
-	}
-	defer unlock()
-	current, err := garage.GetKey(ctx, key.ID)
-	if adminapi.IgnoreTooLarge(err) != nil || err == nil && current.Name != key.Name {
-		return nil, err
-	}
-	switch r := policy.DecideReturned(key, records, manager, a.Clock.Now()); {
-	case r == policy.Returned{}:
+	r := policy.DecideReturned(key, records, manager, a.Clock.Now())
+	if r == (policy.Returned{}) {
 		return nil, nil
-	case r.Expire:
-		_, err = garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
-	case r.Disable, err != nil: // its permissions are too many to read
-		err = Disable(ctx, garage, a.Inventory, key)
-	default:
-		return revokeReturned(ctx, garage, current, r, policy.AccessOf(manager.Status.ManagedGrants...))
 	}
-	if adminapi.IgnoreTooLarge(err) != nil {
+	if !r.Expire && !r.Disable {
+		limited, cancel := context.WithTimeout(ctx, keyTimeout)
+		defer cancel()
+		switch current, err := garage.GetKey(limited, key.ID); {
+		case err == nil && current.Name != key.Name: // its GarageKey has dealt with it
+			return nil, nil
+		case err == nil:
+			return revokeReturned(ctx, garage, current, r, policy.AccessOf(manager.Status.ManagedGrants...))
+		case adminapi.IgnoreTooLarge(err) != nil && limited.Err() == nil:
+			return nil, err
+		}
+	}
+	// That includes a key whose permissions cannot be read, which must neither stay valid nor block the node.
+	if err := a.end(ctx, garage, key, r.Expire, records); adminapi.IgnoreTooLarge(err) != nil {
 		return nil, err
 	}
 	return []string{"the whole key"}, nil
+}
+
+// end expires a key. Unless that is final, its name lets a GarageKey undo it.
+func (a Auditor) end(
+	ctx context.Context, garage *adminapi.Client, key adminapi.Key, final bool, records []revoked.Entry,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
+	defer cancel()
+	update := adminapi.KeyUpdate{Expiration: policy.LongAgo}
+	switch {
+	case final:
+	case marker.OfKey(key).Holder == "":
+		update.Name = policy.Suspension{Namespace: records[0].Namespace, Expiration: key.Expiration}.Name()
+	default:
+		unlock := a.Inventory.TryLock(key.ID)
+		if unlock == nil {
+			return errors.New("key " + key.ID + " is being changed")
+		}
+		defer unlock()
+		return Disable(ctx, garage, a.Inventory, key)
+	}
+	_, err := garage.UpdateKey(ctx, key.ID, update)
+	return err
 }
 
 func revokeReturned(

@@ -35,12 +35,18 @@ func Run(args []string) (string, error) {
 	case len(args) != 5:
 	case args[0] == TaskCheckSnapshots:
 		names, err := completeSnapshots(args[2])
+		if len(names) == 0 && err == nil {
+			names, err = completeSnapshots(defaultSnapshots(args[1]))
+		}
 		return strings.Join(names, " "), err
 	case args[0] == TaskReplaceDatabase:
 		return "", replaceDatabase(args[1], args[2], args[3], args[4])
 	}
 	return "", ErrNoTask
 }
+
+// defaultSnapshots returns Garage's own snapshot directory, which an installation has used before its takeover.
+func defaultSnapshots(metadata string) string { return filepath.Join(metadata, "snapshots") }
 
 // flushFiles flushes directories and the files directly in them.
 func flushFiles(directories ...string) (failed error) {
@@ -79,8 +85,12 @@ func discardKey(metadata string) error {
 // replaceDatabase sets the database aside, once for each ID, and then restores the snapshot, if any.
 func replaceDatabase(metadata, snapshots, id, snapshot string) (err error) {
 	var from format
+	source := filepath.Join(snapshots, snapshot)
+	if _, err := os.Stat(source); err != nil {
+		source = filepath.Join(defaultSnapshots(metadata), snapshot)
+	}
 	if snapshot != "" {
-		if from, err = checkSnapshot(filepath.Join(snapshots, snapshot)); err != nil {
+		if from, err = checkSnapshot(source); err != nil {
 			return fmt.Errorf("snapshot %s: %w", snapshot, err)
 		}
 	}
@@ -97,7 +107,7 @@ func replaceDatabase(metadata, snapshots, id, snapshot string) (err error) {
 	if _, err := os.Stat(target); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := copyFile(filepath.Join(snapshots, snapshot, from.file), staged); err != nil {
+	if err := copyFile(filepath.Join(source, from.file), staged); err != nil {
 		return errors.Join(err, os.RemoveAll(staged))
 	}
 	directory := filepath.Dir(target)

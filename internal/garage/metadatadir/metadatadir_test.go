@@ -94,3 +94,11 @@ func TestOnlyAnEmptyKeyWithoutALayoutIsDiscarded(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotFromBeforeATakeoverIsRestored(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, map[string]string{"m/node_key": "key", "m/snapshots/" + snapshot + "/db.sqlite": sqlite})
+	name, _ := Run([]string{TaskCheckSnapshots, "m", "s", "1", ""})
+	replace(t, name)
+	expect(t, map[string]string{"m/db.sqlite": sqlite})
+}

@@ -185,7 +185,7 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 		return err
 	}
 	s.nextList = time.Now().Add(s.Keys.Lifetime())
-	failed = garagekey.Auditor{Env: s.Env}.Check(ctx, s.target, s.garage.Client, all)
+	failed = garagekey.Auditor{Env: s.Env}.Check(ctx, s.target, s.garage.Client, all, map[string]bool{})
 	since := map[string]time.Time{}
 	for _, key := range all {
 		since[key.ID] = s.since[key.ID]
@@ -262,7 +262,7 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 	defer unlock()
 	describe := fmt.Sprintf("Key %s was issued for GarageKey %s/%s, which no longer manages it", key.ID,
 		identity.Namespace, identity.Name)
-	entry := revoked.Entry{ID: key.ID, Created: key.Created, Namespace: identity.Namespace}
+	entry := revoked.Entry{ID: key.ID, Created: key.Created, Namespace: identity.Namespace, Local: s.target.IsLocal()}
 	switch s.decide(ctx, s.Live, key) {
 	case policy.OrphanReport:
 		s.reported[key.ID] = true

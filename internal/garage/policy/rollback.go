@@ -42,14 +42,18 @@ func DecideReturned(key adminapi.Key, records []revoked.Entry, manager *v1beta1.
 }
 
 func fromRecords(key adminapi.Key, records []revoked.Entry) (r Returned) {
+	marked := marker.OfKey(key)
+	_, revivedByHand := SuspensionOf(key)
 	for _, e := range records {
 		switch {
+		case key.Created.After(e.Created):
 		case e.Grants != "":
 			r.Grants += e.Grants + ","
-		case e.Holder != "":
-			r.Disable = r.Disable || e.Holder == marker.OfKey(key).Holder
-		case e.Created.IsZero() || e.Created.Equal(key.Created):
+		case e.Holder == "":
 			r.Expire = true
+		// Any other holder may have resumed the key through another GarageCluster, which has its own records.
+		case e.Holder == marked.Holder, marked.Holder == "" && !revivedByHand, e.Local && marked.Local:
+			r.Disable = true
 		}
 	}
 	return r

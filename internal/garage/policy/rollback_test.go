@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -34,9 +35,11 @@ func TestDecideReturned(t *testing.T) {
 		"being restored":     {marked: marker.Key{Grants: "a:r"}, records: records{{Grants: "a:r"}}},
 		"deleted":            {records: records{{Created: now}}, want: Returned{Expire: true}},
 		"deleted, and taken": {records: records{{}}, manager: reading(1), want: Returned{Expire: true}},
+		"deleted when newer": {records: records{{Created: now.Add(time.Hour)}}, want: Returned{Expire: true}},
+		"earlier holder":     {marker.Key{Local: true}, records{{Holder: "g", Local: true}}, nil, Returned{Disable: true}},
 		"in a later cluster": {records: records{{Created: LongAgo}}},
 		"disabled":           {records: records{{Holder: "h"}, {Holder: "g"}}, want: Returned{Disable: true}},
-		"disabled, retained": {records: records{{Holder: "g"}}},
+		"resumed elsewhere":  {records: records{{Holder: "g"}}},
 		"disabled, managed":  {records: records{{Holder: "h"}}, manager: reading(0)},
 		"expired":            {manager: expired, want: Returned{Disable: true}},
 		"being deleted":      {manager: deleting, want: Returned{Expire: true}},
@@ -45,6 +48,9 @@ func TestDecideReturned(t *testing.T) {
 		"createBucket":       {marker.Key{CreateBucket: true}, nil, reading(0), Returned{CreateBucket: true}},
 		"many buckets":       {marker.Key{Grants: "*:r"}, records{{Grants: "b:r"}}, reading(200), Returned{Grants: "b:r,"}},
 	} {
+		for i := range c.records {
+			c.records[i].Created = cmp.Or(c.records[i].Created, now)
+		}
 		c.marked.Holder = "h"
 		c.marked.Identity = owner.ID("").Of(v1beta1.KindGarageKey, &metav1.ObjectMeta{Namespace: "n", Name: "k"})
 		key := adminapi.Key{ID: "k", Name: c.marked.Name("k"), Created: now}

@@ -28,10 +28,12 @@ const maxBytes = 512 << 10
 // An Entry is one revocation. Without Holder and Grants, the key was deleted.
 type Entry struct {
 	ID string `json:"id"`
-	// Created, if set, tells the key from one with the same ID in a later Garage cluster.
+	// Created excludes a newer key with the same ID, as in a later Garage cluster. It defaults to the time of the record.
 	Created time.Time `json:"created,omitzero"`
 	// Holder is set if the key was only disabled, so that a later GarageKey may use it again.
 	Holder string `json:"holder,omitempty"`
+	// Local is true if only this installation runs the cluster.
+	Local bool `json:"local,omitempty"`
 	// Grants is set if only these permissions were revoked, and the key's marker is too short to show that.
 	Grants marker.Grants `json:"grants,omitempty"`
 	// Namespace is that of the GarageKey, and At is the Unix time of the record.
@@ -45,21 +47,31 @@ func configMap(cluster client.Object) *corev1.ConfigMap {
 	}
 }
 
+func entryName(id string, grants marker.Grants, disabled bool) string {
+	return digest.Of([]any{id, grants, disabled})[:16]
+}
+
+func patch(ctx context.Context, api client.Writer, record *corev1.ConfigMap, data map[string]any) error {
+	body, _ := json.Marshal(map[string]any{"data": data}) // it has only strings
+	return api.Patch(ctx, record, client.RawPatch(types.MergePatchType, body))
+}
+
+// Resume removes the entry of a disabled key.
+func Resume(ctx context.Context, api client.Writer, cluster client.Object, id string) error {
+	return client.IgnoreNotFound(patch(ctx, api, configMap(cluster), map[string]any{entryName(id, "", true): nil}))
+}
+
 // Record adds an entry. A refusal is only a warning, because it must not block the deletion of a namespace.
 func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cluster client.Object, e Entry) error {
-	record, name := configMap(cluster), digest.Of(e)[:16]
-	patch := func(data map[string]any) error {
-		body, _ := json.Marshal(map[string]any{"data": data}) // it has only strings
-		return api.Patch(ctx, record, client.RawPatch(types.MergePatchType, body))
-	}
-	e.At = time.Now().Unix()
+	record := configMap(cluster)
+	e.At, e.Created = time.Now().Unix(), cmp.Or(e.Created, time.Now())
 	value, err := json.Marshal(e)
-	added := map[string]any{name: string(value)}
-	if err = cmp.Or(err, patch(added)); apierrors.IsNotFound(err) {
-		err = cmp.Or(client.IgnoreAlreadyExists(api.Create(ctx, record)), patch(added))
+	added := map[string]any{entryName(e.ID, e.Grants, e.Holder != ""): string(value)}
+	if err = cmp.Or(err, patch(ctx, api, record, added)); apierrors.IsNotFound(err) {
+		err = cmp.Or(client.IgnoreAlreadyExists(api.Create(ctx, record)), patch(ctx, api, record, added))
 	}
 	if dropped := surplus(record.Data); err == nil && len(dropped) > 0 {
-		err = patch(dropped)
+		err = patch(ctx, api, record, dropped)
 	}
 	if apierrors.IsForbidden(err) {
 		recorder.Warning(cluster, nil, "RevocationNotRecorded", "Revoke",

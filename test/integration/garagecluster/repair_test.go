@@ -86,16 +86,17 @@ func (l *drainFixture) awaitSnapshots() {
 var repairID = regexp.MustCompile(`-\d{14}`)
 
 func newRepairInjector(node string) *crashinject.Injector {
+	concerns := func(object string) bool { return strings.Contains(object, "/"+node) || object == "pods" }
 	return crashinject.New(crashinject.Options{
 		Named:   func(object string) string { return repairID.ReplaceAllString(object, "") },
-		Anytime: func(_, object string) bool { return !strings.Contains(object, "/"+node) },
+		Anytime: func(_, object string) bool { return !concerns(object) },
 		Part: func(object string, body []byte) (string, bool) {
 			var written v1beta1.GarageNode
 			isJournal := strings.HasPrefix(object, "garagenodes/"+node) && json.Unmarshal(body, &written) == nil
 			return string(written.Status.Repair.Step), isJournal
 		},
 		Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
-			if !isMutating(c) || !strings.Contains(c.Object, "/"+node) {
+			if !isMutating(c) || !concerns(c.Object) {
 				return nil
 			}
 			return []crashinject.Ending{crashinject.Before, crashinject.After}
@@ -211,7 +212,7 @@ func TestEveryReplicaIsRestoredFromSQLiteSnapshots(t *testing.T) {
 	l.overwrite("db.sqlite", 8192, nodes...)
 	l.startController(controllerOptions{clock: l.clock})
 	for _, node := range nodes {
-		l.followFirst(node, v1beta2.ReasonMetadataDamaged)
+		l.Expect(l.followFirst(node, v1beta2.ReasonMetadataDamaged)[0].Description).To(gomega.ContainSubstring("missing"))
 		l.Expect(l.followFirst(node, v1beta2.ReasonNoIntactMetadata)).To(gomega.HaveLen(2))
 	}
 	l.Eventually(l.recovered).Should(gomega.Succeed())
@@ -234,4 +235,22 @@ func TestSingleNodeLosesItsLayoutFile(t *testing.T) {
 		l.recovered(g)
 	}, "2m").Should(gomega.Succeed())
 	l.expectReadable(0)
+}
+
+// The node has the only replica of its rows, although the new factor is 2. It gets the migration's own snapshot.
+func TestDatabaseIsRepairedDuringFactorMigration(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node = "garage-storage-1"
+	l, _ := startRecoveries(t, 2, 1)
+	path := l.kubelet.Dir(render.PodName(node), "/data/metadata/"+lmdbFile)
+	l.Must(os.Remove(path)) // the running process keeps the intact file
+	l.Must(os.WriteFile(path, make([]byte, 8192), 0o600))
+	l.Must(l.mergePatch(l.cluster, `{metadata: {annotations: {`+v1beta2.AnnotationPurgeClusterLayout+
+		`: "factor=2"}}, spec: {replication: {factor: 2}}}`))
+	l.followFirst(node, v1beta2.ReasonMetadataDamaged)
+	l.followFirst(node, v1beta2.ReasonNoIntactMetadata)
+	l.Eventually(l.recovered, drainTimeout).Should(gomega.Succeed())
+	l.Expect(l.cluster.Status.FactorMigration.Phase).To(gomega.Equal(v1beta2.FactorCompleted))
+	l.expectReadable(0, 1)
 }

@@ -4,9 +4,11 @@ package garageresources
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,7 +61,13 @@ func (f *fixture) snapshotAndRevoke() map[string]s3Client {
 		saved[name] = f.s3(name, "photos")
 		f.Eventually(saved[name].list).Should(gomega.Succeed())
 	}
+	unmarked, err := realgarage.NewBucket(f.Context(), f.server, "unmanaged")
+	f.Must(err)
+	saved["unmarked"] = s3Client{unmarked, f}
+	f.Eventually(saved["unmarked"].list).Should(gomega.Succeed())
 	f.Expect(f.admin.CreateMetadataSnapshot(f.Context())).NotTo(gomega.BeEmpty())
+	f.ready(keyKind, "unmarked", inlineKey, unmarked.AccessKey, unmarked.SecretKey)
+	f.deleteAndWait(keyKind, "unmarked")
 	f.deleteAndWait(keyKind, "deleted")
 	f.deleteAndWait(keyKind, "imported")
 	f.ready(keyKind, "rotated", readOnly+`rotation: {revision: "2", overlapSeconds: 0}`)
@@ -77,14 +85,68 @@ func (f *fixture) rollBack(k *kubelet.Kubelet, name string) {
 	snapshots, _ := filepath.Glob(k.Dir(name, "/data/data/snapshots/*/db.lmdb"))
 	f.Expect(snapshots).To(gomega.HaveLen(1))
 	f.Must(os.Rename(snapshots[0], k.Dir(name, "/data/metadata/db.lmdb/data.mdb")))
+	f.startOperator(nil, nil)
+	f.replacePod(k, name)
+}
+
+func (f *fixture) replacePod(k *kubelet.Kubelet, name string) {
 	before := env.Get(f, name, &corev1.Pod{})
 	f.Must(f.Client.Delete(f.Context(), before))
-	f.startOperator(nil, nil)
 	f.Eventually(func(g gomega.Gomega) {
 		var pod corev1.Pod
 		g.Expect(f.Client.Get(f.Context(), f.Key(name), &pod)).To(gomega.Succeed())
 		g.Expect(pod.UID).NotTo(gomega.Equal(before.UID))
 		g.Expect(pod.Labels).To(gomega.HaveKey(v1beta2.LabelS3Member))
-	}).WithPolling(10 * time.Millisecond).Should(gomega.Succeed())
+	}).WithPolling(50 * time.Millisecond).Should(gomega.Succeed())
 	f.useServer(&realgarage.Server{Admin: "http://" + k.Addr(name) + ":3903", S3: "http://" + k.Addr(name) + ":3900"})
+}
+
+// The key's marker still has a permission that was revoked, so each new Pod must read the key.
+func TestSlowKeyDoesNotKeepAPodOutOfTheService(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	var slow atomic.Bool
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if slow.Load() && strings.HasSuffix(request.URL.Path, "GetKeyInfo") {
+			<-request.Context().Done()
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	k := f.startCluster(1)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	slow.Store(true)
+	f.apply(keyKind, "app", readOnly)
+	f.Eventually(func() bool { return f.key("app").ManagedGrants[0].Write }).Should(gomega.BeFalse())
+	f.replacePod(k, "garage-storage-0-0")
+	f.Expect(f.s3("app", "photos").list()).To(beForbidden())
+	slow.Store(false)
+	f.Eventually(f.s3("app", "photos").list).Should(gomega.Succeed())
+}
+
+func TestDeadGatewaysDoNotKeepAPodOutOfTheService(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	k := f.startCluster(1)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	f.apply(clusterKind, "garage", clusterSpec+", gateway: {replicas: 2}", 1, 1)
+	gateways := []string{"garage-gateway-0-0", "garage-gateway-1-0"}
+	for _, name := range gateways {
+		f.Eventually(func() bool {
+			return f.Exists("Pod", name) && env.Get(f, name, &corev1.Pod{}).Labels[v1beta2.LabelS3Member] != ""
+		}).Should(gomega.BeTrue())
+	}
+	for _, name := range gateways {
+		k.MarkUnschedulable(name)
+		f.Delete("Pod", name)
+		f.Eventually(k.Addr).WithArguments(name).Should(gomega.BeEmpty())
+	}
+	f.clock.offset.Store(int64(time.Minute))
+	f.replacePod(k, "garage-storage-0-0")
+	f.Expect(f.admin.ListKeys(t.Context())).Error().To(gomega.HaveOccurred())
+	f.Must(f.s3("app", "photos").write())
 }

@@ -29,6 +29,9 @@ func (r *reconciliation) changeTopology(
 	plan := factor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
 	r.out.setLayout(plan)
 	r.out.report.Setbacks = resync.Setbacks(ctx, r.env, r.snap)
+	if !repairDuringMigration(ctx, r) {
+		return
+	}
 	for _, operation := range arbiter.InProgress(r.snap).Order() {
 		var out outcome.Outcome
 		switch operation {
@@ -125,4 +128,14 @@ func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, la
 	rollingOut := plan.Journal != nil || len(plan.Behind) > 0
 	r.out.report.DeletedSnapshots, out = configgc.Run(ctx, r.env, r.snap, r.env.Admin.Secret, rollingOut)
 	return out
+}
+
+// repairDuringMigration runs the one recovery that a migration allows, once its nodes may start.
+func repairDuringMigration(ctx context.Context, r *reconciliation) bool {
+	var out outcome.Outcome
+	migration := r.snap.Cluster.Status.FactorMigration
+	if migration.Running() && !factor.KeepsNodesStopped(migration.Phase) {
+		r.out.report.Recovery, out = recovery.RunRepairs(ctx, r.env, r.snap)
+	}
+	return r.out.proceed(out)
 }

@@ -28,7 +28,7 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		{node: "status: {replication: {database: Incomplete}}"},
 		{node: "status: {repair: {step: CatchingUp}}"},
 		{node: "spec: {gateway: true}"},
-		{cluster: "status: {factorMigration: {phase: Converging}}"},
+		{cluster: `status: {factorMigration: {startedAt: "2026-01-01T00:00:00Z"}}`},
 		{cluster: "spec: {storage: {metadataAutoSnapshotInterval: never}}"},
 		{cluster: "spec: {storage: {metadataAutoSnapshotInterval: 1h}}"},
 	} {

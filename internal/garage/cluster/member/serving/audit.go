@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -12,61 +13,88 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// auditTimeout bounds one attempt. The next one continues with the access that is left.
-const auditTimeout = 15 * time.Second
+const (
+	// auditTimeout bounds one attempt. The next one continues with the keys that are left.
+	auditTimeout = 15 * time.Second
+	// connectTime is how long a new process may need to find the peers that are up.
+	connectTime = time.Minute
+)
 
-// A RevokeFunc withdraws, through one node, the access that a rollback of its metadata has brought back.
-type RevokeFunc func(context.Context, *v1beta2.GarageCluster, *adminapi.Client) error
+// A RevokeFunc withdraws, through one node, the access that a rollback of its metadata has brought back. It skips the
+// key IDs in done, and adds those that it has dealt with.
+type RevokeFunc func(ctx context.Context, of *v1beta2.GarageCluster, api *adminapi.Client, done map[string]bool) error
 
-// An Audit calls Revoke, unless it is nil, once for each Garage process that serves or is about to.
+// An Audit calls Revoke, unless it is nil, for each Garage process that serves or is about to, until that succeeds.
 type Audit struct {
 	Revoke RevokeFunc
-	// passed has the last process of each node for which that succeeded.
-	passed map[string]string
+	// processes is keyed by incarnation.
+	processes map[string]*progress
 }
 
-// run returns those of the joining nodes that have passed.
+type progress struct {
+	done   map[string]bool
+	passed bool
+}
+
+// run returns those of the joining nodes that may serve.
 func (a *Audit) run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, joining []string,
 ) (admitted []string, out outcome.Outcome) {
-	if a.Revoke == nil {
-		return joining, out
-	}
 	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
-	processes := make([]string, len(snap.Nodes))
-	errs := make([]error, len(snap.Nodes))
-	observe.ForEach(len(snap.Nodes), func(i int) {
-		processes[i], errs[i] = a.check(ctx, env, snap, snap.Nodes[i], slices.Contains(joining, snap.Nodes[i].Name()))
-	})
-	a.passed = map[string]string{}
-	for i, node := range snap.Nodes {
-		if a.passed[node.Name()] = processes[i]; errs[i] != nil {
-			out.Incomplete = true
-			out.Warnings = append(out.Warnings, "The keys on "+node.Name()+" cannot be checked for revoked access, "+
-				"which keeps a new Pod out of the S3 Service: "+errs[i].Error())
-		} else if slices.Contains(joining, node.Name()) {
-			admitted = append(admitted, node.Name())
+	due := a.due(snap, joining)
+	errs := observe.Concurrently(due, func(node observe.Node) error {
+		process, _ := snap.Processes.Verified(node).Get()
+		state := a.processes[process.Incarnation()]
+		api, err := env.Admin.Client(ctx, node)
+		if err == nil {
+			err = a.Revoke(ctx, snap.Cluster, api, state.done)
 		}
+		state.passed = err == nil
+		return err
+	})
+	for i, node := range due {
+		if errs[i] == nil {
+			continue
+		}
+		warning := "The keys on " + node.Name() + " cannot be checked for revoked access"
+		if process, _ := snap.Processes.Verified(node).Get(); !mayServeUnchecked(node, process, env.Clock.Now()) {
+			joining = slices.DeleteFunc(joining, func(name string) bool { return name == node.Name() })
+			warning, out.Incomplete = warning+", which keeps a new Pod out of the S3 Service", true
+		}
+		out.Warnings = append(out.Warnings, warning+": "+errs[i].Error())
 	}
-	return admitted, out
+	return joining, out
 }
 
-// check returns the last process of the node that has passed.
-func (a *Audit) check(
-	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, joins bool,
-) (string, error) {
-	passed := a.passed[node.Name()]
-	process, responds := snap.Processes.Verified(node).Get()
-	if !joins && (!responds || passed == process.Incarnation() || node.Pod.Labels[v1beta2.LabelS3Member] == "") {
-		return passed, nil
+// due returns the nodes to check, and forgets the processes that have ended.
+func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes) {
+	previous := a.processes
+	a.processes = map[string]*progress{}
+	for _, node := range snap.Nodes {
+		process, responds := snap.Processes.Verified(node).Get()
+		if a.Revoke == nil || !responds {
+			continue
+		}
+		state := cmp.Or(previous[process.Incarnation()], &progress{done: map[string]bool{}})
+		a.processes[process.Incarnation()] = state
+		if slices.Contains(joining, node.Name()) || !state.passed && node.Pod.Labels[v1beta2.LabelS3Member] != "" {
+			due = append(due, node)
+		}
 	}
-	api, err := env.Admin.Client(ctx, node)
-	if err != nil {
-		return passed, err
+	return due
+}
+
+// mayServeUnchecked reports whether Garage cannot list keys, and nothing suggests a rollback. That list needs half of
+// all nodes, including gateways, and S3 does not.
+func mayServeUnchecked(node observe.Node, process observe.Process, now time.Time) bool {
+	up := 0
+	for _, role := range process.Layout.Roles {
+		if process.SeesUp(role.ID) {
+			up++
+		}
 	}
-	if err := a.Revoke(ctx, snap.Cluster, api); err != nil {
-		return passed, err
-	}
-	return process.Incarnation(), nil
+	record := node.GarageNode.Status.Replication
+	trusted := node.Gateway() || record.Process == process.Incarnation() && record.Database == ""
+	return trusted && 2*up < len(process.Layout.Roles) && now.Sub(process.Started) >= connectTime
 }

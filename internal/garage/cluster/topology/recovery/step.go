@@ -62,6 +62,13 @@ func Run(
 	return &plan, out
 }
 
+// RunRepairs is Run during a change of the replication factor, which waits for a node with a damaged database.
+func RunRepairs(ctx context.Context, env step.Env, snap observe.Snapshot) (*Plan, outcome.Outcome) {
+	d := decision{Input: Input{Snapshot: snap, Now: env.Clock.Now()}, plan: Plan{Lost: snap.Cluster.Status.LostNodes}}
+	d.reportRepairs()
+	return &d.plan, repair.Run(ctx, env, snap)
+}
+
 // RefuseRunning marks the nodes that are declared lost but still run, so that the declaration does not apply to a later
 // outage. It must also run while the cluster is suspended, blocked or migrating.
 func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {

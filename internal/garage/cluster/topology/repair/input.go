@@ -114,6 +114,12 @@ func (s *subject) addPeers(snap observe.Snapshot) {
 		}
 	}
 	s.addLayout(snap)
+	// Until a change of the factor is verified, a row may have only the replicas of either factor, in any zones.
+	migration, verified := snap.Cluster.Status.FactorMigration, snap.Cluster.Status.Replication.VerifiedAt
+	if migration.StartedAt != nil && migration.Phase != v1beta2.FactorCompleted &&
+		!migration.CompletedAt.Before(verified) {
+		s.Factor, s.Spread = min(s.Factor, int(migration.FromFactor)), 0
+	}
 }
 
 // addLayout adds the zone redundancy, and the storage nodes that the operator does not run.

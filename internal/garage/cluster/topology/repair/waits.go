@@ -1,11 +1,13 @@
 package repair
 
 import (
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair/decision"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -34,7 +36,7 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 	s, name, cancel := examine(snap, node, now), node.Name(), node.RepairRequest().Withdraw("Cancel the repair")
 	switch decision.Decide(s.Input) {
 	case decision.AwaitRequest:
-		return s.awaitRequest()
+		return s.awaitRequest(snap)
 	case decision.AwaitPeers:
 		w := gatePeers.Closedf("The repair of %s needs %s to be up and current", name, msgfmt.Names(s.Awaited()))
 		if peer, exists := snap.Nodes.Get(s.Awaited()[0]); exists && Unsupported(peer) == "" {
@@ -56,15 +58,18 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 	}
 }
 
-func (s *subject) awaitRequest() wait.Wait {
+func (s *subject) awaitRequest(snap observe.Snapshot) wait.Wait {
 	request, name := s.node.RepairRequest(), s.node.Name()
 	switch value, unsupported := consent.Value(request.On, request.Key), Unsupported(s.node); {
 	case unsupported != "":
 		return gateRequest.If(value != "", name+" cannot be repaired, because "+unsupported).
 			With(request.Withdraw("Remove the annotation"))
 	case s.Crashing && s.Damaged:
+		damaged := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
+			return !node.Repairing() && !isDamaged(snap, node)
+		})
 		return gateDatabase.Closedf("The metadata database of %s is damaged (%s)", name, symptom(s.node)).
-			With(request.Remedy("Repair it, which keeps the node's ID and blocks"))
+			With(request.Remedy(ReadHazard(snap.Cluster, len(damaged)) + "Repair it, which keeps the node's ID and blocks"))
 	default:
 		return gateRequest.If(value != "", "The request to repair "+name+" is outdated or names another node").
 			With(request.Withdraw("Remove the annotation"), request.Remedy("To repair the database now, request it again"))
@@ -103,4 +108,14 @@ func (s *subject) consentTo(choice string) consent.Consent {
 		On: s.node.GarageNode, Key: v1beta2.AnnotationRestoreSnapshot,
 		Token: s.node.GarageNode.Status.Repair.ID + "/" + choice, Loss: loss.Loss{lost},
 	}
+}
+
+// ReadHazard returns a warning with a final space if that many empty replicas are a read quorum, and "" otherwise.
+// Peers query a node even while it is out of the S3 Service.
+func ReadHazard(cluster *v1beta2.GarageCluster, empty int) string {
+	factor := int(render.Factor(cluster))
+	if factor == 1 || render.Consistency(cluster) == v1beta2.ConsistencyConsistent && 2*empty < factor {
+		return ""
+	}
+	return "Objects can appear missing until the repair ends, so first pause the clients that sync or prune by listing. "
 }
