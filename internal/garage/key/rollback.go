@@ -1,6 +1,7 @@
 package key
 
 import (
+	"strings"
 	"cmp"
 	"context"
 	"errors"
@@ -41,7 +42,7 @@ func endSuspension(s *syncer) func(context.Context) error {
 // An Auditor revokes again what a rollback of Garage's metadata has brought back.
 type Auditor struct{ managed.Env }
 
-// CheckNode checks the keys through one node. Garage then also repairs that node's rows from those of its peers.
+// CheckNode checks the keys through one node. It fails while that node lists a key that its peers have deleted.
 func (a Auditor) CheckNode(
 	ctx context.Context, cluster *v1beta2.GarageCluster, garage *adminapi.Client, done map[string]bool,
 ) error {
@@ -68,6 +69,7 @@ func (a Auditor) Check(
 	if failed != nil {
 		return failed
 	}
+	var report []string
 	unchanged := map[string]adminapi.Key{}
 	for _, key := range listed {
 		var found []string
@@ -82,15 +84,18 @@ func (a Auditor) Check(
 			if err == nil {
 				found, err = a.revoke(ctx, garage, key, records[key.ID], manager)
 			}
-			done[key.ID], failed = err == nil, cmp.Or(failed, adminapi.IgnoreNotFound(err))
+			done[key.ID], failed = err == nil, cmp.Or(failed, err)
 		}
 		if len(found) == 0 {
 			unchanged[key.ID] = key
 			continue
 		}
+		report = append(report, key.ID+" ("+msgfmt.Names(found)+")")
+	}
+	if len(report) > 0 {
 		a.Buckets.ForgetIf(target, func(adminapi.Bucket) bool { return true })
-		a.Events.Warning(target.Cluster, nil, "AccessRevokedAgain", "Revoke", "Key "+key.ID+" had revoked access again, "+
-			"as after a rollback of Garage's metadata. Revoked "+msgfmt.Names(found))
+		a.Events.Warning(target.Cluster, nil, "AccessRevokedAgain", "Revoke",
+			"Revoked access had returned, as after a rollback of Garage's metadata: "+strings.Join(report, ", "))
 	}
 	a.Keys.ForgetIf(target, func(known adminapi.Key) bool {
 		return known.Name != unchanged[known.ID].Name || !known.Expiration.Equal(unchanged[known.ID].Expiration)

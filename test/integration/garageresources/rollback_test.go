@@ -136,13 +136,15 @@ func TestDeadGatewaysDoNotKeepAPodOutOfTheService(t *testing.T) {
 	f.apply(clusterKind, "garage", clusterSpec+", gateway: {replicas: 2}", 1, 1)
 	gateways := []string{"garage-gateway-0-0", "garage-gateway-1-0"}
 	for _, name := range gateways {
-		f.Eventually(func() bool {
-			return f.Exists("Pod", name) && env.Get(f, name, &corev1.Pod{}).Labels[v1beta2.LabelS3Member] != ""
-		}).Should(gomega.BeTrue())
+		f.Eventually(func() (map[string]string, error) {
+			var pod corev1.Pod
+			err := f.Client.Get(t.Context(), f.Key(name), &pod)
+			return pod.Labels, err
+		}).Should(gomega.HaveKey(v1beta2.LabelS3Member))
 	}
 	for _, name := range gateways {
 		k.MarkUnschedulable(name)
-		f.Delete("Pod", name)
+		f.Must(f.Client.Delete(t.Context(), env.Get(f, name, &corev1.Pod{})))
 		f.Eventually(k.Addr).WithArguments(name).Should(gomega.BeEmpty())
 	}
 	f.clock.offset.Store(int64(time.Minute))

@@ -16,6 +16,8 @@ import (
 const (
 	// auditTimeout bounds one attempt. The next one continues with the keys that are left.
 	auditTimeout = 15 * time.Second
+	// keySync is more than the ten seconds after which each peer pushes its key table unasked.
+	keySync = 15 * time.Second
 	// connectTime is how long a new process may need to find the peers that are up.
 	connectTime = time.Minute
 )
@@ -34,6 +36,8 @@ type Audit struct {
 type progress struct {
 	done   map[string]bool
 	passed bool
+	// since is when the process could first have joined.
+	since time.Time
 }
 
 // run returns those of the joining nodes that may serve.
@@ -64,7 +68,24 @@ func (a *Audit) run(
 		}
 		out.Warnings = append(out.Warnings, warning+": "+errs[i].Error())
 	}
+	for _, node := range due {
+		process, _ := snap.Processes.Verified(node).Get()
+		if i := slices.Index(joining, node.Name()); i >= 0 && a.awaitsPeers(node, process, env.Clock.Now()) {
+			joining, out.Incomplete = slices.Delete(joining, i, i+1), true
+		}
+	}
 	return joining, out
+}
+
+// awaitsPeers reports whether a restarted storage node may lack its peers' revocations. Revoke cannot see that: the
+// Admin API merges the rows of several nodes, while S3 uses the node's own. The catch-up needs every node to be up, so
+// the wait also ends with the peers' periodic sync.
+func (a *Audit) awaitsPeers(node observe.Node, process observe.Process, now time.Time) bool {
+	state := a.processes[process.Incarnation()]
+	state.since = cmp.Or(state.since, now)
+	isNew := node.Pod.Annotations[v1beta2.AnnotationPredecessor] == ""
+	return isNew && !node.Gateway() && process.Health.StorageNodesUp > 1 && !node.CaughtUp() &&
+		now.Sub(state.since) < keySync
 }
 
 // due returns the nodes to check, and forgets the processes that have ended.
