@@ -1,11 +1,11 @@
 package key
 
 import (
-	"strings"
 	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
