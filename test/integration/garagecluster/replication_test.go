@@ -225,6 +225,21 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
 }
 
+// The disks record how much metadata to expect, so a recreation needs the user only if it is missing.
+func TestRecreatedClusterNoticesAnEmptyDatabase(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startRecoveries(t, 1, 1)
+	l.Eventually(func() string {
+		return l.pvcs()[render.MetadataPVCName(firstNode)].Annotations[v1beta2.AnnotationDiskSettings]
+	}).Should(gomega.ContainSubstring("minBlockReferences"))
+	l.recreate()
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Must(os.RemoveAll(filepath.Join(l.kubelet.Dir(threePods[0], "/data/metadata"), "db.lmdb")))
+	l.recreate()
+	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
+}
+
 // With two replicas, a drain replaces the corrupt ones while the source still has its role.
 func TestDrainScrubsTheLastReplica(t *testing.T) {
 	tier.FullOnly(t)

@@ -495,7 +495,7 @@ func TestRecreatedClusterReplacesAMissingNode(t *testing.T) {
 	}
 }
 
-// followStatus runs the commands in the status until the cluster has recovered.
+// followStatus runs the commands in StorageRecoveryReady until the cluster has recovered.
 func (l *drainFixture) followStatus() {
 	l.Helper()
 	var done []string
@@ -510,7 +510,6 @@ func (l *drainFixture) followStatus() {
 				done = append(done, command)
 			}
 		}
-		l.acceptMetadata()
 		l.recovered(g)
 	}).Should(gomega.Succeed())
 }
@@ -527,7 +526,6 @@ func TestInterruptedCycleIsCancelledAfterRecreation(t *testing.T) {
 		Should(gomega.HaveValue(gomega.BeFalse()))
 	l.recreate()
 	l.Eventually(l.identities).Should(gomega.HaveKey(sibling))
-	l.Eventually(l.acceptMetadata).Should(gomega.BeTrue())
 	l.Eventually(l.identities, drainTimeout).Should(gomega.Equal(identities))
 	l.waitReady(l.cluster)
 	l.expectReadable(0, 1, 2)

@@ -17,8 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -178,28 +176,12 @@ func TestRecreatedPoolReplacesAMissingMember(t *testing.T) {
 			f.untilReason(v1beta2.ReasonWaitingForMembers, "Unselect the Node")
 			f.selectHosts(poolName, false, 2)
 			f.selectHosts(poolName, true, 3)
-			f.acceptMetadata()
 			f.untilRecovery(v1beta2.RecoveryCompleted)
 			f.untilReady()
 			f.expectMembers(0, 1, 3)
 			f.Expect(f.garage.Blocks(3)).To(gomega.Equal(f.garage.Blocks(0)))
 		})
 	}
-}
-
-// acceptMetadata waits until the status asks for that consent, and gives it.
-func (f *fixture) acceptMetadata() {
-	f.Helper()
-	var token string
-	f.until("the request to accept the metadata", func() bool {
-		f.clock.Step(time.Minute)
-		_, token, _ = strings.Cut(wait.Message(wait.Of(f.cluster.Status.Waits, replication.Operation)),
-			v1beta2.AnnotationAcceptMetadata+"=")
-		return token != ""
-	})
-	edit(f, f.cluster, func(c *v1beta2.GarageCluster) {
-		metav1.SetMetaDataAnnotation(&c.ObjectMeta, v1beta2.AnnotationAcceptMetadata, token)
-	})
 }
 
 // untilAdvice waits until a condition ends with the command.

@@ -46,6 +46,9 @@ const calmPeriod = 15 * time.Second
 // Memory holds the records of one cluster, so that an observation outlasts a failed status write. The zero value is
 // ready to use.
 type Memory struct {
+	// Recorded has the minBlockReferences that the disks record, by node name. It is nil until they have been read.
+	Recorded map[string]int64
+
 	cluster *v1beta2.ReplicationStatus
 	// members store data, and joining are the new nodes that have no role yet.
 	members, joining []*member
@@ -66,7 +69,7 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	m.unhealthy = health.Why(health.Members(snap), "")
 	m.missed = catchup.Missing(rounds.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), m.unhealthy == ""))
 	if m.missed == "" {
-		m.caughtUp(snap.Cluster)
+		m.caughtUp(snap)
 	}
 	if m.acceptance(snap.Cluster).Given() {
 		env.Events.Action(snap.Cluster, nil, "MetadataAccepted", "Accept",

@@ -69,7 +69,7 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 }
 
 // doubtStalls reports whether rows are known to be missing, or an operation needs a block repair. Doubt alone does not
-// stall the cluster, because every recreation from retained volumes causes it.
+// stall the cluster, because a restart of all nodes can cause it although nothing was lost.
 func (m *Memory) doubtStalls(snap observe.Snapshot) bool {
 	return m.names(func(n *member) bool { return n.Database == v1beta1.DatabaseIncomplete }) != nil ||
 		snap.Recovering() != "" || snap.Cluster.Status.FactorMigration.Running() ||
@@ -96,11 +96,15 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 
 func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	names := m.names((*member).inDoubt)
-	first := m.members[slices.IndexFunc(m.members, (*member).inDoubt)].node
+	restore := wait.Do("If objects are missing, put the newer databases back")
+	for _, n := range slices.Backward(m.members) {
+		if n.Database == v1beta1.DatabaseIncomplete {
+			restore = n.node.RepairRequest().Remedy("If objects are missing, repair each database, which can restore a snapshot")
+		}
+	}
 	return gateAccepted.Closedf("the metadata database of %s may be empty or rolled back, and too few intact peers "+
 		"remain to refill it", msgfmt.Names(names)).On(names...).With(
-		first.RepairRequest().Remedy("If objects are missing, repair the database, which can restore a snapshot"),
-		m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs"))
+		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs"))
 }
 
 // Discount marks the members of the object data whose replicas the statuses do not vouch for. If it cannot tell which

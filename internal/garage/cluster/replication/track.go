@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
 // A member is a storage node that the operator runs.
@@ -65,7 +66,7 @@ func (m *Memory) load(snap observe.Snapshot) {
 		switch {
 		case node.External(), id == "":
 		case adminapi.HasRole(roles, id), snap.StoresData(node):
-			m.members = append(m.members, n)
+			m.add(n)
 		case observe.NeverInLayout(status), ptr.Deref(status.Joining, false):
 			if process, responds := snap.Processes.Verified(node).Get(); responds {
 				n.State, n.Process = v1beta1.ReplicationJoining, process.Incarnation()
@@ -73,6 +74,17 @@ func (m *Memory) load(snap observe.Snapshot) {
 			m.joining = append(m.joining, n)
 		}
 	}
+}
+
+// add adds a member. One without a record in its status must wait for the record on its disks.
+func (m *Memory) add(n *member) {
+	if n.Process == "" {
+		if m.Recorded == nil {
+			return
+		}
+		n.MinBlockReferences = m.Recorded[n.node.Name()]
+	}
+	m.members = append(m.members, n)
 }
 
 // track records the restarts, disconnections and layout changes that the snapshot shows.
@@ -101,15 +113,16 @@ func (m *Memory) track(snap observe.Snapshot) {
 
 func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
 	replicated, migrating := render.Factor(cluster) > 1, cluster.Status.FactorMigration.Running()
+	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
 	if n.Process != process.Incarnation() {
-		if n.inDoubt() || !migrating && !n.keptDatabase(process, replicated) {
+		if n.inDoubt() || !purging && !n.keptDatabase(process, replicated) {
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
 		n.State, n.Process = v1beta1.ReplicationCatchingUp, process.Incarnation()
 		// An only replica has no peer to fetch from, and a migration repairs every node itself.
 		n.NeedsBlockRepair = new(replicated && !migrating)
 	}
-	if cmp.Or(migrating, process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)) {
+	if cmp.Or(purging, process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)) {
 		n.MinBlockReferences, n.counts = 0, nil // its rows are moving to other nodes
 	} else if count, known := n.references.Get(); known {
 		n.trackReferences(count, replicated)
@@ -119,10 +132,8 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 // keptDatabase reports whether there is evidence that a new process has the database of the previous one.
 func (n *member) keptDatabase(process observe.Process, replicated bool) bool {
 	switch count, known := n.references.Get(); {
-	case n.Process == "": // a takeover finds the node in service, but a recreated cluster may be on restored volumes
-		return n.node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
-	case !replicated: // no peer could end the doubt that each collection of tombstones would cause
-		return !known || count >= n.MinBlockReferences
+	case n.Process == "", !replicated: // no peer could end the doubt that a stricter test would often cause
+		return count >= n.MinBlockReferences
 	case !known || count < n.MinBlockReferences:
 		return false
 	case len(n.counts) > 0:
@@ -151,9 +162,13 @@ func (n *member) trust() { n.Database, n.MinBlockReferences, n.counts = "", 0, n
 
 // caughtUp records that the members have pushed their tables to each other. That ends the doubt about a database if
 // every row had a replica on an intact one: any write quorum, or any set of replicas, must include such a node.
-func (m *Memory) caughtUp(cluster *v1beta2.GarageCluster) {
-	factor, lost := int(render.Factor(cluster)), 0
-	for _, node := range cluster.Status.LostNodes {
+func (m *Memory) caughtUp(snap observe.Snapshot) {
+	// The database of a node that the operator does not run is no more known to be intact than a lost one.
+	others := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
+		return slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
+	})
+	factor, lost := int(render.Factor(snap.Cluster)), len(others)
+	for _, node := range snap.Cluster.Status.LostNodes {
 		if node.Step != v1beta2.RecoveryCompleted {
 			lost++
 		}
@@ -164,7 +179,7 @@ func (m *Memory) caughtUp(cluster *v1beta2.GarageCluster) {
 		if n.isCatchingUp() {
 			n.State = v1beta1.ReplicationResyncing
 		}
-		if refilled {
+		if refilled && !snap.Cluster.Status.FactorMigration.Running() {
 			n.Database = ""
 		}
 	}

@@ -87,10 +87,11 @@ func (f *fixture) restart(names string, rows int64) {
 func (f *fixture) replacePods() { f.edit("abc", func(p *observe.Process) { p.PodUID = "new" }) }
 func (f *fixture) newLeader()   { f.Memory = Memory{} }
 
-func (f *fixture) recreate(annotations map[string]string) {
-	f.newLeader()
+func (f *fixture) recreate(recorded, rows int64) {
+	f.Memory = Memory{Recorded: map[string]int64{}}
 	for _, node := range f.snap.Nodes {
-		node.GarageNode.Status.Replication, node.Pod.Annotations = v1beta1.NodeReplication{}, annotations
+		node.GarageNode.Status.Replication = v1beta1.NodeReplication{}
+		f.Recorded[node.Name()], f.rows[node.Name()] = recorded, rows
 	}
 }
 
@@ -113,7 +114,8 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 		"power cut with the operator":  {3, func(f *fixture) { f.newLeader(); f.restart("abc", 50) }, ""},
 		"rolled back in that cut":      {3, func(f *fixture) { f.newLeader(); f.restart("abc", 49) }, incomplete},
 		"Pods replaced unobserved":     {3, func(f *fixture) { f.newLeader(); f.replacePods() }, unconfirmed},
-		"recreated":                    {3, func(f *fixture) { f.recreate(nil) }, unconfirmed},
+		"recreated":                    {3, func(f *fixture) { f.recreate(50, 100) }, ""},
+		"recreated empty":              {3, func(f *fixture) { f.recreate(50, 0) }, incomplete},
 		"only replica is empty":        {1, func(f *fixture) { f.restart("a", 0) }, incomplete},
 		"only replica lost tombstones": {1, func(f *fixture) { f.restart("a", 50) }, ""},
 		"only replica is put back":     {1, func(f *fixture) { f.restart("a", 0); f.observe(); f.restart("a", 100) }, ""},
@@ -123,12 +125,20 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 		"empty before the Pod shows the restart": {
 			1, func(f *fixture) { f.rows["a"] = 0; f.observe(); f.restart("a", 0) }, incomplete,
 		},
-		"only replica is recreated": {1, func(f *fixture) { f.recreate(nil) }, unconfirmed},
+		"only replica is recreated": {1, func(f *fixture) { f.recreate(50, 0) }, incomplete},
+		"peers are remote":          {3, func(f *fixture) { f.snap.Nodes = f.snap.Nodes[:1]; f.restart("a", 0) }, incomplete},
+		"counted late":              {1, func(f *fixture) { f.restart("a", -1); f.observe(); f.rows["a"] = 0 }, incomplete},
+		"empty during a migration": {1, func(f *fixture) {
+			f.snap.Cluster.Status.FactorMigration = v1beta2.FactorMigration{
+				Phase: v1beta2.FactorConverging, StartedAt: new(metav1.Now()),
+			}
+			f.restart("a", 0)
+		}, incomplete},
 		"one is empty, one is lost": {2, func(f *fixture) {
 			f.snap.Nodes, f.snap.Cluster.Status.LostNodes = f.snap.Nodes[:2], []v1beta2.LostNode{{NodeID: "c"}}
 			f.restart("a", 0)
 		}, incomplete},
-		"taken over": {3, func(f *fixture) { f.recreate(map[string]string{v1beta2.AnnotationPredecessor: "true"}) }, ""},
+		"taken over": {3, func(f *fixture) { f.recreate(0, 100) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, f := gomega.NewWithT(t), newFixture(c.factor)
@@ -137,7 +147,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("may lack metadata"))
 			f.newLeader()
 			f.observe()
-			f.caughtUp(f.snap.Cluster)
+			f.caughtUp(f.snap)
 			node := f.snap.Nodes[0]
 			node.GarageNode.Status.Replication = f.members[0].NodeReplication
 			node.GarageNode.Status.Replication.Process = "pod/0"

@@ -58,18 +58,20 @@ func (p *proof) scrub() (seen stepResult) {
 	var found, unreadable layout.Findings
 	for _, m := range p.toScrub() {
 		state, _ := m.State.Get()
-		if failure := state.Scrub.ReadError; failure != nil && !p.leaves(m.ID) &&
-			float64(failure.SecondsAgo) <= p.now.Sub(p.j.StartedAt).Seconds() {
-			unreadable.Add(m.Name, m.Name+" could not read a block: "+failure.Message)
-		}
-		if state.Scrub.CompletedAt.UnixMilli() <= p.j.ScrubAfter {
+		switch scrub := state.Scrub; {
+		case scrub.ReadError != nil && !p.leaves(m.ID): // a restart forgets the error, so this scrub must never count
+			unreadable.Add(m.Name, m.Name+" could not read a block: "+scrub.ReadError.Message)
+			if p.j.ScrubAfter = max(p.j.ScrubAfter, scrub.CompletedAt.UnixMilli()); scrub.Running {
+				seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubCancel}
+			}
+		case scrub.CompletedAt.UnixMilli() <= p.j.ScrubAfter:
 			found.Add(m.Name, m.Name+" is checking the contents of its blocks")
-			if !state.Scrub.Running {
+			if !scrub.Running {
 				seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubStart}
 			}
 		}
 	}
 	seen.gates = wait.Closed(found.At(GateScrubbed), unreadable.At(GateReadable).With(
-		wait.Do("Cancel the drain, repair or replace that disk, and then drain again")))
+		wait.Do("Repair that disk and restart its Pod, which repeats the scrub")))
 	return seen
 }

@@ -25,14 +25,17 @@ func TestRoleStaysUntilEveryNodeHasScrubbed(t *testing.T) {
 		d.expect(0, PhaseRemovingRole, Launch, GateScrubbed)
 		editState(&d.w, i, func(s *MemberState) { s.Scrub.CompletedAt = earlier.Add(time.Millisecond) })
 	}
-	failRead := func(i int, age uint64) {
-		editState(&d.w, i, func(s *MemberState) { s.Scrub.ReadError = &adminapi.WorkerError{SecondsAgo: age} })
-	}
-	failRead(0, 1)
-	d.expect(0, PhaseRemovingRole, "", GateReadable)
-	failRead(0, 86400)
-	failRead(source, 1)
+	failure := &adminapi.WorkerError{SecondsAgo: 86400}
+	editState(&d.w, source, func(s *MemberState) { s.Scrub.ReadError = failure })
 	d.expect(0, PhaseRemovingRole, Remove)
+	editState(&d.w, 2, func(s *MemberState) { s.Scrub.ReadError = failure })
+	d.expect(0, PhaseRemovingRole, Launch, GateScrubbed, GateReadable)
+	editAll(&d.w, func(s *MemberState) { s.Scrub.Running = true })
+	if d.decide(); d.plan.Action == nil || d.plan.Action.Repair != adminapi.ScrubCancel {
+		t.Errorf("got %+v, want the failed scrub cancelled", d.plan.Action)
+	}
+	editState(&d.w, 2, func(s *MemberState) { s.Scrub.ReadError, s.Scrub.Running = nil, false }) // restarted
+	d.expect(0, PhaseRemovingRole, Launch, GateScrubbed)
 	editState(&d.w, 0, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{References: 1}} })
 	d.expect(0, PhaseRemovingRole, "", layout.GateErrors)
 }

@@ -182,8 +182,8 @@ func eventNote(nodes observe.Nodes, source string, action Action, plan Plan) str
 	case Remove:
 		return fmt.Sprintf("Removed the role of %s in layout version %d", source, action.Version)
 	case Launch:
-		if action.Repair == adminapi.ScrubStart {
-			return prefix + "started a scrub on " + target
+		if plan.Step == PhaseRemovingRole {
+			return prefix + "ran " + string(action.Repair) + " on " + target
 		}
 		return prefix + "started a repair on " + target
 	case SetTranquility:

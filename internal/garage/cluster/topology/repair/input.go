@@ -41,8 +41,7 @@ func symptom(node observe.Node) string {
 // isDamaged also accepts the user's word for a node that does not respond.
 func isDamaged(snap observe.Snapshot, node observe.Node) bool {
 	if _, responds := snap.Processes.Verified(node).Get(); responds {
-		doubt := node.GarageNode.Status.Replication.Database
-		return doubt == v1beta1.DatabaseIncomplete || doubt != "" && node.CaughtUp()
+		return node.GarageNode.Status.Replication.Database == v1beta1.DatabaseIncomplete
 	}
 	return symptom(node) != "" || !node.Repairing() && node.RepairRequest().Given() && !snap.Processes.SeenByPeer(node)
 }

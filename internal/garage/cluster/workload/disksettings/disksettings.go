@@ -182,6 +182,9 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 	}
 	h.Next.Node, h.Next.NodeID = h.Node.Name, h.Node.Status.NodeID
 	h.Next.NodeUID, h.Next.Version = h.Node.UID, h.Node.Status.NewestVersion
+	if h.Next.MinBlockReferences = h.own().MinBlockReferences; h.Node.Status.Replication.Process != "" {
+		h.Next.MinBlockReferences = h.Node.Status.Replication.MinBlockReferences
+	}
 	if _, requested := h.Object.GetAnnotations()[owner.AnnotationAdopt]; requested {
 		changes[owner.AnnotationAdopt] = nil
 	}

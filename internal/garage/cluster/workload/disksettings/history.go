@@ -39,6 +39,8 @@ type History struct {
 	NodeUID types.UID `json:"nodeUID,omitempty"`
 	// Version is the newest Garage version that the node has run.
 	Version string `json:"version,omitempty"`
+	// MinBlockReferences shows whether the node of a recreated cluster has lost its metadata.
+	MinBlockReferences int64 `json:"minBlockReferences,omitempty"`
 	// Incomplete is true while the loss of an earlier history is not acknowledged.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Activation is the UID from which the activation labels of the pools are derived.
@@ -77,6 +79,16 @@ func members(holders []Holder) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// MinBlockReferences returns that part of the records, by GarageNode name.
+func MinBlockReferences(holders []Holder) map[string]int64 {
+	found := map[string]int64{}
+	for _, h := range holders {
+		recorded := h.own()
+		found[recorded.Node] = max(found[recorded.Node], recorded.MinBlockReferences)
+	}
+	return found
 }
 
 // own returns the record that a GarageCluster of this name wrote, or the zero value.
