@@ -124,7 +124,7 @@ func nameOfExtra(data []byte) string {
 func resolveExtra[T any](extra json.Marshaler) (T, error) {
 	var resolved T
 	data, err := extra.MarshalJSON()
-	if err := cmp.Or(err, common.CheckQuantities[T](data)); err != nil {
+	if err := cmp.Or(err, common.CheckDecodingCost[T](data)); err != nil {
 		return resolved, err
 	}
 	violations, err := strictjson.UnmarshalStrict(data, &resolved)

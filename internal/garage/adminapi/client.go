@@ -33,8 +33,8 @@ const (
 	dialTimeout = 3 * time.Second
 	// maxReply limits the size of a response in bytes. It is enough for 20,000 block errors.
 	maxReply = 10 << 20
-	// itemBytes is the memory for one item of a JSON list before it is validated.
-	itemBytes = 96
+	// itemBytes allows for the largest struct in a list, and for the growth of that list.
+	itemBytes = 320
 	// requestBytes estimates the buffers and stacks of one request.
 	requestBytes = 48 << 10
 )
@@ -178,7 +178,7 @@ func (c *Client) exchange(ctx context.Context, lease *budget.Lease, op call, bod
 	defer func() { _ = response.Body.Close() }()
 	reply, err := lease.ReadAll(lease.InTurn(ctx, response.Body), c.bound+1)
 	if err == nil && len(reply) <= c.bound {
-		err = lease.Add(budget.DecodingCost(reply, itemBytes))
+		err = lease.Add(budget.DecodingCost(reply, itemBytes) - len(reply)) // ReadAll has dropped one copy
 	}
 	switch {
 	case len(reply) > c.bound:

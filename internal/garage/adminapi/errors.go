@@ -87,6 +87,11 @@ func IgnoreTooLarge(err error) error {
 	return err
 }
 
+// IsUnread reports whether the member answered, but its reply exceeded the size limit or the memory budget.
+func IsUnread(err error) bool {
+	return err != nil && IgnoreTooLarge(err) == nil || errors.Is(err, budget.ErrExhausted)
+}
+
 // RegionOf returns the S3 region in an error from Garage, or "". No successful reply of the Admin API has it.
 func RegionOf(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {

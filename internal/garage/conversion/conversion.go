@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
@@ -148,7 +149,10 @@ func decodePayloads(annotations map[string]string) (gateway fields, pools []any,
 	}
 	for name, target := range map[string]any{AnnotationGateway: &gateway, AnnotationPools: &pools} {
 		if payload, found := annotations[name]; found {
-			if err := json.Unmarshal([]byte(payload), target); err != nil {
+			if err = common.CheckDecodingCost[any]([]byte(payload)); err == nil {
+				err = json.Unmarshal([]byte(payload), target)
+			}
+			if err != nil {
 				return nil, nil, fmt.Errorf("annotation %s: %w", name, err)
 			}
 		}

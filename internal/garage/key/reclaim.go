@@ -57,18 +57,17 @@ func (e editor) listed(ctx context.Context, id string, after time.Time) (adminap
 	if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
 		return all[i], nil
 	}
-	if adminapi.IgnoreTooLarge(err) != nil || id == "" {
+	if err != nil && !adminapi.IsUnread(err) || id == "" {
 		return adminapi.Key{}, adminapi.IgnoreTooLarge(err)
 	}
 	key, err := e.Garage.GetKey(ctx, id)
-	return adminapi.Key{ID: key.ID, Name: key.Name, Expiration: key.Expiration},
-		adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
+	return adminapi.Key{ID: key.ID, Name: key.Name, Expiration: key.Expiration}, adminapi.IgnoreNotFound(err)
 }
 
 // checkHeld returns a Problem if another resource has taken the key.
 func (e editor) checkHeld(ctx context.Context) error {
 	key, err := e.listed(ctx, e.key.Status.AccessKeyID, e.Started)
-	if err == nil {
+	if adminapi.IgnoreTooLarge(err) == nil {
 		_, err = e.verdict(ctx, key)
 	}
 	if isDenied(err) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,9 +75,12 @@ func (l *listing[T]) get(ctx context.Context, after time.Time, list func(context
 	if l.err == nil && !isRecent || l.err != nil && l.finished.Before(arrived) {
 		l.charge.Release()
 		l.items, l.started = nil, time.Now()
+		provider, _, _ := strings.Cut(budget.Namespace(ctx), "/") // the list serves all of its tenants
+		ctx, lease := budget.OpenFor(ctx, provider)
 		l.items, l.err = list(ctx)
+		lease.Release()
 		l.finished = time.Now()
-		l.charge.Set(budget.Namespace(ctx), l.items, listingLifetime, l.drop)
+		l.charge.Set(provider, l.items, listingLifetime, l.drop)
 	}
 	return l.items, l.err
 }

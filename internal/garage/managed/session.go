@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
@@ -124,8 +123,8 @@ func (s *Session) RecordUnrevoked(
 func (s *Session) withFailover(run func() error) (err error) {
 	for range 2 {
 		err = run()
-		failure, failed := errors.AsType[*adminapi.Error](adminapi.IgnoreTooLarge(err))
-		if !failed || failure.Class == adminapi.Refused || errors.Is(err, budget.ErrExhausted) {
+		failure, failed := errors.AsType[*adminapi.Error](err)
+		if !failed || failure.Class == adminapi.Refused || adminapi.IsUnread(err) {
 			break
 		}
 		if s.Pool.MarkFailed(s.Garage); !s.Garage.HasFallback {

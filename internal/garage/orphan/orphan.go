@@ -132,7 +132,9 @@ func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	// Losing the memory only starts the grace periods again.
 	defer s.charge.Set(name.Namespace, s.memory, 0, func() { r.clusters.Delete(name) })
 	if err := s.run(ctx, needsList); err != nil {
-		r.Pool.MarkFailed(s.garage)
+		if !adminapi.IsUnread(err) {
+			r.Pool.MarkFailed(s.garage)
+		}
 		r.requested.LoadOrStore(name, time.Now())
 		return outcome.Result(outcome.Failed(err))
 	}
@@ -187,15 +189,13 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 	s.nextList = time.Now().Add(s.Keys.Lifetime())
 	failed = garagekey.Auditor{Env: s.Env}.Check(ctx, s.target, s.garage.Client, all, map[string]bool{})
 	failed = adminapi.IgnoreNotFound(failed) // the key was deleted after the list
-	since := map[string]time.Time{}
-	for _, key := range all {
-		since[key.ID] = s.since[key.ID]
-	}
-	s.pending, s.since = nil, since
+	before := s.since
+	s.pending, s.since = nil, map[string]time.Time{}
 	for _, key := range all {
 		if !s.isOwn(key) {
 			continue
 		}
+		s.since[key.ID] = before[key.ID]
 		action := s.decide(ctx, s.Client, key)
 		if action != policy.OrphanIgnore && action != policy.OrphanWait {
 			failed = errors.Join(failed, s.act(ctx, key))

@@ -59,11 +59,14 @@ func convert(raw []byte, apiVersion string) ([]byte, error) {
 			return nil, err
 		}
 		// No schema has checked the fields that came from annotations, and one undecodable object would stop the informer.
-		raw, err = stored.MarshalJSON()
-		if err := cmp.Or(err, common.CheckQuantities[v1beta2.GarageCluster](raw)); err != nil {
-			return nil, err
+		spec, err := json.Marshal(stored.Object["spec"])
+		if err = cmp.Or(err, common.CheckDecodingCost[v1beta2.GarageClusterSpec](spec)); err == nil {
+			err = json.Unmarshal(spec, &v1beta2.GarageClusterSpec{})
 		}
-		return raw, json.Unmarshal(raw, &v1beta2.GarageCluster{})
+		if err != nil {
+			return nil, fmt.Errorf("spec: %w", err)
+		}
+		return stored.MarshalJSON()
 	default:
 		return nil, fmt.Errorf("cannot convert %s to %s", from, apiVersion)
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	// baseline is the part of GOMEMLIMIT that is left to the informers and the runtime.
-	baseline = 96 << 20
+	baseline = 80 << 20
 	// defaultSize applies without GOMEMLIMIT.
 	defaultSize = 256 << 20
 	minSize     = 32 << 20

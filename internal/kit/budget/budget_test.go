@@ -3,7 +3,9 @@ package budget
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -123,4 +125,25 @@ func TestUnmarshalChargesForItemsAndResults(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestEstimatesCoverTheHeap(t *testing.T) {
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	for _, item := range []string{
+		strings.Repeat(`{"":`, 20) + "0" + strings.Repeat("}", 20), `[[[[1]]]]`, `{"a":1,"b":"c"}`, `"a"`,
+	} {
+		var value any
+		text := []byte("[" + strings.Repeat(item+",", 5000) + "0]")
+		before := heap()
+		err := json.Unmarshal(text, &value)
+		if used := heap() - before; err != nil || DecodingCost(text, structBytes) < used || 2*SizeOf(value) < used {
+			t.Errorf("%s: %d bytes, estimated as %d and %d: %v", item, used, DecodingCost(text, structBytes), SizeOf(value), err)
+		}
+	}
 }

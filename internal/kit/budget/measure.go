@@ -16,6 +16,8 @@ const (
 	largeReply = 256 << 10
 	// memberBytes estimates the memory for one member of a JSON object or a map, without its text.
 	memberBytes = 96
+	// mapBytes is the size of the smallest map that is not empty.
+	mapBytes = 336
 	// structBytes allows for the largest struct in a list that Unmarshal fills, and for the growth of that list.
 	structBytes = 1024
 )
@@ -63,9 +65,9 @@ func (charge meter) Write(p []byte) (int, error) {
 }
 
 // DecodingCost estimates the memory for decoding JSON text, if each item of a list takes itemBytes. The length alone
-// does not bound it: every two bytes of [0,0,0] can allocate a struct.
+// does not bound it: every two bytes of [0,0,0] can allocate a struct. An object counts as a third of an item.
 func DecodingCost(text []byte, itemBytes int) int {
-	values, members, quoted := 0, 0, false
+	items, objects, members, quoted := 0, 0, 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':
@@ -75,11 +77,13 @@ func DecodingCost(text []byte, itemBytes int) int {
 		case quoted:
 		case c == ':':
 			members++
-		case c == ',', c == '[', c == '{':
-			values++
+		case c == '{':
+			objects++
+		case c == ',', c == '[':
+			items++
 		}
 	}
-	return len(text) + members*memberBytes + max(values-members, 0)*itemBytes
+	return len(text) + members*memberBytes + max(items+objects-members, 0)*itemBytes + objects*itemBytes/3
 }
 
 // Unmarshal is json.Unmarshal within the budget. The result stays charged to the context's lease.
@@ -105,6 +109,7 @@ func referenced(v reflect.Value) (size int) {
 	case kind == reflect.Slice:
 		return sizeOfSlice(v)
 	case kind == reflect.Map:
+		size = min(v.Len(), 1) * mapBytes
 		for key, value := range v.Seq2() {
 			size += memberBytes + int(value.Type().Size()) + referenced(key) + referenced(value)
 		}

@@ -36,10 +36,10 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// TestMemoryLimit checks that GOMEMLIMIT is 90% of a memory limit given in Mi or Gi.
+// TestMemoryLimit checks that GOMEMLIMIT is 75% of a memory limit given in Mi or Gi.
 func TestMemoryLimit(t *testing.T) {
 	c := garageChart()
-	for limit, want := range map[string]string{"256Mi": "230MiB", "2Gi": "1843MiB", "1G": "", "": ""} {
+	for limit, want := range map[string]string{"256Mi": "192MiB", "2Gi": "1536MiB", "1G": "", "": ""} {
 		resources := map[string]any{}
 		if limit != "" {
 			resources["limits"] = map[string]any{"memory": limit}

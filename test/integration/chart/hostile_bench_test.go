@@ -92,6 +92,7 @@ func BenchmarkHostileGarage(b *testing.B) {
 	f.Delete("GarageKey", "app")
 	r.Eventually(api.ListKeys).WithArguments(b.Context()).Should(gomega.BeEmpty())
 	b.ReportMetric(time.Since(begin).Seconds(), "revoked-s")
+	b.Log("revoked after", time.Since(begin)) // a failed benchmark prints no metrics
 	begin, pod := time.Now(), env.Get(&f, "real-storage-0-0", &corev1.Pod{})
 	f.Patch(cluster, `{"spec": {"logging": {"level": "warn"}}}`)
 	r.Eventually(isSteady, 2*wait).Should(gomega.BeTrue())

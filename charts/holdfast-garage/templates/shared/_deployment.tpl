@@ -112,12 +112,12 @@ spec:
       {{- end }}
 {{- end -}}
 
-{{/* GOMEMLIMIT: 90% of the memory limit, or empty unless the limit is an integer in Mi or Gi. */}}
+{{/* GOMEMLIMIT: 75% of a memory limit that is an integer in Mi or Gi, else empty. The binary needs the rest. */}}
 {{- define "holdfast.memory" -}}
 {{- $limit := dig "limits" "memory" "" (.values.resources | default dict) | toString -}}
 {{- if regexMatch "^[0-9]+Mi$" $limit -}}
-{{ div (mul (trimSuffix "Mi" $limit | atoi) 9) 10 }}MiB
+{{ div (mul (trimSuffix "Mi" $limit | atoi) 3) 4 }}MiB
 {{- else if regexMatch "^[0-9]+Gi$" $limit -}}
-{{ div (mul (trimSuffix "Gi" $limit | atoi) 9216) 10 }}MiB
+{{ mul (trimSuffix "Gi" $limit | atoi) 768 }}MiB
 {{- end -}}
 {{- end -}}

@@ -65,12 +65,15 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 	if err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
+	if err := common.CheckDecodingCost[corev1.PodSpec](raw); err != nil {
+		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
+	}
 	var fields map[string]any
 	if err := unmarshalStrict(raw, &fields); err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	plain, err := json.Marshal(withoutDirectives(fields))
-	if err := cmp.Or(err, common.CheckQuantities[corev1.PodSpec](plain)); err != nil {
+	if err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
 	}
 	if err := unmarshalStrict(plain, &corev1.PodSpec{}); err != nil {
@@ -117,7 +120,7 @@ func strategicMerge(base corev1.PodSpec, patch []byte) (corev1.PodSpec, error) {
 		return corev1.PodSpec{}, err
 	}
 	data, err := strategicpatch.StrategicMergePatch(original, patch, corev1.PodSpec{})
-	if err != nil {
+	if err := cmp.Or(err, common.CheckDecodingCost[corev1.PodSpec](data)); err != nil {
 		return corev1.PodSpec{}, err
 	}
 	var merged corev1.PodSpec
