@@ -29,7 +29,10 @@ func dropForeignPrevious(ctx context.Context, e editor) error {
 	}
 	key, err := e.listed(ctx, e.key.Status.PreviousKey.AccessKeyID, e.Inventory.LastMarked(e.Identity()))
 	marked := marker.OfKey(key)
-	if err = adminapi.IgnoreTooLarge(err); err != nil || marked.Identity == e.Identity() && e.CheckSite("", marked.Cluster) == nil {
+	if err = adminapi.IgnoreTooLarge(
+		err,
+	); err != nil ||
+		marked.Identity == e.Identity() && e.CheckSite("", marked.Cluster) == nil {
 		return err
 	}
 	verdict, err := e.verdict(ctx, key)
