@@ -17,7 +17,8 @@ var (
 	// decisionPackages matches the files that may hold decision code, and wiringPackages the exceptions among them.
 	decisionPackages = regexp.MustCompile(
 		`^internal/(\w+/cluster|nats/(settled|replicas|grants|auth/revocation|jetstream/(config|discard|lifecycle|placement))` +
-			`|rook/(replace|room|degraded|disks|rookapi)|kit/(gates|fact)|backup/retention)/`,
+			`|rook/(replace|room|degraded|disks|rookapi)|kit/(gates|fact)|backup/retention)/` +
+			`|^internal/backup/\w+/consent\.go`,
 	)
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/repair\.go`) // the latter runs in an init container
 
