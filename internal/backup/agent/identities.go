@@ -8,16 +8,18 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 const secretsFile = "secrets.json"
 
-// storeIdentities counts a replaced seed as a loss. Fewer Secrets are none, because that is how a revocation looks.
+// storeIdentities counts a replaced seed as a loss until it returns. Fewer Secrets are none, as after a revocation.
 func storeIdentities(ctx context.Context, draft *repository.Draft, item repository.Item) (*repository.Item, error) {
 	var list struct {
 		Items []struct {
@@ -30,13 +32,16 @@ func storeIdentities(ctx context.Context, draft *repository.Draft, item reposito
 	if err := cmp.Or(err, json.Unmarshal(item.Settings, &list)); err != nil {
 		return nil, err
 	}
-	item.Seeds, item.Gaps, item.Weight = map[string]string{}, base.Gaps, min(item.Entries, 1)
+	item.Seeds, item.Weight = map[string][]string{}, min(item.Entries, 1)
 	maps.Copy(item.Seeds, base.Seeds)
 	for _, secret := range list.Items {
 		if name := secret.Metadata.Name; secret.Data.Seed != nil && strings.HasSuffix(name, "-identity") {
-			item.Seeds[name] = fmt.Sprintf("%.8x", sha256.Sum256(secret.Data.Seed))
-			if previous, existed := base.Seeds[name]; existed && previous != item.Seeds[name] {
-				item.Gaps++
+			hash := fmt.Sprintf("%.8x", sha256.Sum256(secret.Data.Seed))
+			if !slices.Contains(item.Seeds[name], hash) {
+				item.Seeds[name] = append(item.Seeds[name], hash)
+			}
+			if predecessors := slices.Index(item.Seeds[name], hash); predecessors > 0 {
+				item.Gaps, item.Replaced = item.Gaps+predecessors, append(item.Replaced, name)
 			}
 		}
 	}
@@ -75,4 +80,16 @@ func (a *agent) reportIdentities(ctx context.Context, name task.Item) error {
 		a.result.Sealed = cipher.Seal(nil, nil, content, nil)
 	}
 	return err
+}
+
+// explain adds to a doubt about identities which Secrets it concerns.
+func explain(c *repository.Copy, doubt string) string {
+	if c.IsData() {
+		return doubt
+	}
+	clauses := []string{c.Problem}
+	if doubt != "" && len(c.Replaced) > 0 {
+		clauses = append(clauses, "the seed was replaced in "+msgfmt.Names(c.Replaced))
+	}
+	return strings.Join(slices.DeleteFunc(append(clauses, doubt), func(clause string) bool { return clause == "" }), "; ")
 }

@@ -46,6 +46,11 @@ func (a *agent) inspect(ctx context.Context) error {
 	} else if copies = a.contents(catalog); len(copies) == 0 {
 		return failure.New(task.RunNotFound, "the destination has no run %s with a copy", a.Run)
 	}
+	return a.report(ctx, copies)
+}
+
+// report adds the copies to the result, with their settings or Secrets.
+func (a *agent) report(ctx context.Context, copies []*repository.Copy) error {
 	for _, c := range copies {
 		if c.Kind == task.Bucket {
 			record, err := a.repo.Record(ctx, c.Item)
@@ -54,7 +59,9 @@ func (a *agent) inspect(ctx context.Context) error {
 			}
 			c.Settings = record.Settings
 		}
-		a.fail(c.Item, a.reportIdentities(ctx, c.Item))
+		if err := a.reportIdentities(ctx, c.Item); err != nil { // the data can still be restored
+			c.Problem = c.Failed("%v", err).Problem
+		}
 		a.succeed(c.Item)
 	}
 	return nil
@@ -71,7 +78,7 @@ func (a *agent) choose(catalog repository.Catalog, choice task.Choice) (copies [
 		run, doubt, vanished := retention.Choose(catalog.History(latest.Folder()), choice, own)
 		if run != "" {
 			c := catalog.Find(run).Copy(latest.Folder())
-			c.Problem, c.Vanished, copies = doubt, vanished, append(copies, c)
+			c.Problem, c.Vanished, copies = explain(c, doubt), vanished, append(copies, c)
 		} else if !vanished {
 			a.result.Missing = append(a.result.Missing, latest.Failed("its copy in run %s is not verified", latest.Run))
 		}
@@ -97,7 +104,7 @@ func (a *agent) contents(catalog repository.Catalog) (copies []*repository.Copy)
 	maps.Copy(expected, run.Items)
 	for _, folder := range slices.Sorted(maps.Keys(expected)) {
 		if c := run.Copy(folder); c != nil {
-			c.Problem, copies = "", append(copies, c)
+			c.Problem, copies = explain(c, ""), append(copies, c)
 		} else if !run.Omits(folder) {
 			a.result.Missing = append(a.result.Missing, expected[folder].Failed("run %s has no copy of it", run.Name))
 		}

@@ -38,6 +38,8 @@ type Summary struct {
 	HasGap bool `json:"hasGap,omitempty"`
 	// Gaps is retention.Copy.Gaps.
 	Gaps int `json:"gaps,omitempty"`
+	// Replaced names the Secrets whose seed is not the first that was backed up.
+	Replaced []string `json:"replaced,omitempty"`
 	// Follows names the origins of a stream that are in other accounts or domains.
 	Follows []string `json:"follows,omitempty"`
 	// StoredIn is the run that has a stream's files.
@@ -51,8 +53,8 @@ type Item struct {
 	// Files has the files in the item's folder. A bucket's objects are in its index instead.
 	Files map[string]Digest `json:"files"`
 
-	// Seeds has a hash of each NATS identity that the folder's identities have ever had, by the name of its Secret.
-	Seeds map[string]string `json:"seeds,omitempty"`
+	// Seeds has the hashes of the NATS identity seeds that each Secret has had, in the order of their appearance.
+	Seeds map[string][]string `json:"seeds,omitempty"`
 
 	// The other fields are those of a stream. Fingerprint changes with its configuration, messages and consumers.
 	Upkeep

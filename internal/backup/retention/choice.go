@@ -23,7 +23,7 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	case task.Newest:
 		return chosen.Run, "", false
 	case task.BeforeLoss:
-		return verified[earlier].Run, checkWriter(verified[earlier:], own), false
+		return verified[earlier].Run, "", false
 	}
 	doubts := []string{why, checkWriter(verified, own)}
 	if copies[0].Damaged {

@@ -196,7 +196,7 @@ func TestChoose(t *testing.T) {
 		{copies: "5 -", choice: task.Newest, vanished: true},
 		{copies: "5 5*", run: "b", doubt: foreign},
 		{copies: "5* 5** 5*", run: "c", doubt: foreign},
-		{copies: "5* 5** 0", choice: task.BeforeLoss, run: "b", doubt: foreign},
+		{copies: "5* 5** 0", choice: task.BeforeLoss, run: "b"},
 		{copies: "5* 1**", choice: task.BeforeLoss, run: "a"},
 		{copies: "5* 5", run: "b"},
 		{copies: "5* 5*", run: "b"},

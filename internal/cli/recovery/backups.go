@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // A folder has the backups of one schedule.
@@ -74,11 +73,14 @@ func (r *Recovery) read(ctx context.Context, f *folder) (err error) {
 	f.spec = v1alpha1.HoldfastRestoreSpec{Destination: spec.Destination, Path: path.Join(id.String(), name), Job: spec.Job}
 	if f.spec.Run = r.Identities[name]; spec.Sources.Identities && f.spec.Run != "none" {
 		if err := r.readIdentities(ctx, f); err != nil {
-			return refuse("%v. To choose the identities, add --identities %s=RUN. With the run none, resources get new keys",
-				err, name)
+			return refuse("%v. Choose with --identities %s=RUN. Name the newest run if the change was deliberate, because "+
+				"an older one lacks later revocations. With the run none, all resources get new keys", err, name)
 		}
 	}
 	if slices.Contains(r.Skip, name) || len(spec.Sources.NATS)+len(spec.Sources.Garage) == 0 {
+		if f.spec.Run = ""; f.found.HeldBy == "" {
+			_ = r.inspect(ctx, f) // only for the holder: the folder may be skipped because it cannot be read
+		}
 		f.found = task.Result{HeldBy: f.found.HeldBy}
 		return nil
 	}
@@ -89,13 +91,16 @@ func (r *Recovery) read(ctx context.Context, f *folder) (err error) {
 }
 
 func (r *Recovery) readIdentities(ctx context.Context, f *folder) error {
-	if err := r.inspect(ctx, f); err != nil || f.found.Identities == nil {
-		return cmp.Or(err, errors.New("the folder has no verified identities"))
+	if err := r.inspect(ctx, f); err != nil {
+		return err
 	}
 	for _, item := range slices.DeleteFunc(slices.Clone(f.found.Items), task.Item.IsData) {
-		if f.secretsRun = item.Run; item.Problem != "" || item.Lacks > 0 && f.spec.Run == "" {
-			return errors.New(msgfmt.Because("Secrets may be missing or replaced in run "+item.Run, item.Problem))
+		if f.secretsRun = item.Run; item.Problem != "" && (f.spec.Run == "" || f.found.Identities == nil) {
+			return fmt.Errorf("the identities in run %s are in doubt: %s", item.Run, item.Problem)
 		}
+	}
+	if f.found.Identities == nil {
+		return errors.New("the folder has no verified identities")
 	}
 	return json.Unmarshal(f.found.Identities, &f.secrets)
 }

@@ -64,11 +64,27 @@ func stageOf(manifest *unstructured.Unstructured) stage {
 	return applications
 }
 
-// setNamespaces completes the manifests. The client ignores the namespace of a cluster-scoped object.
-func (r *Recovery) setNamespaces(context.Context) error {
+// joining has the fields with which servers join others. No ownership marker prevents that.
+var joining = map[string][]string{
+	"NatsCluster": {"gateway", "leafRemotes"},
+	v1beta2.KindGarageCluster: {
+		"remoteClusters", "network.bootstrapPeers", "connectTo.adminApiEndpoint",
+		"connectTo.bootstrapPeers",
+	},
+}
+
+// checkManifests also sets their namespaces. The client ignores the namespace of a cluster-scoped object.
+func (r *Recovery) checkManifests(context.Context) error {
 	for _, manifest := range r.Manifests {
 		if manifest.Object["sops"] != nil {
 			return fmt.Errorf("%s %s is encrypted with SOPS: decrypt it first", manifest.GetKind(), manifest.GetName())
+		}
+		for _, field := range joining[manifest.GetKind()] {
+			_, isSet, _ := unstructured.NestedFieldNoCopy(manifest.Object, strings.Split("spec."+field, ".")...)
+			if isSet && r.Rehearsal {
+				return refuse("%s %s would join servers that are in use. For a rehearsal, remove spec.%s or the object",
+					manifest.GetKind(), manifest.GetName(), field)
+			}
 		}
 		manifest.SetNamespace(cmp.Or(manifest.GetNamespace(), r.Session.Namespace))
 	}

@@ -53,7 +53,7 @@ func refuse(format string, args ...any) error {
 // Run recovers. Before it has consent, it creates only the namespaces and what the Jobs need to read the backups.
 func (r *Recovery) Run(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		r.setNamespaces, r.readBackups, r.planIdentities, r.askConsent, r.restoreIdentities, r.startServers, r.restoreData,
+		r.checkManifests, r.readBackups, r.planIdentities, r.askConsent, r.restoreIdentities, r.startServers, r.restoreData,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (r *Recovery) Run(ctx context.Context) error {
 	}
 	if !r.Rehearsal {
 		r.Printer.Heading("Applying the schedules and the applications")
-		if err := r.apply(ctx, applications, finished); err != nil {
+		if err := r.apply(ctx, finished, applications); err != nil {
 			return err
 		}
 	}
@@ -132,7 +132,10 @@ func (r *Recovery) askConsent(ctx context.Context) error {
 	} else if slices.Contains(holders, string(own)) {
 		r.Printer.Field(view.Red, "Warning", "This is the Kubernetes cluster that wrote the backups. Check your context.")
 	}
-	previous := cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(holders))), ","), "unknown")
+	previous := cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(holders))), ","), r.Previous)
+	if previous == "" {
+		return refuse("no backup was found. To go on, add --previous-cluster with the ID of the lost cluster")
+	}
 	r.Printer.Heading("These backups are from Kubernetes cluster " + previous)
 	if !r.Rehearsal {
 		r.Printer.Field(view.Red, "Effect", "This cluster takes over its backup folders, and its objects on external "+

@@ -4,6 +4,7 @@ package backup
 
 import (
 	"bytes"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -130,6 +131,12 @@ func TestIdentitiesAreNeverReportedInTheClear(t *testing.T) {
 	check(task.Write(&reports, task.Report{Result: &found}))
 	equal(t, "the seed is in a log", bytes.Contains(reports.Bytes(), []byte("SOSECRET")), false)
 	equal(t, "identities", must(must(inspect.Cipher()).Open(nil, nil, found.Sealed, nil)), secrets)
+	for _, file := range must(filepath.Glob(filepath.Join(s.Directory, s.Path, "*/*/*/*/*/*"))) {
+		if must(os.Stat(file)).Size() < 100 { // every file of the catalog is larger
+			check(os.Remove(file))
+		}
+	}
+	equal(t, "damage concerns only the item", succeed(t, inspect).Items[0].Problem != "", true)
 	s.Path = ""
 	equal(t, "folders", succeed(t, s.task(task.List, 0)).Folders, []string{"default/shop/nightly"})
 }
@@ -137,7 +144,7 @@ func TestIdentitiesAreNeverReportedInTheClear(t *testing.T) {
 func TestOnlyAReplacedSeedIsALossOfIdentities(t *testing.T) {
 	t.Parallel()
 	s := schedule{Destination: directory(t, "")}
-	for i, seed := range []string{"AAAA", "AAAA", "BBBB", "BBBB"} {
+	backUp := func(i int, seed string) {
 		backup := s.task(task.Backup, 1+i)
 		backup.Identities = &task.Item{
 			Kind: task.Secrets, Source: "shop", Name: "identities", Entries: max(100-100*int64(i), 1),
@@ -146,8 +153,13 @@ func TestOnlyAReplacedSeedIsALossOfIdentities(t *testing.T) {
 		succeed(t, backup)
 		succeed(t, s.task(task.Verify, 1+i))
 	}
+	for i, seed := range []string{"AAAA", "AAAA", "BBBB", "BBBB"} {
+		backUp(i, seed)
+	}
 	equal(t, "held", copies(succeed(t, s.keepLast(1)).Held), []string{"identities@2"})
 	inspect := s.task(task.Inspect, 0)
 	inspect.ReportKey = random(32)
 	equal(t, "identities without encryption", succeed(t, inspect).Sealed, nil)
+	backUp(4, "AAAA")
+	equal(t, "doubt after the seed has returned", succeed(t, inspect).Items[0].Problem, "")
 }

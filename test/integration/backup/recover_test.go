@@ -100,6 +100,9 @@ func TestRecover(t *testing.T) {
 		"rotated was rotated after the backup", "/later gets new keys", "To restore 1 Secrets")
 	f.Expect(f.Exists("Secret", "kept") || f.Exists("GarageBucket", "photos")).To(gomega.BeFalse())
 	expect(command+" --skip "+f.home+"/nightly", cli.ExitNo, "To restore 1 Secrets")
+	expect(fmt.Sprintf("%s --skip %s/nightly --identities %[2]s/nightly=none", command, f.home), cli.ExitNo,
+		"--previous-cluster old")
+	expect("recover --rehearsal -f "+f.manifests("NatsCluster leaf leafRemotes: [{}]"), cli.ExitNo, "would join")
 	expect(command+" --rehearsal <<< old", cli.ExitNo, "a rehearsal does not write")
 	f.Expect(f.Exists(schedule, "nightly") || f.Exists("Secret", "removed")).To(gomega.BeFalse())
 	f.Expect(env.Get(f, "kept", &corev1.Secret{}).Data["access-key-id"]).To(gomega.Equal(kept.Data["access-key-id"]))
@@ -116,7 +119,7 @@ func (f *fixture) checkChoiceOfIdentities(expect func(string, int, ...string), c
 	expect("backup nightly", cli.ExitNo, v1alpha1.ReasonNothingSelected)
 	f.Eventually(func() any { return f.schedule().Runs }).Should(gomega.HaveLen(2))
 	first := f.home + "/nightly=" + f.schedule().Runs[0].Name
-	expect(command+" --copies Newest --run "+first, cli.ExitNo, "missing or replaced", "add --identities")
+	expect(command+" --copies Newest --run "+first, cli.ExitNo, "replaced in spare-account-identity")
 	expect(command+" --identities "+first, cli.ExitNo, "has another seed than the backup")
 }
 
