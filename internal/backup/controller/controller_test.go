@@ -180,6 +180,7 @@ func TestADeletedObjectLosesItsCredentials(t *testing.T) {
 	g.Expect(authv1beta1.AddToScheme(scheme)).To(gomega.Succeed())
 	user := &authv1beta1.NatsUser{}
 	user.Namespace, user.Name, user.Labels = "shared", "temporary", map[string]string{v1alpha1.LabelOperation: "Login"}
+	user.Annotations = map[string]string{"backup.holdfast.dev/issued-for": "Kind//name/uid"}
 	status := v1alpha1.OperationStatus{Credentials: []v1alpha1.Credential{
 		{Type: v1alpha1.TemporaryUser, ID: user.Name, Job: "job", Source: v1alpha1.ObjectReference{Namespace: "shared"}},
 	}}
@@ -188,6 +189,7 @@ func TestADeletedObjectLosesItsCredentials(t *testing.T) {
 	for _, object := range []client.Object{
 		&v1alpha1.HoldfastBackup{Status: v1alpha1.HoldfastBackupStatus{OperationStatus: status}},
 		&v1alpha1.HoldfastRestore{Status: v1alpha1.HoldfastRestoreStatus{OperationStatus: status}},
+		&v1alpha1.HoldfastCopy{Status: v1alpha1.HoldfastCopyStatus{OperationStatus: status}},
 	} {
 		enqueueOrphan(ctx, event.DeleteEvent{Object: object}, queue)
 		g.Expect(queue.Len()).To(gomega.Equal(1))

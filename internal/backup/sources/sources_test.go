@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	authv1beta1 "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -115,7 +116,10 @@ func TestASecondAliasNeitherHidesNorRenamesABucket(t *testing.T) {
 	}
 }
 
-var restoring = &Cluster{access: Access{Owner: &v1alpha1.HoldfastRestore{}}}
+var restoring = &Cluster{
+	access: Access{Session: &resource.Session{}, Owner: &v1alpha1.HoldfastRestore{}},
+	Target: connect.Target{Cluster: &v1beta2.GarageCluster{}},
+}
 
 func TestANewNameIsNoConsentToAnotherTenantsBucket(t *testing.T) {
 	g := gomega.NewWithT(t)
