@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -109,8 +110,12 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		}
 		site, marked := c.Target.Site(c.access.ClusterID), marker.OfBucket(listed)
 		if marked.IsFrom(c.access.OwnerID) && !site.Admits(marked.Cluster) {
-			return nil, resource.Blocked(site.Refusal("bucket "+bucket.Name, marked.Cluster))
-		} else if marked.Identity != "" {
+			item := task.Item{Kind: task.Bucket, Source: c.Name.Name, Name: bucket.Name}
+			c.Unheld = append(c.Unheld, item.Failed("Kubernetes cluster %s holds it. Exclude it or, if this cluster replaces "+
+				"that one, set %s on the GarageCluster", marked.Cluster, owner.AnnotationPreviousCluster))
+			continue
+		}
+		if marked.Identity != "" {
 			saved.Marker = marked.String()
 		}
 		if bucket.Settings, err = json.Marshal(saved); err != nil {

@@ -31,7 +31,7 @@ type Cluster struct {
 	Target connect.Target
 	// Err is why a cluster that Clusters returns cannot be used.
 	Err error
-	// Unheld has the buckets that Select has left out, because their GarageBuckets do not hold them.
+	// Unheld has the buckets that Select has left out, because another GarageBucket or cluster holds them.
 	Unheld []task.Item
 
 	access Access

@@ -216,6 +216,7 @@ func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
 
 func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	managers, err := s.ListBuckets(ctx, managed.WithBucketID(id))
+	managers = slices.DeleteFunc(managers, func(other v1beta1.GarageBucket) bool { return !s.isCredible(other) })
 	if err != nil || !policy.DeletesBucket(s.bucket, managers) {
 		return err
 	}

@@ -71,7 +71,7 @@ func (s *syncer) hasIdentity(bucket adminapi.Bucket) bool {
 // grant as an adoption, because a tenant may be able to write any ID into its status.
 func (s *syncer) verdict(ctx context.Context) (owner.Verdict, error) {
 	marked, id := marker.OfBucket(s.observed), s.observed.ID
-	if marked.Holder == "" && s.WasHeld("bucket "+id) {
+	if marked.Holder == "" && s.WasHeld(s.bucket, "bucket "+id) {
 		return owner.Unmarked, nil
 	} else if marked.Holder == "" {
 		return owner.Unmarked, s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
@@ -237,6 +237,11 @@ func (s *syncer) adoptReplacement(ctx context.Context, id string) error {
 	return s.hold(ctx)
 }
 
+// isCredible reports whether another GarageBucket's claim to the observed bucket rests on more than a tenant's status.
+func (s *syncer) isCredible(other v1beta1.GarageBucket) bool {
+	return other.Namespace == s.Target.Cluster.Namespace || s.WasHeld(&other, "bucket "+s.observed.ID)
+}
+
 // checkUnmanaged returns a Problem if adopting the observed bucket would take it from a living GarageBucket.
 func (s *syncer) checkUnmanaged(ctx context.Context) error {
 	var others v1beta1.GarageBucketList
@@ -245,7 +250,7 @@ func (s *syncer) checkUnmanaged(ctx context.Context) error {
 	}
 	marked := marker.OfBucket(s.observed)
 	for _, other := range others.Items {
-		if marker.Holder(&other) == marked.Holder || s.InCluster(ctx, &other, other.Spec.ClusterRef) {
+		if marker.Holder(&other) == marked.Holder || s.isCredible(other) && s.InCluster(ctx, &other, other.Spec.ClusterRef) {
 			return resource.Blocked(gateReleased.Closedf("GarageBucket %s already manages this bucket.",
 				client.ObjectKeyFromObject(&other))).With(wait.Do("Delete it with deletionPolicy Retain first"))
 		}

@@ -73,7 +73,8 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 func (s *syncer) generateKey(ctx context.Context) error {
 	id := s.key.Status.AccessKeyID
 	if err := s.createKey(ctx, id, cmp.Or(s.storedSecretKey(), newSecretKey())); err != nil || s.observed.ID != "" {
-		return err
+		_, foreign := s.verdict(ctx, s.observed) // the key may have existed
+		return cmp.Or(err, foreign)
 	}
 	s.key.Status.AccessKeyID = newAccessKeyID()
 	if err := s.SaveStatus(ctx); err != nil {

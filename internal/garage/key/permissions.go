@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -37,9 +38,10 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 	return nil
 }
 
-// grant adds the declared access that the key lacks. ensureKey has journalled it. An unconfirmed bucket keeps a new
-// key out of the Secret.
-func (s *syncer) grant(ctx context.Context) (unconfirmed error) {
+// grant adds the declared access that the key lacks. ensureKey has journalled it. An unconfirmed bucket delays only the
+// first Secret, never a rotation.
+func (s *syncer) grant(ctx context.Context) error {
+	var unconfirmed error
 	for _, entry := range s.declared.access.Without(accessOf(s.observed)).List() {
 		err := cmp.Or(s.checkpoint(ctx), checkBucket(ctx, s.Session, entry.BucketID, s.declared.vouchers[entry.BucketID]))
 		if err == nil {
@@ -54,13 +56,22 @@ func (s *syncer) grant(ctx context.Context) (unconfirmed error) {
 		case isRejected(err):
 			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage rejected a local alias: %v.", err).
 				With(wait.Do("Correct the GarageBucket")))
+		case s.declared.skips(entry.BucketID, err):
 		case resource.ReasonOf(err) != "":
 			unconfirmed = err
 		case err != nil:
 			return err
 		}
 	}
-	return unconfirmed
+	if s.declared.note(unconfirmed); s.key.Status.SecretRef == nil {
+		return unconfirmed
+	}
+	return nil
+}
+
+// skips reports whether the error is about another Kubernetes cluster's bucket that the spec does not name.
+func (d declaration) skips(id string, err error) bool {
+	return resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster && !slices.Contains(d.required, id)
 }
 
 func isRejected(err error) bool {

@@ -44,7 +44,10 @@ func (e editor) verdict(ctx context.Context, key adminapi.Key) (owner.Verdict, e
 	switch marked := marker.OfKey(key); {
 	case marked.Holder != "" && key.Name != e.label(): // after a takeover, spec.name is the whole name
 		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.Holder)
-	case marked.Holder == e.Holder(), key.ID == "", e.WasHeld("key " + key.ID), policy.MayResume(key, e.key.Namespace):
+	case marked.Holder == e.Holder(),
+		key.ID == "",
+		e.WasHeld(e.key, "key "+key.ID),
+		policy.MayResume(key, e.key.Namespace):
 		return owner.Unmarked, nil
 	}
 	return owner.Unmarked, e.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, key.ID)

@@ -242,29 +242,43 @@ func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (
 	return found.ID, cmp.Or(found.GlobalAliases...), err
 }
 
+// managersOf returns at most one GarageBucket for a bucket. Where a false claim in a status could end the key's access,
+// the marker decides. Elsewhere that waits until access is granted, so that a revocation needs no request.
+func (r *resolver) managersOf(ctx context.Context, id string) ([]v1beta1.GarageBucket, error) {
+	claims, err := r.ListBuckets(ctx, managed.WithBucketID(id))
+	claims = slices.DeleteFunc(claims, isReleased)
+	if i := slices.IndexFunc(claims, func(b v1beta1.GarageBucket) bool { return r.WasHeld(&b, "bucket "+id) }); i >= 0 {
+		return claims[i : i+1], nil
+	}
+	if len(claims) == 0 || len(claims) == 1 && isDenied(r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)) {
+		return claims, err
+	}
+	if err := r.checkpoint(ctx); err != nil {
+		return nil, err
+	}
+	marked, err := readMarker(ctx, r.Session, id)
+	return slices.DeleteFunc(claims, func(b v1beta1.GarageBucket) bool { return !marked.Names(r.OwnerID, &b) }),
+		adminapi.IgnoreNotFound(err)
+}
+
 // authorizeBucketID requires from a tenant the same grant as a bucketRef to the GarageBucket that manages the bucket.
 func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 	if !r.IsTenant() {
 		return nil
 	}
-	managers, err := r.ListBuckets(ctx, managed.WithBucketID(id))
+	managers, err := r.managersOf(ctx, id)
 	if err != nil {
 		return err
 	}
-	if managers = slices.DeleteFunc(managers, isReleased); len(managers) == 0 {
+	if len(managers) == 0 {
 		return r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
-	for _, manager := range managers { // a false claim must not end the access that the true one allows
-		ref := v1beta1.ObjectReference{Namespace: manager.Namespace, Name: manager.Name}
-		err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
-		if err != nil && ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
-			if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
-				return byID
-			}
-		}
-		if !isDenied(err) {
-			r.rely(&manager)
-			break
+	ref := v1beta1.ObjectReference{Namespace: managers[0].Namespace, Name: managers[0].Name}
+	if err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref); err == nil {
+		r.rely(&managers[0])
+	} else if ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
+		if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
+			return byID
 		}
 	}
 	return err

@@ -36,7 +36,7 @@ func dropForeignPrevious(ctx context.Context, e editor) error {
 		return err
 	}
 	verdict, err := e.verdict(ctx, key)
-	if verdict != owner.Displaced && resource.ReasonOf(err) != "" {
+	if _, suspended := policy.SuspensionOf(key); suspended || verdict != owner.Displaced && resource.ReasonOf(err) != "" {
 		e.key.Status.PreviousKey = nil
 		return nil
 	}
@@ -53,21 +53,27 @@ func (s *syncer) restoreJournal() {
 	}
 }
 
-// checkBucket returns a Problem unless the bucket's marker names each GarageBucket whose status led to it. It also
-// refuses a bucket of the same owner ID in another Kubernetes cluster. Sharing on purpose takes different IDs.
-func checkBucket(ctx context.Context, s *managed.Session, id string, vouchers []*v1beta1.GarageBucket) error {
-	bucket, _ := s.Buckets.Get(s.Target, id, "", true)
-	isFalse := func(voucher *v1beta1.GarageBucket) bool {
-		return !isCreated(*voucher) || !marker.OfBucket(bucket).Names(s.OwnerID, voucher)
-	}
-	if !slices.ContainsFunc(vouchers, isFalse) && (s.Target.IsLocal() || marker.OfBucket(bucket).Cluster == s.ClusterID) {
-		return nil
-	}
+func readMarker(ctx context.Context, s *managed.Session, id string) (marker.Bucket, error) {
 	bucket, err := s.Garage.GetBucket(ctx, id)
 	if bucket.ID = id; adminapi.IgnoreTooLarge(err) == nil {
 		bucket.Markers, err = s.Inventory.Markers(ctx, s.Garage, bucket, s.Started)
 	}
-	if marked := marker.OfBucket(bucket); marked.IsFrom(s.OwnerID) {
+	return marker.OfBucket(bucket), err
+}
+
+// checkBucket returns a Problem unless the bucket's marker names each GarageBucket whose status led to it. It also
+// refuses a bucket of the same owner ID in another Kubernetes cluster. Sharing on purpose takes different IDs.
+func checkBucket(ctx context.Context, s *managed.Session, id string, vouchers []*v1beta1.GarageBucket) error {
+	bucket, _ := s.Buckets.Get(s.Target, id, "", true)
+	marked := marker.OfBucket(bucket)
+	isFalse := func(voucher *v1beta1.GarageBucket) bool {
+		return !isCreated(*voucher) || !marked.Names(s.OwnerID, voucher)
+	}
+	if !slices.ContainsFunc(vouchers, isFalse) && (s.Target.IsLocal() || marked.Cluster == s.ClusterID) {
+		return nil
+	}
+	marked, err := readMarker(ctx, s, id)
+	if marked.IsFrom(s.OwnerID) {
 		err = s.CheckSite("bucket "+id, marked.Cluster)
 	}
 	i := slices.IndexFunc(vouchers, isFalse)

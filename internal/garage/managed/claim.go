@@ -41,20 +41,20 @@ func (s *Session) Verdict(
 		HasHeld: statusHolder == s.Holder(), Reclaim: consent.Value(s.object, owner.AnnotationReclaim),
 		IsElsewhere: elsewhere != nil,
 	}.Verdict()
-	s.Inventory.held.Set(s.pair(what), verdict, time.Hour+s.ResyncPeriod)
+	s.Inventory.held.Set(s.pair(s.object, what), verdict, time.Hour+s.ResyncPeriod)
 	if verdict == owner.Elsewhere {
 		return verdict, elsewhere
 	}
 	return verdict, s.checkVerdict(verdict, what, holder)
 }
 
-func (s *Session) pair(what string) any {
-	return [...]any{s.Target.Cluster.UID, s.object.GetUID(), what}
+func (s *Session) pair(object Object, what string) any {
+	return [...]any{s.Target.Cluster.UID, object.GetUID(), what}
 }
 
 // WasHeld reports whether the last marker that this process saw on a bucket or key named the object.
-func (s *Session) WasHeld(what string) bool {
-	verdict, _ := s.Inventory.held.Get(s.pair(what))
+func (s *Session) WasHeld(object Object, what string) bool {
+	verdict, _ := s.Inventory.held.Get(s.pair(object, what))
 	return verdict == owner.Held
 }
 

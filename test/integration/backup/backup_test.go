@@ -63,6 +63,7 @@ func TestBackupAndRestore(t *testing.T) {
 		{"a killed Job never looks complete", (*fixture).checkKilledJob, true},
 		{"a tenant is limited to its own data", (*fixture).checkTenant, true},
 		{"a forged status selects no bucket", (*fixture).checkForgedBucketID, true},
+		{"a bucket of another cluster is left out", (*fixture).checkBucketOfOtherCluster, true},
 		{"a restore stays within the grant", (*fixture).checkRestoreLimits, true},
 		{"a tenant cannot obstruct a revocation", (*fixture).checkObstruction, true},
 		{"removing the finalizer keeps no credentials", (*fixture).checkRemovedFinalizer, true},

@@ -11,6 +11,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
 // checkForgedBucketID uses a GarageBucket without a grant, whose status the operator does not correct.
@@ -29,6 +32,18 @@ func (f *fixture) checkForgedBucketID() {
 	f.create(forger, schedule, "forged", f.destination(forger)+", sources: {garage: [{%s}]}", cluster)
 	f.create(forger, backup, "forged", "scheduleName: forged")
 	f.await(forger, backup, "forged", v1alpha1.ReasonSourceNotReady)
+}
+
+func (f *fixture) checkBucketOfOtherCluster() {
+	marked := marker.NewBucket(owner.Identity{Name: "staging"}, "11111111", "staging", nil)
+	marked.Cluster = "22222222"
+	alias := adminapi.Alias{KeyID: adminapi.MarkerKeyID(0), Local: marked.String()}
+	other := value(f.admin.CreateBucket(f.Context(), "staging", alias))(f)
+	f.create(f.home, backup, "beside", "scheduleName: nightly")
+	f.Eventually(func() string { return fmt.Sprint(f.backup(f.home, "beside").Items) }).
+		Should(gomega.And(gomega.ContainSubstring("photos"), gomega.ContainSubstring("cluster 22222222 holds it")))
+	f.delete(f.home, backup, "beside")
+	f.Must(f.admin.DeleteBucket(f.Context(), other.ID))
 }
 
 func (f *fixture) checkRestoreLimits() {

@@ -51,7 +51,8 @@ func TestForgedStatusGrantsNothing(t *testing.T) {
 	eve.await(bucketKind, "mine", denied)
 	eve.forge(bucketKind, "mine", `"bucketId":%q`, alice.bucket("photos").BucketID)
 	eve.apply(keyKind, "alias", "bucketPermissions: [{globalAlias: photos, read: true}]")
-	for _, name := range []string{"ref", "all", "listed", "alias"} {
+	eve.await(keyKind, "alias", denied)
+	for name := range keys {
 		f.Expect(eve.await(keyKind, name, v1beta1.ReasonBucketNotReady)).To(gomega.ContainSubstring("does not hold"))
 	}
 	f.Expect(f.observed("photos").Keys).To(gomega.ConsistOf(gomega.HaveField("ID", victim.AccessKey)))
@@ -60,6 +61,10 @@ func TestForgedStatusGrantsNothing(t *testing.T) {
 
 	eve.forge(bucketKind, "mine", `"bucketId":%q`, f.observed("legacy").ID)
 	eve.await(bucketKind, "mine", denied)
+	f.apply(grantKind, "legacy", "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageBucket, name: %q}]",
+		alice.Namespace, f.observed("legacy").ID)
+	alice.ready(keyKind, "granted", "bucketPermissions: [{globalAlias: legacy, read: true}]") // despite Eve's claim
+	alice.deleteAndWait(keyKind, "granted")
 	eve.Delete(bucketKind, "mine")
 	f.Eventually(func() v1beta1.ResourcePhase { return eve.bucket("mine").Phase }).
 		Should(gomega.Equal(v1beta1.PhaseDeleting))
@@ -206,7 +211,13 @@ func TestInterruptedSuspensionOfATenantsKeyNeedsNoGrant(t *testing.T) {
 	}))
 	f.startServer()
 	alice, _ := f.startTenants()
-	alice.ready(keyKind, "app", readOnly+inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
+	id := "GK" + managed.RandomHex(12)
+	alice.ready(keyKind, "app", readOnly+inlineKey, id, managed.RandomHex(32))
 	alice.deleteAndWait(keyKind, "app")
 	f.Expect(f.observed("photos").Keys).To(gomega.BeEmpty())
+
+	// The suspended key is nobody's previous key.
+	alice.ready(keyKind, "heir", "")
+	alice.forge(keyKind, "heir", `"previousKey":{"accessKeyId":%q}`, id)
+	f.Eventually(func() *v1beta1.PreviousKey { return alice.key("heir").PreviousKey }).Should(gomega.BeNil())
 }

@@ -124,12 +124,11 @@ func checkGarage(prod, staging site) {
 	staging.Create("GarageKey", "adopter", cluster,
 		fmt.Sprintf("importKey: {accessKeyId: %q, secretAccessKey: %q}", app.AccessKey, app.SecretKey))
 	staging.expectRefused(prod, "adopter", kinds...)
-	for i, spec := range []string{
-		"allBuckets: {read: true}", "bucketPermissions: [{globalAlias: shop-prod, read: true}]",
-	} {
-		staging.Create("GarageKey", fmt.Sprint("new", i), cluster, spec)
-		staging.expectRefused(prod, fmt.Sprint("new", i), "GarageKey")
-	}
+	staging.Create("GarageKey", "alias", cluster, "bucketPermissions: [{globalAlias: shop-prod, read: true}]")
+	staging.expectRefused(prod, "alias", "GarageKey")
+	staging.Create("GarageKey", "all", cluster, "allBuckets: {read: true}")
+	staging.awaitReady("all", "GarageKey")
+	staging.Expect(env.Get(staging, "all", &garagev1beta1.GarageKey{}).Status.Buckets).To(gomega.BeEmpty())
 	prod.Must(app.Put(prod.Context(), server, "order", []byte("1")))
 
 	applyShop(staging, "prod")
