@@ -40,7 +40,11 @@ func endSuspension(s *syncer) func(context.Context) error {
 }
 
 // An Auditor revokes again what a rollback of Garage's metadata has brought back.
-type Auditor struct{ managed.Env }
+type Auditor struct {
+	managed.Env
+	// delaysPod is true if a Pod may wait for the check, so that a slow key is disabled instead of retried.
+	delaysPod bool
+}
 
 // CheckNode checks the keys through one node. It fails while that node lists a key that its peers have deleted.
 func (a Auditor) CheckNode(
@@ -57,6 +61,7 @@ func (a Auditor) CheckNode(
 	if err != nil { // edge gateways outlive the GarageCluster that they refer to
 		target = connect.Target{Cluster: cluster}
 	}
+	a.delaysPod = true
 	return a.Check(ctx, target, garage, listed, done)
 }
 
@@ -139,15 +144,22 @@ func (a Auditor) revoke(
 			return nil, nil
 		case err == nil:
 			return revokeReturned(ctx, garage, current, r, policy.AccessOf(manager.Status.ManagedGrants...))
-		case adminapi.IgnoreTooLarge(err) != nil && limited.Err() == nil:
+		case !a.delaysPod, adminapi.IgnoreTooLarge(err) != nil && limited.Err() == nil:
 			return nil, err
 		}
 	}
 	// That includes a key whose permissions cannot be read, which must neither stay valid nor block the node.
-	if err := a.end(ctx, garage, key, r.Expire, records); adminapi.IgnoreTooLarge(err) != nil {
+	if err := a.end(ctx, garage, key, r.Expire, records); adminapi.IgnoreTooLarge(err) != nil &&
+		!isListedAsEnded(ctx, garage, key.ID) {
 		return nil, err
 	}
 	return []string{"the whole key"}, nil
+}
+
+// isListedAsEnded confirms a write whose reply was as slow as that of reading the key.
+func isListedAsEnded(ctx context.Context, garage *adminapi.Client, id string) bool {
+	all, _ := garage.ListKeys(ctx)
+	return slices.ContainsFunc(all, func(k adminapi.Key) bool { return k.ID == id && k.Expiration.Equal(policy.LongAgo) })
 }
 
 // end expires a key. Unless that is final, its name lets a GarageKey undo it.

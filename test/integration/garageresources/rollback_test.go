@@ -3,6 +3,7 @@
 package garageresources
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -108,10 +109,12 @@ func TestSlowKeyDoesNotKeepAPodOutOfTheService(t *testing.T) {
 	var slow atomic.Bool
 	f := newFixture(t, 0)
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
-		if slow.Load() && strings.HasSuffix(request.URL.Path, "GetKeyInfo") {
+		response, err := http.DefaultTransport.RoundTrip(request)
+		if path := request.URL.Path; err == nil && slow.Load() && (path == "/v2/GetKeyInfo" || path == "/v2/UpdateKey") {
 			<-request.Context().Done()
+			return nil, errors.Join(request.Context().Err(), response.Body.Close())
 		}
-		return http.DefaultTransport.RoundTrip(request)
+		return response, err
 	}))
 	k := f.startCluster(1)
 	f.ready(bucketKind, "photos", "")
@@ -121,6 +124,7 @@ func TestSlowKeyDoesNotKeepAPodOutOfTheService(t *testing.T) {
 	f.Eventually(func() bool { return f.key("app").ManagedGrants[0].Write }).Should(gomega.BeFalse())
 	f.replacePod(k, "garage-storage-0-0")
 	f.Expect(f.s3("app", "photos").list()).To(beForbidden())
+	f.awaitEvent("AccessRevokedAgain", "the whole key")
 	slow.Store(false)
 	f.Eventually(f.s3("app", "photos").list).Should(gomega.Succeed())
 }

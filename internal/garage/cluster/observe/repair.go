@@ -38,3 +38,14 @@ func (n Node) Repairing() bool { return n.GarageNode.Status.Repair.Step != "" }
 func (n Node) StoppedForRepair() bool {
 	return n.Repairing() && n.GarageNode.Status.Repair.Step != v1beta1.RepairCatchingUp
 }
+
+// CanListKeys reports whether the member reaches half of all nodes, including gateways. S3 does not need that many.
+func (p Process) CanListKeys() bool {
+	up := 0
+	for _, role := range p.Layout.Roles {
+		if p.SeesUp(role.ID) {
+			up++
+		}
+	}
+	return 2*up >= len(p.Layout.Roles)
+}

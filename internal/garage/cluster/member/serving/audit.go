@@ -106,16 +106,9 @@ func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes)
 	return due
 }
 
-// mayServeUnchecked reports whether Garage cannot list keys, and nothing suggests a rollback. That list needs half of
-// all nodes, including gateways, and S3 does not.
+// mayServeUnchecked reports whether Garage cannot list keys, and nothing suggests a rollback.
 func mayServeUnchecked(node observe.Node, process observe.Process, now time.Time) bool {
-	up := 0
-	for _, role := range process.Layout.Roles {
-		if process.SeesUp(role.ID) {
-			up++
-		}
-	}
 	record := node.GarageNode.Status.Replication
 	trusted := node.Gateway() || record.Process == process.Incarnation() && record.Database == ""
-	return trusted && 2*up < len(process.Layout.Roles) && now.Sub(process.Started) >= connectTime
+	return trusted && !process.CanListKeys() && now.Sub(process.Started) >= connectTime
 }

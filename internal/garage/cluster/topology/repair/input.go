@@ -71,7 +71,7 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 	s := subject{node: node, Input: decision.Input{
 		Step: string(journal.Step), Requested: node.RepairRequest().Given() && Unsupported(node) == "",
 		Lost: snap.IsLost(node), Crashing: !responds && node.LastCrash() != nil, Damaged: isDamaged(snap, node),
-		Stopped: isStopped(node), CaughtUp: responds && node.CaughtUp(),
+		Stopped: isStopped(node), CaughtUp: responds && node.CaughtUp() && !hasUncheckedKeys(snap, node),
 		Zone: node.GarageNode.Status.Zone, Factor: int(render.Factor(snap.Cluster)), Now: now,
 	}}
 	if node.Repairing() { // the token names the Pod from before the repair
@@ -87,6 +87,12 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 		}
 	}
 	return s
+}
+
+// hasUncheckedKeys reports whether the node runs on a snapshot, and too few nodes are up to find its revoked keys.
+func hasUncheckedKeys(snap observe.Snapshot, node observe.Node) bool {
+	process, _ := snap.Processes.Verified(node).Get()
+	return node.GarageNode.Status.Repair.Snapshot != "" && !process.CanListKeys()
 }
 
 // isStopped accepts a pool's next Pod, which keeps its scheduling gate.
@@ -113,10 +119,9 @@ func (s *subject) addPeers(snap observe.Snapshot) {
 		}
 	}
 	s.addLayout(snap)
-	// Until a change of the factor is verified, a row may have only the replicas of either factor, in any zones.
+	// Until a change of the factor has synced the tables, a row may have only the replicas of either factor, in any zones.
 	migration, verified := snap.Cluster.Status.FactorMigration, snap.Cluster.Status.Replication.VerifiedAt
-	if migration.StartedAt != nil && migration.Phase != v1beta2.FactorCompleted &&
-		!migration.CompletedAt.Before(verified) {
+	if migration.StartedAt != nil && migration.ResumedAt == nil && !migration.CompletedAt.Before(verified) {
 		s.Factor, s.Spread = min(s.Factor, int(migration.FromFactor)), 0
 	}
 }

@@ -52,6 +52,10 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 		if why := health.Why(health.Members(snap.WithoutLost()), ""); why != "" {
 			return gatePods.Closed(name + " stays out of the S3 Service until it can catch up: " + why).With(node.Inspect())
 		}
+		if hasUncheckedKeys(snap, node) {
+			return gatePods.Closed("The restored keys of " + name + " cannot be checked until half of all nodes are up").
+				With(wait.EditSpec("Start the gateways that are down, or remove them"))
+		}
 		return gateCopy.Closed(name + " stays out of the S3 Service until its tables have caught up")
 	default:
 		return gatePods.Closed("Repairing the metadata database of " + name).With(node.Inspect())
