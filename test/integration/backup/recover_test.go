@@ -146,7 +146,8 @@ func (f *fixture) checkCopy() {
 
 func (f *fixture) checkUnavailableTarget() {
 	f.create(f.home, restore, "half", "scheduleName: nightly, nats: [{source: app, connectionRef: {name: retired}}], "+
-		"garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}, rename: [{from: photos, to: half}]}]")
+		"garage: [{clusterRef: {name: demo}, buckets: {include: [photos]}, rename: [{from: photos, to: half}]}], "+
+		"copies: Newest")
 	f.Eventually(func() any { return f.restore(f.home, "half").Job.WaitingSince }).ShouldNot(gomega.BeNil())
 	f.clock.skew.Add(int64(time.Minute))
 	f.await(f.home, restore, "half", v1alpha1.ReasonSourceFailed)

@@ -92,8 +92,7 @@ apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster
 metadata: {name: garage, namespace: storage}
 spec:
-  # A test build that is not published in any registry.
-  image: dxflrs/garage:v2.5.0-short-block-delay
+  image: dxflrs/garage:v2.2.0
   replication: {factor: 1}
   storage:
     replicas: 1
