@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
 // A drill has what outlives a Kubernetes cluster, and the current one.
@@ -55,10 +57,14 @@ func TestRecoveryFromTotalLoss(t *testing.T) {
 	tier.FullOnly(t)
 	const name, entries = "e2e-drill", 50
 	d, ctx := &drill{T: t, Gomega: gomega.NewWithT(t), bin: t.TempDir(), git: t.TempDir()}, t.Context()
-	d.offsite = realgarage.StartSingle(t, value(realgarage.ShortDelay())(d), nil)
+	// The server dies with the thread that starts it, and entering the cluster's network ends other threads.
+	runtime.LockOSThread()
+	box := value(toolbox.New(".", os.Stdout))(d)
+	program := value(box.Program(ctx, toolbox.GarageShortDelay, "garage"))(d)
+	d.offsite = realgarage.StartSingle(t, realgarage.Program{Path: program}, nil)
 	t.Cleanup(func() {
 		if t.Failed() && d.env != nil {
-			t.Log(d.env.Kubectl(context.WithoutCancel(ctx), "get", "-A", "holdfast,pods,events"))
+			t.Log(d.env.Kubectl(context.WithoutCancel(ctx), "get", "-A", "holdfast,pods"))
 		}
 		d.Expect(framework.Down(name)).To(gomega.Succeed())
 	})
