@@ -69,7 +69,8 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 				return false, fmt.Errorf("%w: damage remains; see the NatsCluster's events: %s", ErrRefused, d.Message)
 			}
 		}
-		return !isRepairing(now), nil
+		starting := slices.ContainsFunc(c.Members, func(m status.Member) bool { return !m.Ready })
+		return !isRepairing(now) && (!starting || len(now.Status.DamagedStreams) > 0), nil
 	}
 	return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: name, v1beta1.AnnotationKeepReplica: tokens}), nil
 }

@@ -69,7 +69,7 @@ func (c Contents) lacks(other Contents) bool {
 		return false
 	case moreGaps && other.isContiguous():
 		return true
-	case (c.Expiring || other.Expiring) && !c.First.meets(other.First):
+	case c.Expiring && other.Expiring && !c.First.meets(other.First):
 		return false
 	}
 	return c.hasFewer(other) || moreGaps && !other.hasFewer(c)
@@ -111,10 +111,11 @@ type Replica struct {
 // hasLeft reports whether the replica has another history than the leader: it is ahead, has other messages, or stands
 // still behind it. The leader of an empty mirror advances alone.
 func (r Replica) hasLeft(leader Replica) bool {
-	if r.State == Unknown || leader.State != Current {
+	if leader.State != Current {
 		return false
 	}
-	stuck := r.State != Unloaded && r.Last.isConstant() && r.Last.below(leader.Last) && leader.Messages.Min > 0
+	follows := r.State == Current || r.State == Lagging
+	stuck := follows && r.Last.isConstant() && r.Last.below(leader.Last) && leader.Messages.Min > 0
 	return stuck || r.Messages.Min > 0 && leader.Last.below(r.Last) || r.conflicts(leader.Contents)
 }
 
@@ -125,7 +126,7 @@ type Group struct {
 	// Size is the configured number of replicas, and Replicas has those of the responding servers.
 	Size     int
 	Replicas []Replica
-	// Consumers maps the consumers of a stream with a finding to their leaders, which read their own replica.
+	// Consumers maps the consumers of a stream that does not match to their leaders, which read their own replica.
 	Consumers map[string]string
 	// Position is the stream sequence of a consumer's last delivery.
 	Position uint64

@@ -35,9 +35,10 @@ func (v *Verdict) compare(groups []merged) {
 		group := v.compareGroup(g)
 		if g.Group.Consumer != "" {
 			stream := v.Replicas[Group{Account: g.Group.Account, Stream: g.Group.Stream}]
-			if stream.Reason != "" {
+			if stream.Consumers != nil {
 				stream.Consumers[g.Group.Consumer] = group.Leader
-			} else if group.Reason == "" && stream.Agrees() && g.Position > stream.On(stream.Leader).Last.Max {
+			}
+			if group.Reason == "" && stream.Agrees() && g.Position > stream.On(stream.Leader).Last.Max {
 				group.Reason, group.Position = v1beta1.ReasonConsumerAhead, g.Position
 			}
 			if group.Agrees() && stream.Agrees() {
@@ -65,7 +66,7 @@ func (v *Verdict) compareGroup(g merged) replicas.Group {
 			group.Replicas[i].State = v.stateOf(g, h, group.Leader)
 		}
 	}
-	if group.Finding = group.Compare(); group.Reason != "" {
+	if group.Finding = group.Compare(); !group.Matches() {
 		group.Consumers = map[string]string{}
 	}
 	return group

@@ -199,6 +199,10 @@ func TestOnlyIntactReplicaIsProtectedAndCopied(t *testing.T) {
 	l.stop("demo-2")
 	l.ok(nil, os.Truncate(filepath.Join(l.stores["demo-2"], secondBlock), 1<<20))
 	l.kubelet.MarkSchedulable("demo-2-0")
+	l.use(func(js jetstream.JetStream) error { // the server notices when it reads the block
+		l.Expect(realnats.ReadReplicas(t.Context(), js, "orders", 900, "demo-2")).NotTo(gomega.Succeed())
+		return nil
+	})
 	l.untilReported(v1beta1.ReasonReplicasDiffer)
 	from := l.mark()
 	l.annotate(v1beta1.AnnotationRepairServer, "demo-1")
@@ -222,6 +226,9 @@ func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
 		l.ok(nil, err)
 		server = stream.CachedInfo().Cluster.Leader
 		l.ok(js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "single"}))
+		for i := range 3 { // some of these have no leader without the server
+			l.ok(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: fmt.Sprint("pair", i), Replicas: 2}))
+		}
 		return realnats.Publish(t.Context(), js, "single", 1, 10)
 	})
 	for _, group := range []string{"_meta_", "S-R3F-*", "C-R3F-*"} {
@@ -239,12 +246,20 @@ func TestCorruptRaftSnapshotsAreRepaired(t *testing.T) {
 }
 
 // diverge leaves 120 messages on demo-0 and 20 on the others. A copy of the volume stands in for unflushed writes.
-func (l *disks) diverge() {
+func (l *disks) diverge(unflushed ...func(jetstream.JetStream) error) {
 	from := l.mark()
 	l.stop("demo-1")
+	l.use(func(js jetstream.JetStream) error { // the elections are not among the lost writes
+		l.Eventually(js.CreateOrUpdateConsumer).WithArguments(l.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}).
+			ShouldNot(gomega.BeNil())
+		return nil
+	})
 	flushed := filepath.Join(l.TempDir(), "store")
 	l.ok(nil, os.CopyFS(flushed, os.DirFS(l.kubelet.Dir("demo-2-0", "/data/jetstream/jetstream"))))
 	l.use(func(js jetstream.JetStream) error { return realnats.Publish(l.Context(), js, "orders", 21, 120) })
+	for _, write := range unflushed {
+		l.use(write)
+	}
 	l.stop("demo-2")
 	l.ok(nil, cmp.Or(os.RemoveAll(l.stores["demo-2"]), os.CopyFS(l.stores["demo-2"], os.DirFS(flushed))))
 	thaw := l.kubelet.Freeze("demo-0-0")
@@ -255,6 +270,21 @@ func (l *disks) diverge() {
 	thaw()
 	l.Expect(l.untilReported(v1beta1.ReasonReplicasDiverged)).
 		To(gomega.MatchRegexp("demo-0 had 120 messages .* demo-1 had 20 messages"))
+}
+
+func TestForkedMetaAndConsumerLogsAreRepaired(t *testing.T) {
+	l := startDisks(t, 20)
+	l.diverge(func(js jetstream.JetStream) error {
+		for i := range 10 {
+			consumer, err := js.UpdateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing", MaxDeliver: i + 1})
+			l.ok(nil, err)
+			l.ok(consumer.Next())
+		}
+		return nil
+	})
+	l.until("demo", "damaged in three groups", func(c *v1beta1.NatsCluster) bool { return len(c.Status.DamagedStreams) == 3 })
+	l.follow("demo-1")
+	l.expectRepaired(20)
 }
 
 func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
@@ -286,6 +316,10 @@ func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
 		Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
 			if !c.Effect() || dependsOnTiming(c) || c.Object == crashinject.Events {
 				return nil
+			}
+			// After a crash in the journal write, this call has the previous part once. It is repeated with its own.
+			if strings.HasPrefix(c.Object, "configmaps/") && strings.HasSuffix(c.Step, "false") {
+				return []crashinject.Ending{crashinject.Before}
 			}
 			return []crashinject.Ending{crashinject.Before, crashinject.After}
 		},

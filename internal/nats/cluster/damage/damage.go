@@ -57,6 +57,9 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 			entries[id] = entry(id, g, since[key])
 		}
 	}
+	if slices.ContainsFunc(snap.Serving(), func(name string) bool { return slices.Contains(snap.Settled.Silent, name) }) {
+		maps.Copy(since, t.since) // a missed reply does not contradict a finding
+	}
 	t.since = since
 	all := slices.SortedFunc(maps.Values(entries), func(a, b v1beta1.DamagedStream) int { // consumers last
 		return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
@@ -78,6 +81,9 @@ func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream
 func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 	found := map[settled.Group]replicas.Group{}
 	for id, g := range snap.Settled.Replicas {
+		if g.Reason == "" && id.Consumer != "" {
+			g.Finding = forkedLog(snap, g)
+		}
 		if g.Reason != "" {
 			found[id] = g
 		}
@@ -89,12 +95,33 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 	}
 	meta := replicas.Group{Title: "the meta group", Finding: replicas.Finding{Reason: v1beta1.ReasonRaftStateCorrupt}}
 	for _, server := range snap.Known() {
-		if server.MetaStateCorrupt() && !snap.Reports(server.Name) {
+		if server.MetaStateCorrupt() && !snap.Reports(server.Name) || hasForked(snap, server.Name, "meta") {
 			meta.Damaged = append(meta.Damaged, server.Name)
 			found[settled.Group{}] = meta
 		}
 	}
 	return found
+}
+
+// hasForked reports whether a server with a diverged stream lags in the group with the title. The writes that its peers
+// lost included other Raft logs, and it never catches up in those either.
+func hasForked(snap observe.Snapshot, server, title string) bool {
+	return !snap.Repairing() && slices.ContainsFunc(snap.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+		return d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server)
+	}) && slices.ContainsFunc(snap.Settled.Groups, func(g settled.Unsettled) bool {
+		return g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(g.Servers, server)
+	})
+}
+
+// forkedLog compares the replicas of a consumer as if those with a forked log had not loaded it.
+func forkedLog(snap observe.Snapshot, g replicas.Group) replicas.Finding {
+	g.Replicas = slices.Clone(g.Replicas)
+	for i, r := range g.Replicas {
+		if r.State == replicas.Lagging && hasForked(snap, r.Server, g.Title) {
+			g.Replicas[i].State = replicas.Unloaded
+		}
+	}
+	return g.Compare()
 }
 
 // allReport reports whether each of the servers lists all its streams, or has been removed.
@@ -136,7 +163,7 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 	case g.Reason == v1beta1.ReasonConsumerAhead:
 		parts = []string{fmt.Sprintf("its position %d is beyond the stream's end, so it skips new messages", g.Position)}
 	case g.Reason == v1beta1.ReasonRaftStateCorrupt || id.Consumer != "":
-		parts = []string{msgfmt.Names(g.Damaged) + " cannot load its Raft state"}
+		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}
 	default:
 		for _, r := range g.Replicas {
 			parts = append(parts, fmt.Sprintf("%s had %d messages (sequences %d to %d)",

@@ -22,9 +22,12 @@ var (
 
 // Keep returns the consent to rebuild the replicas that differ from the server's.
 func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) consent.Consent {
+	lost := loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")}
+	if d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server) {
+		lost = append(lost, loss.Whole("the kept messages below the consumer positions of stream", lost[0].Name))
+	}
 	return consent.Consent{
-		On: cluster, Key: v1beta1.AnnotationKeepReplica, Token: d.ID + ":" + server, List: true,
-		Loss: loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")},
+		On: cluster, Key: v1beta1.AnnotationKeepReplica, Token: d.ID + ":" + server, List: true, Loss: lost,
 	}
 }
 
@@ -42,6 +45,8 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 		w.Cause += "; no replica is known to be intact"
 	case d.Reason == v1beta1.ReasonReplicasDiverged:
 		w.Cause += "; each side may have messages that the other lacks, and new ones do not reach " + msgfmt.Names(d.Damaged)
+		w = w.With(wait.Do("Before you keep " + d.Damaged[0] + ", stop the clients and recreate the stream's consumers. " +
+			"They would treat its messages as acknowledged up to their present position"))
 	default:
 		w.Cause += "; each side may have messages or deletions that the other lacks"
 	}
@@ -111,7 +116,7 @@ func CheckRestart(cluster *v1beta1.NatsCluster, damage []v1beta1.DamagedStream, 
 func RestartLoss(cluster *v1beta1.NatsCluster, server string) (lost loss.Loss) {
 	for _, d := range cluster.Status.DamagedStreams {
 		if replicas.IsSole(d, server) {
-			lost = append(lost, Keep(cluster, d, server).Loss...)
+			lost = append(lost, Keep(cluster, d, server).Loss[0])
 		}
 	}
 	return lost

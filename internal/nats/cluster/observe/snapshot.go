@@ -39,10 +39,20 @@ func (s Snapshot) Repairing() bool {
 	return repair != nil && (repair.PodUID != "" || repair.Restarts > 0)
 }
 
+// Serving returns the servers whose nats container is ready.
+func (s Snapshot) Serving() (names []string) {
+	for _, server := range s.Known() {
+		if server.WithoutSidecars().NotServing() == "" {
+			names = append(names, server.Name)
+		}
+	}
+	return names
+}
+
 // ExcusingDamage returns the snapshot for the gates of a restart. Reported damage does not count as lag, and a server
-// that fails only the health checks of its damaged replicas counts as ready.
+// that fails only the health checks of its damaged replicas counts as ready while two others really are.
 func (s Snapshot) ExcusingDamage() Snapshot {
-	servers := slices.Clone(s.Known())
+	servers, spare := slices.Clone(s.Known()), len(s.Serving()) > 1
 	for i, server := range servers {
 		failed := maps.Clone(s.Settled.Servers[server.Name].Health.Groups)
 		unhealthy := len(failed) > 0
@@ -51,7 +61,7 @@ func (s Snapshot) ExcusingDamage() Snapshot {
 				delete(failed, d.GroupReference)
 			}
 		}
-		servers[i].excused, s.Servers = unhealthy && len(failed) == 0, fact.Known(servers)
+		servers[i].excused, s.Servers = spare && unhealthy && len(failed) == 0, fact.Known(servers)
 	}
 	s.Settled = *s.Settled.Excusing(s.Cluster.Status.DamagedStreams)
 	return s

@@ -106,8 +106,10 @@ func (v view) checkGroups() wait.Wait {
 			stopped = append(stopped, g.Title)
 		}
 	}
+	// A stream can need a server that is down for its quorum. The meta group must not, since its leader is copied.
+	down := v.isExempt(v.step.Server) && !v.Reports(v.step.Server) && verdict.MetaLeader != ""
 	verdict.Groups = slices.DeleteFunc(verdict.Groups, func(g settled.Unsettled) bool {
-		return slices.ContainsFunc(stopped, g.IsPartOf)
+		return slices.ContainsFunc(stopped, g.IsPartOf) || down && g.Reason == v1beta1.ReasonGroupsLeaderless
 	})
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt)
 	return observe.GateSettled.If(!verdict.SettledExcept(v.isExempt) || len(outside) > 0, verdict.Message).
@@ -129,11 +131,15 @@ func (v view) checkMetaLog() wait.Wait {
 	return wait.Wait{}
 }
 
-// checkOtherDamage protects the streams for which the server's replica is not rebuilt.
+// checkOtherDamage protects the last ready server, and the streams for which the server's replica is not rebuilt.
 func (v view) checkOtherDamage() wait.Wait {
 	force := rollout.Force(v.Snapshot, v.step.Server)
 	if force.Given() || v.journal.PodUID != "" || v.server().Stopped() {
 		return wait.Wait{}
+	}
+	if slices.Equal(v.Serving(), []string{v.step.Server}) {
+		return observe.GateReady.Closed(v.step.Server + " is the only server that accepts clients").
+			With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
 	}
 	others := slices.DeleteFunc(slices.Clone(v.Cluster.Status.DamagedStreams), func(d v1beta1.DamagedStream) bool {
 		return slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool {

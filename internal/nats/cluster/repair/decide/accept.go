@@ -58,8 +58,7 @@ func (r Request) group(d v1beta1.DamagedStream) (none v1beta1.RepairedGroup) {
 	}
 	now := r.Groups[d.GroupReference]
 	g := v1beta1.RepairedGroup{GroupReference: d.GroupReference, RaftGroup: now.RaftGroup}
-	if g.Keep, g.Rebuild = r.sides(d); len(g.Keep) == 0 || now.Reason != d.Reason ||
-		!slices.Equal(now.Damaged, d.Damaged) {
+	if g.Keep, g.Rebuild = r.sides(d); len(g.Keep) == 0 || !stillApplies(d, now) {
 		return none
 	}
 	kept := now.On(g.Keep[0])
@@ -74,6 +73,14 @@ func (r Request) group(d v1beta1.DamagedStream) (none v1beta1.RepairedGroup) {
 	// A replica that takes no part in the quorum comes first.
 	slices.SortStableFunc(g.Rebuild, func(a, b string) int { return int(now.On(b).State - now.On(a).State) })
 	return g
+}
+
+// stillApplies reports whether the servers show the reported damage, or are too busy to rule it out.
+func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
+	if d.Consumer != "" && now.Reason == "" { // a forked log shows only as lag
+		return !now.Agrees()
+	}
+	return now.Reason == d.Reason && slices.Equal(now.Damaged, d.Damaged) || now.Agrees() && !now.Matches()
 }
 
 func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
@@ -99,7 +106,7 @@ func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairS
 		}
 	}
 	i := slices.IndexFunc(good, func(server string) bool { return now.On(server).State == replicas.Current })
-	if i < 0 || now.Reason == "" || d.Consumer != "" {
+	if i < 0 || now.Matches() || d.Consumer != "" {
 		return "", nil
 	}
 	leaders := map[string]string{"": now.Leader}

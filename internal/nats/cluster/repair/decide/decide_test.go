@@ -190,3 +190,15 @@ func TestHasRebuilt(t *testing.T) {
 		t.Error("only a group whose last replica was rebuilt counts")
 	}
 }
+
+func TestReportedDamageCountsWhileTrafficHidesIt(t *testing.T) {
+	r, busy := request("b", "", "fHf"), group("fHf")
+	busy.Finding = replicas.Finding{}
+	r.Groups[orders] = busy
+	if to, moves := LeaderMoves(r.Damage[0], busy, nil); to != "a" || len(moves) != 1 || Accept(r, metav1.Time{}) == nil {
+		t.Error("the leader stays, or the repair is refused")
+	}
+	if _, moves := LeaderMoves(r.Damage[0], group("fFf"), nil); moves != nil {
+		t.Error("the leader of a healed stream moves")
+	}
+}
