@@ -53,6 +53,9 @@ func TestStatusLeadsToTheRepairOfADamagedDisk(t *testing.T) {
 			f.Must(err)
 			f.Must(realnats.FlipBit(filepath.Join(store, files)))
 		})
+		if strings.HasSuffix(files, ".blk") { // the server may not notice until it reads the block
+			_ = realnats.ReadReplicas(ctx, js, "orders", 800, "demo-1")
+		}
 		var out []byte
 		start, command := time.Now(), regexp.MustCompile(`repair demo/demo-1 -n [\w-]+`)
 		err := wait.PollUntilContextTimeout(ctx, 5*time.Second, 2*time.Minute, false, func(context.Context) (bool, error) {

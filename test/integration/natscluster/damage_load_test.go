@@ -4,7 +4,6 @@ package natscluster
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -73,6 +72,8 @@ func (l *disks) startLoad(js jetstream.JetStream) (stop func()) {
 
 func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 	l := startDisks(t, 1)
+	l.stopControllers()
+	l.startController(controllerOptions{storeCheckImage: "controller:1", resync: 5 * time.Second})
 	js, end := connect(t, l.clientURL(trio...))
 	defer end()
 	stop, before, polls := l.startLoad(js), l.processes(), 0
@@ -81,7 +82,6 @@ func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 		if polls++; polls == 30 {
 			l.change("demo", moreMemory)
 		}
-		l.annotate("example.com/poll", fmt.Sprint(polls)) // compares far more often than the resync period
 		return l.cluster("demo").Status.DamagedStreams
 	}).WithTimeout(10 * time.Minute).WithPolling(4 * time.Second).Should(gomega.BeEmpty())
 	l.checkAllRestarted(before)

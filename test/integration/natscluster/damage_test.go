@@ -97,6 +97,17 @@ func (l *disks) corrupt(server string, patterns ...string) {
 	l.kubelet.MarkSchedulable(server + "-0")
 }
 
+// notice lets the server lead and read its damaged block. Until then, it can report the old counts.
+func (l *disks) notice(server string) {
+	l.untilMeshed(trio...)
+	l.use(func(js jetstream.JetStream) error {
+		stream, err := realnats.Lead(l.Context(), js, "orders", server)
+		l.ok(nil, err)
+		_, _ = stream.GetMsg(l.Context(), 800)
+		return nil
+	})
+}
+
 func (l *disks) untilReported(why string) string {
 	l.Helper()
 	start := time.Now()
@@ -163,9 +174,7 @@ func (l *disks) expectRepaired(count int) {
 func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
 	l := startDisks(t, 1500)
 	l.corrupt("demo-1", secondBlock)
-	l.use(func(js jetstream.JetStream) error {
-		return realnats.ReadReplicas(t.Context(), js, "orders", 0, "demo-1")
-	})
+	l.notice("demo-1")
 	l.annotate(v1beta1.AnnotationReplaceServer, "demo-2")
 	l.Expect(l.untilReported(v1beta1.ReasonMessagesMissing)).
 		To(gomega.MatchRegexp(`orders: demo-0 had 1500 messages .* demo-1 had 1[23]\d\d messages`))
@@ -195,14 +204,12 @@ func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
 func TestOnlyIntactReplicaIsProtectedAndCopied(t *testing.T) {
 	l := startDisks(t, 900)
 	l.corrupt("demo-1", secondBlock)
+	l.notice("demo-1")
 	l.untilReported(v1beta1.ReasonMessagesMissing)
 	l.stop("demo-2")
 	l.ok(nil, os.Truncate(filepath.Join(l.stores["demo-2"], secondBlock), 1<<20))
 	l.kubelet.MarkSchedulable("demo-2-0")
-	l.use(func(js jetstream.JetStream) error { // the server notices when it reads the block
-		l.Expect(realnats.ReadReplicas(t.Context(), js, "orders", 900, "demo-2")).NotTo(gomega.Succeed())
-		return nil
-	})
+	l.notice("demo-2")
 	l.untilReported(v1beta1.ReasonReplicasDiffer)
 	from := l.mark()
 	l.annotate(v1beta1.AnnotationRepairServer, "demo-1")
@@ -250,7 +257,8 @@ func (l *disks) diverge(unflushed ...func(jetstream.JetStream) error) {
 	from := l.mark()
 	l.stop("demo-1")
 	l.use(func(js jetstream.JetStream) error { // the elections are not among the lost writes
-		l.Eventually(js.CreateOrUpdateConsumer).WithArguments(l.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}).
+		l.Eventually(js.CreateOrUpdateConsumer).
+			WithArguments(l.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}).
 			ShouldNot(gomega.BeNil())
 		return nil
 	})
@@ -276,13 +284,21 @@ func TestForkedMetaAndConsumerLogsAreRepaired(t *testing.T) {
 	l := startDisks(t, 20)
 	l.diverge(func(js jetstream.JetStream) error {
 		for i := range 10 {
-			consumer, err := js.UpdateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing", MaxDeliver: i + 1})
+			consumer, err := js.UpdateConsumer(
+				t.Context(),
+				"orders",
+				jetstream.ConsumerConfig{Durable: "billing", MaxDeliver: i + 1},
+			)
 			l.ok(nil, err)
 			l.ok(consumer.Next())
 		}
 		return nil
 	})
-	l.until("demo", "damaged in three groups", func(c *v1beta1.NatsCluster) bool { return len(c.Status.DamagedStreams) == 3 })
+	l.until(
+		"demo",
+		"damaged in three groups",
+		func(c *v1beta1.NatsCluster) bool { return len(c.Status.DamagedStreams) == 3 },
+	)
 	l.follow("demo-1")
 	l.expectRepaired(20)
 }

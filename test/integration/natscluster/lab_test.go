@@ -92,6 +92,8 @@ type controllerOptions struct {
 	ownerID owner.ID
 	// storeCheckImage enables the check of volumes.
 	storeCheckImage string
+	// resync replaces the default period.
+	resync time.Duration
 	// also is an additional namespace to watch.
 	also string
 	// monitor, clock and transport replace the real ones.
@@ -148,7 +150,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: l.log.logger()},
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,
-		Exporter:  exporter, StoreCheckImage: o.storeCheckImage,
+		Exporter:  exporter, StoreCheckImage: o.storeCheckImage, ResyncPeriod: o.resync,
 	}
 	if o.system == nil {
 		o.system = wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l} })

@@ -106,11 +106,13 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 // hasForked reports whether a server with a diverged stream lags in the group with the title. The writes that its peers
 // lost included other Raft logs, and it never catches up in those either.
 func hasForked(snap observe.Snapshot, server, title string) bool {
-	return !snap.Repairing() && slices.ContainsFunc(snap.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+	reported := snap.Cluster.Status.DamagedStreams
+	return !snap.Repairing() && slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
 		return d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server)
-	}) && slices.ContainsFunc(snap.Settled.Groups, func(g settled.Unsettled) bool {
-		return g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(g.Servers, server)
-	})
+	}) &&
+		slices.ContainsFunc(snap.Settled.Groups, func(g settled.Unsettled) bool {
+			return g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(g.Servers, server)
+		})
 }
 
 // forkedLog compares the replicas of a consumer as if those with a forked log had not loaded it.
