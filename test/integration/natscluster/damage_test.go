@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
@@ -268,9 +270,9 @@ func (l *disks) diverge(unflushed ...func(jetstream.JetStream) error) {
 	for _, write := range unflushed {
 		l.use(write)
 	}
+	thaw := l.kubelet.Freeze("demo-0-0")
 	l.stop("demo-2")
 	l.ok(nil, cmp.Or(os.RemoveAll(l.stores["demo-2"]), os.CopyFS(l.stores["demo-2"], os.DirFS(flushed))))
-	thaw := l.kubelet.Freeze("demo-0-0")
 	l.kubelet.MarkSchedulable("demo-1-0")
 	l.kubelet.MarkSchedulable("demo-2-0")
 	l.Eventually(func() bool { return l.readySince(from, "demo-1") && l.readySince(from, "demo-2") }).
@@ -280,7 +282,9 @@ func (l *disks) diverge(unflushed ...func(jetstream.JetStream) error) {
 		To(gomega.MatchRegexp("demo-0 had 120 messages .* demo-1 had 20 messages"))
 }
 
-func TestForkedMetaAndConsumerLogsAreRepaired(t *testing.T) {
+// startForked adds meta group and consumer entries to the lost writes.
+func startForked(t *testing.T) *disks {
+	t.Helper()
 	l := startDisks(t, 20)
 	l.diverge(func(js jetstream.JetStream) error {
 		for i := range 10 {
@@ -299,8 +303,31 @@ func TestForkedMetaAndConsumerLogsAreRepaired(t *testing.T) {
 		"damaged in three groups",
 		func(c *v1beta1.NatsCluster) bool { return len(c.Status.DamagedStreams) == 3 },
 	)
+	return l
+}
+
+func TestForkedMetaAndConsumerLogsAreRepaired(t *testing.T) {
+	l := startForked(t)
 	l.follow("demo-1")
 	l.expectRepaired(20)
+}
+
+func TestLongerReplicaWithForkedLogsCanBeKept(t *testing.T) {
+	l := startForked(t)
+	l.annotate(v1beta1.AnnotationRepairServer, "demo-0")
+	for restarts := range int32(2) { // both restarts of the only complete replica need consent
+		l.until("demo", "blocked", func(c *v1beta1.NatsCluster) bool {
+			return slices.ContainsFunc(c.Status.Waits, func(w common.Wait) bool {
+				return w.Operation == "Repair" && w.Gate == "ReplicasRepaired" && w.Done == restarts
+			})
+		})
+		l.annotate(v1beta1.AnnotationForceStep, "demo-0")
+	}
+	l.until("demo", "ready for the choice", func(c *v1beta1.NatsCluster) bool {
+		return c.Status.Repair == nil && len(c.Status.DamagedStreams) == 1 && *c.Status.ReadyReplicas == 3
+	})
+	l.follow("demo-0")
+	l.expectRepaired(120)
 }
 
 func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
@@ -327,19 +354,19 @@ func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
 	l := startDisks(t, 20)
 	l.diverge()
 	l.stopControllers()
+	var current atomic.Pointer[crashinject.Victim]
 	r := crashinject.New(crashinject.Options{
 		Change: "repair",
 		Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
 			if !c.Effect() || dependsOnTiming(c) || c.Object == crashinject.Events {
 				return nil
 			}
-			// After a crash in the journal write, this call has the previous part once. It is repeated with its own.
-			if strings.HasPrefix(c.Object, "configmaps/") && strings.HasSuffix(c.Step, "false") {
-				return []crashinject.Ending{crashinject.Before}
-			}
 			return []crashinject.Ending{crashinject.Before, crashinject.After}
 		},
 		Part: func(_ string, body []byte) (string, bool) {
+			if current.Load().IsDead() { // its last status write does not arrive
+				return "", false
+			}
 			var cluster v1beta1.NatsCluster
 			if json.Unmarshal(body, &cluster) != nil || cluster.Status.Repair == nil {
 				return "", cluster.Status.ObservedGeneration > 0
@@ -350,6 +377,7 @@ func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
 	from := l.mark()
 	l.follow("demo-0")
 	crashes := r.RunAll(func(v *crashinject.Victim) (stop func()) {
+		current.Store(v)
 		return l.startController(controllerOptions{storeCheckImage: "controller:1", transport: v.Through})
 	}, func(dead <-chan struct{}) {
 		l.until("demo", "repaired", func(cluster *v1beta1.NatsCluster) bool {
