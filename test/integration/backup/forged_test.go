@@ -40,7 +40,7 @@ func (f *fixture) checkBucketOfOtherCluster() {
 	alias := adminapi.Alias{KeyID: adminapi.MarkerKeyID(0), Local: marked.String()}
 	other := value(f.admin.CreateBucket(f.Context(), "staging", alias))(f)
 	f.create(f.home, backup, "beside", "scheduleName: nightly")
-	f.Eventually(func() string { return fmt.Sprint(f.backup(f.home, "beside").Items) }).
+	f.Eventually(func() string { return fmt.Sprint(f.backup(f.home, "beside")) }).
 		Should(gomega.And(gomega.ContainSubstring("photos"), gomega.ContainSubstring("cluster 22222222 holds it")))
 	f.delete(f.home, backup, "beside")
 	f.Must(f.admin.DeleteBucket(f.Context(), other.ID))
