@@ -60,9 +60,10 @@ func TestDegradedReplacementUnderLoad(t *testing.T) {
 }
 
 // spreadOverThreeHosts includes the manager's pool. With two replicas, it might not survive the test's two failures.
+// osd.1 stays under the CRUSH host that is named after the node, because Rook refills only the slots there.
 func (f fixture) spreadOverThreeHosts() {
 	_, err := f.env.Exec(f.ctx, "client", "bash", "-ec", `
-		for id in 0 1 2; do ceph osd crush move osd.$id root=default host=host-$id; done
+		for id in 0 2; do ceph osd crush move osd.$id root=default host=host-$id; done
 		ceph config set osd osd_crush_update_on_start false
 		ceph osd crush rule create-replicated by-host default host
 		for pool in $(ceph osd pool ls); do
