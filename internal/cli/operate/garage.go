@@ -130,7 +130,7 @@ func (r *Request) keepNode(node *v1beta1.GarageNode, annotations fields) (*Reque
 		return nil, nothingToCancel(node.Name)
 	}
 	r.Effect = "The node keeps its role in the layout, or gets it back."
-	r.Done = func(c *status.Cluster) (bool, error) { return len(c.Operations) == 0, nil }
+	r.Done = func(c *status.Cluster) (bool, error) { return len(c.Operations) == 0 || c.IdleSince(r.Cluster), nil }
 	return r.annotating(node, annotations), nil
 }
 

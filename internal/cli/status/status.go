@@ -84,11 +84,11 @@ func (c *Cluster) Ref() string { return strings.ToLower(c.Kind) + "/" + c.Name }
 // Idle reports whether the cluster is healthy and no operation is running.
 func (c *Cluster) Idle() bool { return c.Health == Healthy && len(c.Operations) == 0 }
 
-// IdleSince is like Idle, but accepts the problems that already needed the user in the earlier state.
+// IdleSince is like Idle, but accepts the waits of the earlier state that need the user.
 func (c *Cluster) IdleSince(earlier *Cluster) bool {
 	isNew := func(w common.Wait) bool {
 		return !slices.ContainsFunc(wait.Of(earlier.Waits, w.Operation), func(old common.Wait) bool {
-			return old.NeedsUser && old.Gate == w.Gate
+			return w.NeedsUser && old.Gate == w.Gate && old.Step == w.Step && slices.Equal(old.Members, w.Members)
 		})
 	}
 	isDown := func(m Member) bool { return !m.Ready }

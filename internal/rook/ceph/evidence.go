@@ -56,45 +56,43 @@ type Scrub struct {
 	// OSDs have a damaged replica. Located is true if that explains every error.
 	OSDs    []int `json:"osds,omitempty"`
 	Located bool  `json:"located,omitempty"`
-	// Presumed is true if it is only known that some PG had errors at the time of Stamp.
-	Presumed bool `json:"presumed,omitempty"`
+}
+
+// A ScrubHistory has the scrub errors that Ceph's reports may no longer show.
+type ScrubHistory struct {
+	// Scrubs has the known errors by PG ID.
+	Scrubs map[string]Scrub `json:"scrubs,omitempty"`
+	// ScrubAfter is a time at which unknown PGs had errors. Only a later deep scrub clears a PG.
+	ScrubAfter string `json:"scrubAfter,omitempty"`
 }
 
 func scrubsKey(uuid string) string { return "holdfast/scrub-errors/" + uuid }
 
-// KeepScrubs stores scrub errors in Ceph, for a later request for the OSD with that UUID.
-func (c Client) KeepScrubs(ctx context.Context, uuid string, scrubs map[string]Scrub) error {
-	encoded, err := json.Marshal(scrubs)
-	if err != nil {
+// KeepScrubs stores a history that is not empty in Ceph, for a later request for the OSD with that UUID.
+func (c Client) KeepScrubs(ctx context.Context, uuid string, history ScrubHistory) error {
+	encoded, err := json.Marshal(history)
+	if err != nil || string(encoded) == "{}" {
 		return err
 	}
 	return c.command(ctx, "config-key", "set", scrubsKey(uuid), string(encoded))
 }
 
-// RecallScrubs returns the scrub errors that Ceph's reports may no longer show, starting with those of KeepScrubs.
-//
-// Marking an OSD out gives its PGs another primary, which does not know their errors. So if isOut is true and the
-// cluster log mentions scrub errors, every PG is presumed to have them until its next deep scrub.
-func (c Client) RecallScrubs(ctx context.Context, uuid string, pools []Pool, isOut bool) (map[string]Scrub, error) {
-	scrubs, kept := map[string]Scrub{}, map[string]string{}
+// RecallScrubs adds what KeepScrubs has stored to the history. The PGs of an OSD that is down or out have another
+// primary, which does not know their errors. For such an OSD, it therefore also reads the cluster log.
+func (c Client) RecallScrubs(ctx context.Context, uuid string, osd OSD, history *ScrubHistory) error {
+	var kept map[string]string
 	if err := c.query(ctx, &kept, "config-key", "dump", scrubsKey(uuid)); err != nil {
-		return nil, err
+		return err
 	}
-	if err := json.Unmarshal([]byte(cmp.Or(kept[scrubsKey(uuid)], "{}")), &scrubs); err != nil {
-		return nil, fmt.Errorf("parsing the config-key %s: %w", scrubsKey(uuid), err)
+	if err := json.Unmarshal([]byte(cmp.Or(kept[scrubsKey(uuid)], "{}")), history); err != nil {
+		return fmt.Errorf("parsing the config-key %s: %w", scrubsKey(uuid), err)
 	}
-	if !isOut {
-		return scrubs, nil
+	if osd.Up && osd.In {
+		return nil
 	}
 	stamp, err := c.lastScrubError(ctx)
-	for _, pool := range pools {
-		for _, pg := range pool.PGs {
-			if _, known := scrubs[pg.ID]; !known && pg.DeepScrubbed < stamp {
-				scrubs[pg.ID] = Scrub{Stamp: stamp, Presumed: true}
-			}
-		}
-	}
-	return scrubs, err
+	history.ScrubAfter = max(history.ScrubAfter, stamp)
+	return err
 }
 
 // lastScrubError returns the time at which the health check for scrub errors last changed, or "" if the monitors'

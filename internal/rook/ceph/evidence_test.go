@@ -31,7 +31,7 @@ func TestScrubs(t *testing.T) {
 		threeWay = `{"errors":["x"],"shards":[{"osd":0,"size":1},{"osd":1,"errors":["x"]},{"osd":2,"size":2}]}`
 	)
 	type scrubs = map[string]Scrub
-	one := func(stamp string, located bool) scrubs { return scrubs{"1.0": {stamp, []int{1}, located, false}} }
+	one := func(stamp string, located bool) scrubs { return scrubs{"1.0": {stamp, []int{1}, located}} }
 	for name, tc := range map[string]struct {
 		state, objects string
 		known, want    scrubs

@@ -72,8 +72,8 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 
 // finish keeps what a later request needs from the record, and deletes the key that is no longer needed.
 func (o *operation) finish(ctx context.Context, plan replace.Plan) (err error) {
-	if plan.Notice.Reason == replace.ReasonCancelled && len(plan.Record.Scrubs) > 0 {
-		err = o.ceph().KeepScrubs(ctx, plan.Record.UUID, plan.Record.Scrubs)
+	if plan.Notice.Reason == replace.ReasonCancelled {
+		err = o.ceph().KeepScrubs(ctx, plan.Record.UUID, plan.Record.ScrubHistory)
 	}
 	if err == nil && plan.DropsKey() {
 		err = o.ceph().DropKeptKey(ctx, plan.Record.UUID)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -48,8 +47,11 @@ func observeReplicas(ctx context.Context, c ceph.Client, in *replace.Input) (err
 		return err
 	}
 	rule := in.Rule()
-	if err := recallScrubs(ctx, c, rule, &in.Record); err != nil {
-		return err
+	if !in.Record.Recalled && rule.Room.Problem() != "" {
+		if err := c.RecallScrubs(ctx, in.Record.UUID, rule.OSDs[rule.OSD], &in.Record.ScrubHistory); err != nil {
+			return err
+		}
+		in.Record.Recalled = true
 	}
 	// Scrub errors are recorded before the consent too, because Rook may mark the OSD out meanwhile.
 	hasErrors := rule.Room.Problem() != "" && slices.ContainsFunc(rule.Judged(), func(pool ceph.Pool) bool {
@@ -62,18 +64,6 @@ func observeReplicas(ctx context.Context, c ceph.Client, in *replace.Input) (err
 	if err == nil && slices.Equal(in.Answered, rule.Survivors()) { // otherwise the query could hang, and the rule refuses
 		in.Record.Scrubs, err = c.Scrubs(ctx, rule.Judged(), in.Record.Scrubs)
 	}
-	return err
-}
-
-// recallScrubs runs once for an OSD that cannot be drained. Ceph cannot scrub again without an OSD that is down, so
-// errors are presumed only while it is up.
-func recallScrubs(ctx context.Context, c ceph.Client, rule degraded.Request, record *replace.Record) (err error) {
-	if record.Recalled || rule.Room.Problem() == "" {
-		return nil
-	}
-	osd := rule.OSDs[rule.OSD]
-	record.Scrubs, err = c.RecallScrubs(ctx, record.UUID, rule.Judged(), osd.Up && !osd.In)
-	record.Recalled = err == nil
 	return err
 }
 

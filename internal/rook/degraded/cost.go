@@ -39,6 +39,18 @@ func Loss(v room.Verdict) (lost loss.Loss) {
 	return lost
 }
 
+// Damaged returns the PGs whose objects with scrub errors may have no good copy without the OSD.
+func (r Request) Damaged() (lost loss.Loss) {
+	for _, pool := range r.Judged() {
+		for _, pg := range pool.PGs {
+			if len(r.Scrubs[pg.ID].OSDs) > 0 && r.countOthers(r.undamaged(pg)) < pool.K {
+				lost = append(lost, loss.Whole("the damaged objects of PG", pg.ID))
+			}
+		}
+	}
+	return lost
+}
+
 // Unfilled counts the PGs that are not known to have their data on the new OSD and on the others that are up and in.
 func Unfilled(v room.Verdict, id int) (count int) {
 	for _, pool := range v.Pools {

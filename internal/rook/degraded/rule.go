@@ -50,9 +50,9 @@ type Request struct {
 	Room room.Verdict
 	// NoSpare is the consent to keep only min_size replicas.
 	NoSpare bool
-	// Answered has the Survivors that have just answered, and Scrubs the scrub errors of the Judged pools.
+	// Answered has the Survivors that have just answered. ScrubHistory covers the Judged pools.
 	Answered []int
-	Scrubs   map[string]ceph.Scrub
+	ceph.ScrubHistory
 	// Others has the IDs of the other OSDs whose replacement has begun to drain or degrade, and has no new disk yet.
 	Others []int
 	// Stopped is true once the OSD has no Pod.
@@ -220,29 +220,36 @@ func (r Request) checkPG(pool ceph.Pool, pg ceph.PG) Verdict {
 func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 	scrub, recorded := r.Scrubs[pg.ID]
 	hasErrors := recorded || pg.Is("inconsistent")
-	if hasErrors && !scrub.Located && !r.acceptsUnlocatedErrors() {
-		return locateErrors(pool, pg, scrub)
+	mayHaveErrors := hasErrors || pg.DeepScrubbed < r.ScrubAfter
+	if mayHaveErrors && !scrub.Located && !r.acceptsUnlocatedErrors() {
+		return r.locateErrors(pool, pg)
 	}
+	good := r.undamaged(pg)
 	if r.Health == Dead && r.NoSpare {
-		scrub.OSDs = nil // Ceph cannot repair the PG until the OSD is replaced
+		good = pg.Complete // Ceph cannot repair the PG until the OSD is replaced. Damaged states the loss.
 	}
-	good := slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool { return slices.Contains(scrub.OSDs, id) })
 	left := r.countOthers(good) + max(0, r.places[pool.Name]-r.countOthers(pg.Acting))
 	if left >= r.required(pool) {
 		return Verdict{}
 	}
 	verdict.Refusal = fmt.Sprintf("%s would keep %d of %d %ss, and needs %d",
 		nameOf(pool, pg), left, pool.Size, pool.Unit(), r.required(pool))
-	if r.countOthers(scrub.OSDs) > 0 {
+	if r.countOthers(scrub.OSDs) > 0 && r.Health != Dead {
 		verdict.Remedy = wait.Do("Repair its scrub errors on the other OSDs", "ceph", "pg", "repair", pg.ID)
 	}
 	return verdict
 }
 
-func locateErrors(pool ceph.Pool, pg ceph.PG, scrub ceph.Scrub) Verdict {
-	if scrub.Presumed {
+func (r Request) undamaged(pg ceph.PG) []int {
+	return slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool {
+		return slices.Contains(r.Scrubs[pg.ID].OSDs, id)
+	})
+}
+
+func (r Request) locateErrors(pool ceph.Pool, pg ceph.PG) Verdict {
+	if pg.DeepScrubbed < r.ScrubAfter {
 		return Verdict{
-			Refusal: "Ceph had scrub errors, and may have forgotten some in pool " + pool.Name + " when the OSD was marked out",
+			Refusal: "Ceph had scrub errors, and may have forgotten some in pool " + pool.Name + " when the OSD left",
 			Remedy:  wait.Do("With all its OSDs up, scrub it again", "ceph", "osd", "pool", "deep-scrub", pool.Name),
 		}
 	}

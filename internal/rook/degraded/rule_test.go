@@ -199,7 +199,8 @@ func TestRuleJudgesWhatTheReplacementRemoves(t *testing.T) {
 	down := func(id int) change { return osd(id, func(o *ceph.OSD) { o.Up = false }) }
 	others := func(id int) change { return func(r *degraded.Request) { r.Others = []int{id} } }
 	lost := func(r *degraded.Request) { r.Pools[1].PGs[0].States = []string{"down"} }
-	presumed := func(r *degraded.Request) { r.Scrubs = map[string]ceph.Scrub{"1.7": {Presumed: true}} }
+	presumed := func(r *degraded.Request) { r.ScrubAfter = "2027" }
+	scrubbedSince := func(r *degraded.Request) { r.ScrubAfter = "2025" }
 	type cs = []change
 	for name, tc := range map[string]struct {
 		scenario          cephfake.Scenario
@@ -236,8 +237,10 @@ func TestRuleJudgesWhatTheReplacementRemoves(t *testing.T) {
 		"unlocated, readable":  {oneDown, cs{readable, errorsOn()}, scrub, ok},
 		"unlocated, dead":      {oneDown, cs{dead, errorsOn()}, ok, ok},
 		"on one, dead":         {oneDown, cs{dead, errorsOn(2)}, ok, ok},
-		"on both, dead":        {oneDown, cs{dead, errorsOn(0, 2)}, repair, ok},
+		"on both, dead":        {oneDown, cs{dead, errorsOn(0, 2)}, "needs 1 []", ok},
 		"on both, readable":    {oneDown, cs{readable, errorsOn(0, 2)}, repair, repair},
+		"presumed, readable":   {oneDown, cs{readable, presumed}, "pool deep-scrub test", ok},
+		"scrubbed since":       {cephfake.LiveOut, cs{running, scrubbedSince}, ok, ok},
 		"presumed":             {cephfake.LiveOut, cs{running, presumed}, "pool deep-scrub test", "pool deep-scrub test"},
 
 		"silent survivor":   {oneDown, cs{silent, state("active+laggy")}, "refused: osd.2 does not answer", "refused"},

@@ -70,7 +70,7 @@ func (in Input) Rule() degraded.Request {
 	}
 	return degraded.Request{
 		Placement: in.Placement, OSD: in.Record.OSD, Health: in.Record.Health, Room: verdict,
-		NoSpare: in.OSD.AllowNoSpare, Answered: in.Answered, Scrubs: in.Record.Scrubs, Others: in.Others,
+		NoSpare: in.OSD.AllowNoSpare, Answered: in.Answered, ScrubHistory: in.Record.ScrubHistory, Others: in.Others,
 		Stopped: in.OSD.Replicas == 0 && in.Pods == 0,
 	}
 }
@@ -102,11 +102,11 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 	w = w.With(in.repeatAsDead(rule))
 	if rule.NoSpare = true; !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
 		text := "Or continue without a spare, so that one more fault loses data"
-		if len(rule.Scrubs) > 0 {
+		if len(rule.Scrubs) > 0 || rule.ScrubAfter != "" {
 			text += ". The old disk may also have the only good copy of the objects with scrub errors"
 		}
 		allow := in.allow(text, rookapi.AnnotationAllowNoSpare)
-		return w.With(allow.Discarding(lostReplicas(rule)))
+		return w.With(allow.Discarding(rule.Damaged()...).Discarding(lostReplicas(rule)))
 	}
 	return w
 }
@@ -149,7 +149,7 @@ func (in Input) degrade(rule degraded.Request) Plan {
 		return plan
 	}
 	plan := in.swap()
-	plan.Loss = degraded.Loss(rule.Room)
+	plan.Loss = append(rule.Damaged(), degraded.Loss(rule.Room)...)
 	return plan
 }
 

@@ -287,6 +287,7 @@ func TestDegradedAdvice(t *testing.T) {
 		"scan hangs":          {all(notOffered, readable, unscanned, see(cephfake.SecondDown)), "timed out.*pull it", "wipe"},
 		"died since":          {all(notOffered, errorsOn()), "repeat the request", "pull"},
 		"survivor is blamed":  {all(notOffered, errorsOn(2)), "repair.*repeat the request", "pull"},
+		"no good replica":     {all(dead, errorsOn(0, 2)), "damaged objects of PG 1.0.*" + noSpare, "pg repair"},
 		"DB lost":             {noDB, "cancel.*add another.*purge", "force"},
 		"DB lost, destroyed":  {all(noDB, announced, func(in *Input) { in.Slot.Destroyed = true }), "--force", "cancel"},
 		"reuse":               {leftover, "wipe", "put it back"},

@@ -120,7 +120,7 @@ func (in Input) reweight() wait.Remedy {
 
 // DropsKey reports whether the plan ends the need for the old disk's dm-crypt key.
 func (p Plan) DropsKey() bool {
-	isFilled := p.Notice.Reason == ReasonCompleted && len(p.Record.Scrubs) == 0
+	isFilled := p.Notice.Reason == ReasonCompleted && len(p.Record.Scrubs) == 0 && p.Record.ScrubAfter == ""
 	isUnneeded := isFilled || p.Notice.Reason == ReasonCancelled
 	return isUnneeded && p.Record.Layout.Encrypted && p.Record.Degraded
 }

@@ -36,7 +36,7 @@ func Preview(in Input) (steps preview.Steps) {
 			steps.Note(preview.Wait, "Rook marks the OSD out, which fills another OSD up to the backfillfull ratio.")
 		}
 		steps.Discard("the OSD is destroyed without a drain, once the new disk and the other replicas are verified",
-			degraded.Loss(rule.Room))
+			append(rule.Damaged(), degraded.Loss(rule.Room)...))
 	}
 	actor := "Holdfast"
 	if in.Record.Assisted {

@@ -56,10 +56,10 @@ type Record struct {
 	Drained bool `json:"drained,omitempty"`
 	// Degraded is true if the OSD is, or is about to be, destroyed without a drain.
 	Degraded bool `json:"degraded,omitempty"`
-	// Health and Scrubs are what the rule needs to know from before the stop.
-	Health degraded.Health       `json:"health,omitempty"`
-	Scrubs map[string]ceph.Scrub `json:"scrubs,omitempty"`
-	// Recalled is true once Scrubs includes the errors from before the request.
+	// Health and ScrubHistory are what the rule needs to know from before the stop.
+	Health degraded.Health `json:"health,omitempty"`
+	ceph.ScrubHistory
+	// Recalled is true once ScrubHistory includes the errors from before the request.
 	Recalled bool `json:"recalled,omitempty"`
 	// Offered is true while the user may have pulled the disk of an OSD that is not destroyed.
 	Offered bool `json:"offered,omitempty"`

@@ -99,7 +99,7 @@ func (f fixture) degradeFailing(id int) {
 	replacement := f.replace(id, "OSDReplaceNoRoom")
 	f.kubectl("annotate deployment " + rookapi.DeploymentName(id) + " osd.rook.io/replace-")
 	f.must(replacement.WaitFor(f.ctx, "OSDReplaceCancelled"))
-	if kept := f.ceph("config-key", "dump", "holdfast/scrub-errors"); !strings.Contains(kept, "presumed") {
+	if kept := f.ceph("config-key", "dump", "holdfast/scrub-errors"); !strings.Contains(kept, "scrubAfter") {
 		f.Errorf("the cancellation kept no scrub errors: %s", kept)
 	}
 	f.allowDegraded(id)
