@@ -344,6 +344,9 @@ func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
 	l.Eventually(func() bool { return l.readySince(from, "demo-2") }).Should(gomega.BeTrue())
 	l.Expect(l.stops(from)).To(gomega.HaveLen(2))
 	l.untilMeshed(trio...)
+	aside := l.kubelet.Dir("demo-2-0", "/data/jetstream/set-aside") // a cancelled repair keeps the old files
+	l.Expect(filepath.Glob(aside + "/*/jetstream/*/streams/orders/msgs/1.blk")).To(gomega.HaveLen(1))
+	l.ok(nil, os.RemoveAll(aside))
 	l.use(func(js jetstream.JetStream) error { return realnats.Publish(t.Context(), js, "orders", 21, 150) })
 	l.follow("demo-1")
 	l.expectRepaired(150)

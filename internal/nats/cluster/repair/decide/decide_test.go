@@ -57,6 +57,10 @@ func TestAccept(t *testing.T) {
 	meta := Request{Server: "b", Damage: []v1beta1.DamagedStream{{Damaged: []string{"a", "b"}}}}
 	healed := request("b", "", "Fhf")
 	healed.Groups[orders] = group("Fff")
+	moved, forked := request("b", "", "Fhf"), request("b", "", "Fuf")
+	moved.Groups[orders] = group("Ffh")
+	forked.Damage[0].Consumer = "billing"
+	forked.Groups[forked.Damage[0].GroupReference] = group("Fcf")
 	for name, tc := range map[string]struct {
 		request Request
 		want    string // each step's action, server, and numbers of Raft groups and message stores
@@ -65,6 +69,8 @@ func TestAccept(t *testing.T) {
 		"only its own damage":    {request("b", "", "Fhf", "Ffh", "Fuf"), "Rb21 Cb21"},
 		"intact server":          {request("a", "b", "Fhf"), ""},
 		"outdated report":        {healed, ""},
+		"damage has moved":       {moved, ""},
+		"forked consumer log":    {forked, "Rb10 Cb10"},
 		"meta group":             {meta, "Rb10 Cb10"},
 		"no choice":              {request("b", "", "Fhh"), ""},
 		"two choices":            {request("b", "ac", "Fhh"), ""},
@@ -78,7 +84,9 @@ func TestAccept(t *testing.T) {
 		"no quorum":              {request("b", "a", "wuu"), "Sc11 Rb11 Rc11 Cb11 Cc11"},
 	} {
 		var got []string
-		if j := Accept(tc.request, metav1.Time{}); j != nil {
+		if j := Accept(tc.request, metav1.Time{}); j != nil && tc.want == "" {
+			t.Errorf("%s: accepted", name)
+		} else if j != nil {
 			for _, s := range Steps(j) {
 				got = append(got, fmt.Sprintf("%.1s%s%d%d", s.Action, s.Server, len(s.RaftGroups), len(s.Streams)))
 			}
@@ -104,6 +112,9 @@ func TestGates(t *testing.T) {
 	offline := request("a", "c", "Ffl")
 	accepted := input(two, 2, "Hhh")
 	accepted.Accepted = true
+	several, full, raftOnly := input(request("b", "", "Fhf", "Fhf"), 0, "Fh-"), input(one, 1, "Fff"), input(raft, 0, "Fuf")
+	several.Groups[several.Journal.Groups[1].GroupReference] = group("Fhf")
+	several.Free, full.Free, raftOnly.Free = 20, 0, 0
 	for name, tc := range map[string]struct {
 		in   Input
 		want wait.Gate
@@ -114,6 +125,10 @@ func TestGates(t *testing.T) {
 		"kept replica has a hole":   {input(one, 0, "Hhf"), gateSource},
 		"kept replica lost a part":  {input(one, 0, "Fhp"), gateSource},
 		"kept replicas are shorter": {input(one, 0, "Shs"), gateSource},
+		"first of two streams":      {several, gateSource},
+		"kept replica is copying":   {input(raft, 0, "Fuc"), gateSource},
+		"cleaning needs no room":    {full, gateRestarted},
+		"Raft state needs no room":  {raftOnly, gateRestarted},
 		"stream is gone":            {input(one, 0, ""), gateSource},
 		"another damaged one leads": {input(two, 0, "fhH"), GateLeader},
 		"one of two damaged leads":  {input(two, 0, "fHh"), GateLeader},
@@ -172,7 +187,7 @@ func TestRestartHappensOnce(t *testing.T) {
 func TestLeaderMoves(t *testing.T) {
 	for want, r := range map[string]Request{
 		`a ["x"]`: request("", "", "Fhf"), `a ["" "x"]`: request("", "", "fHf"),
-		`b ["" "y"]`: request("a", "b", "Fhh"), ` ["" "x"]`: request("", "", "fHh"), ` []`: request("a", "c", "Ffl"),
+		`b ["" "y"]`: request("a", "b", "Fhh"), ` ["" "x"]`: request("", "", "fHh"), ` ["x"]`: request("", "", "Fh"), ` []`: request("a", "c", "Ffl"),
 	} {
 		now := r.Groups[orders]
 		now.Consumers = map[string]string{"x": "b", "y": "a", "z": ""}
