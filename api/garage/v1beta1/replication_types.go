@@ -57,7 +57,7 @@ type NodeReplication struct {
 	// minBlockReferences is about half the number of rows in the block_ref table, while the database is not in doubt.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
-	MinBlockReferences int64 `json:"minBlockReferences,omitempty"`
+	MinBlockReferences int64 `json:"minBlockReferences,omitempty"` //nolint:kubeapilinter // a count, not a reference
 }
 
 // NodeScrub describes Garage's check of the contents of a node's blocks, which runs about once a month.
