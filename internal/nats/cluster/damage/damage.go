@@ -144,15 +144,15 @@ func isResolved(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 
 // fingerprint changes if a replica that seemed to stand still has advanced.
 func fingerprint(id settled.Group, g replicas.Group) string {
-	key := fmt.Sprint(id, g.Finding, g.Position)
+	key := []any{id, g.Finding, g.Position}
 	for _, server := range g.Damaged {
 		if r := g.On(server); r.Samples < enoughSamples && r.State != replicas.Unloaded {
-			key += fmt.Sprint(r.Last, r.Messages)
+			key = append(key, r.Last, r.Messages)
 		} else if g.Reason == v1beta1.ReasonReplicasDiverged && r.Last.Min == r.Last.Max {
-			key += fmt.Sprint(r.Last)
+			key = append(key, r.Last)
 		}
 	}
-	return key
+	return fmt.Sprint(key)
 }
 
 func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedStream {

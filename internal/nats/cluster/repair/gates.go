@@ -111,13 +111,16 @@ func (v view) checkGroups() wait.Wait {
 	verdict.Groups = slices.DeleteFunc(verdict.Groups, func(g settled.Unsettled) bool {
 		return slices.ContainsFunc(stopped, g.IsPartOf) || down && g.Reason == v1beta1.ReasonGroupsLeaderless
 	})
-	advice := "Bring the other servers back. If most of them cannot start, restore the streams from a backup"
-	if all := v.Cluster.Status.DamagedStreams; len(all) > 0 && all[0].Stream == "" && v.journal.Groups[0].Stream != "" {
-		advice = "Cancel this repair, and first repair the meta group on " + all[0].Damaged[0]
-	}
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt)
 	return observe.GateSettled.If(!verdict.SettledExcept(v.isExempt) || len(outside) > 0, verdict.Message).
-		With(wait.Do(advice))
+		With(v.settle())
+}
+
+func (v view) settle() wait.Remedy {
+	if all := v.Cluster.Status.DamagedStreams; len(all) > 0 && all[0].Stream == "" && v.journal.Groups[0].Stream != "" {
+		return wait.Do("Cancel this repair, and first repair the meta group on " + all[0].Damaged[0])
+	}
+	return wait.Do("Bring the other servers back. If most of them cannot start, restore the streams from a backup")
 }
 
 // checkMetaLog blocks the rebuild of the meta group's state while its log has entries from before the request. The
