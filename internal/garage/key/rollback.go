@@ -51,11 +51,11 @@ func (a Auditor) CheckNode(
 	ctx context.Context, cluster *v1beta2.GarageCluster, garage *adminapi.Client, done map[string]bool,
 ) error {
 	listed, err := garage.ListKeys(ctx)
-	if adminapi.IgnoreTooLarge(err) != nil {
-		return err
-	} else if err != nil {
-		a.Events.Warning(cluster, nil, "KeysNotChecked", "Revoke", "The list of keys is too large to check for a rollback")
-		return nil
+	if err != nil {
+		if adminapi.IgnoreTooLarge(err) == nil {
+			a.Events.Warning(cluster, nil, "KeysNotChecked", "Revoke", "The list of keys is too large to check for a rollback")
+		}
+		return adminapi.IgnoreTooLarge(err)
 	}
 	target, err := connect.Find(ctx, a.Client, client.ObjectKeyFromObject(cluster))
 	if err != nil { // edge gateways outlive the GarageCluster that they refer to

@@ -145,7 +145,7 @@ func moveOut(aside, to string) {
 		if err := errors.Join(os.MkdirAll(to, 0o750), copyFile(path, target), flush(to)); err != nil {
 			return errors.Join(err, os.Remove(target))
 		}
-		return os.Remove(path) //nolint:gosec // Garage is stopped, so nothing replaces the path
+		return os.Remove(path)
 	})
 }
 
