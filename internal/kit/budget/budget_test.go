@@ -13,15 +13,17 @@ import (
 	"time"
 )
 
-// withBudget runs a test with a budget of the given size, all of which must be free afterwards.
-func withBudget(t *testing.T, size int, test func(*testing.T)) {
+// setBudget gives a test a budget of the given size, all of which must be free afterwards.
+func setBudget(t *testing.T, size int) {
 	t.Helper()
-	defer func(original *pool) { process = original }(process)
+	original := process
 	process = &pool{free: size, accounts: map[string]*account{}}
-	synctest.Test(t, test)
-	if process.free != size || len(process.accounts) > 0 {
-		t.Errorf("%d of %d bytes are free, with %d accounts", process.free, size, len(process.accounts))
-	}
+	t.Cleanup(func() {
+		if process.free != size || len(process.accounts) > 0 {
+			t.Errorf("%d of %d bytes are free, with %d accounts", process.free, size, len(process.accounts))
+		}
+		process = original
+	})
 }
 
 func take(t *testing.T, namespace string, size int, want error) context.Context {
@@ -35,7 +37,8 @@ func take(t *testing.T, namespace string, size int, want error) context.Context 
 }
 
 func TestTheLargestNamespaceLosesItsMemory(t *testing.T) {
-	withBudget(t, 100, func(t *testing.T) {
+	setBudget(t, 100)
+	synctest.Test(t, func(t *testing.T) {
 		modest, large := take(t, "modest", 30, nil), take(t, "greedy", 25, nil)
 		small, _, _ := take(t, "greedy", 15, nil), take(t, "greedy", 15, nil), take(t, "greedy", 15, nil)
 		take(t, "greedy", 26, ErrExhausted)
@@ -51,7 +54,8 @@ func TestTheLargestNamespaceLosesItsMemory(t *testing.T) {
 }
 
 func TestCachedValuesAreDropped(t *testing.T) {
-	withBudget(t, 100, func(t *testing.T) {
+	setBudget(t, 100)
+	synctest.Test(t, func(t *testing.T) {
 		var charge Cached
 		dropped := make(chan string, 4)
 		set := func(name string, size int, lifetime time.Duration) {
@@ -72,7 +76,8 @@ func TestCachedValuesAreDropped(t *testing.T) {
 }
 
 func TestCachedValuesYieldToRequests(t *testing.T) {
-	withBudget(t, 89, func(t *testing.T) {
+	setBudget(t, 89)
+	synctest.Test(t, func(t *testing.T) {
 		for range 88 {
 			charge := &Cached{}
 			charge.Set("provider", strings.Repeat("x", smallValue+1), 0, func() {})
@@ -83,7 +88,8 @@ func TestCachedValuesYieldToRequests(t *testing.T) {
 }
 
 func TestARequestDoesNotCancelItsReconcile(t *testing.T) {
-	withBudget(t, 100, func(t *testing.T) {
+	setBudget(t, 100)
+	synctest.Test(t, func(t *testing.T) {
 		reconcile := take(t, "tenant", 90, nil)
 		_, request := Open(reconcile)
 		defer request.Release()
@@ -95,7 +101,8 @@ func TestARequestDoesNotCancelItsReconcile(t *testing.T) {
 
 func TestLargeRepliesTakeTurns(t *testing.T) {
 	const size = 4 << 20
-	withBudget(t, 3*size, func(t *testing.T) {
+	setBudget(t, 3*size)
+	synctest.Test(t, func(t *testing.T) {
 		var all sync.WaitGroup
 		for range 8 {
 			all.Go(func() {
@@ -112,7 +119,8 @@ func TestLargeRepliesTakeTurns(t *testing.T) {
 }
 
 func TestUnmarshalChargesForItemsAndResults(t *testing.T) {
-	withBudget(t, 100_000, func(t *testing.T) {
+	setBudget(t, 100_000)
+	synctest.Test(t, func(t *testing.T) {
 		ctx, colons := take(t, "tenant", 0, nil), `"\"`+strings.Repeat(":", 40_000)+`"`
 		for i, test := range []struct {
 			text string

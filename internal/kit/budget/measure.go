@@ -114,7 +114,7 @@ func referenced(v reflect.Value) (size int) {
 			size += memberBytes + int(value.Type().Size()) + referenced(key) + referenced(value)
 		}
 	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time](): // times share their locations
-		for i := range v.NumField() {
+		for i := range v.NumField() { //nolint:modernize // Fields also builds a StructField for each, which is slow
 			size += referenced(v.Field(i))
 		}
 	case (kind == reflect.Pointer || kind == reflect.Interface) && !v.IsNil():

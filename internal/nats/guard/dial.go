@@ -51,6 +51,7 @@ func Connect(ctx context.Context, servers []string, options ...nats.Option) (con
 		settings.Secure = settings.Secure || urls[i].Scheme == "tls" || urls[i].Scheme == "wss"
 	}
 	if !settings.NoRandomize {
+		//nolint:gosec // the order only spreads the load
 		rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
 	}
 	err = nats.ErrNoServers
