@@ -105,15 +105,17 @@ func Start(tb testing.TB) *Env {
 	if !stoppable {
 		tb.Fatal("TestMain must call env.Main, which stops the API server")
 	}
-	once.Do(func() {
-		if wrapperDir, errShared = os.MkdirTemp("", "holdfast-assets-"); errShared == nil {
-			shared, errShared = start(wrapperDir)
-		}
-	})
+	once.Do(startShared)
 	if errShared != nil {
 		tb.Fatal(errShared)
 	}
 	return shared
+}
+
+func startShared() {
+	if wrapperDir, errShared = os.MkdirTemp("", "holdfast-assets-"); errShared == nil {
+		shared, errShared = start(wrapperDir)
+	}
 }
 
 // StartAnother starts a second API server, which stands for another Kubernetes cluster, until the test ends.

@@ -102,9 +102,9 @@ func TestLeadersEvenOutWithFewMoves(t *testing.T) {
 	f.Expect(f.streamLeaders()).To(gomega.And(gomega.HaveLen(3), gomega.HaveEach(gomega.HaveLen(streams/3))))
 	f.Eventually(f.events).Should(gomega.ContainElements("first MoveStarted", "first MoveDone"))
 
-	f.awaitRequests("STATSZ", 5)
+	f.awaitPasses(5)
 	f.requests.Take()
-	f.awaitRequests("STATSZ", 10)
+	f.awaitPasses(10)
 	f.Expect(f.requests.Take()).NotTo(gomega.HaveKey(gomega.Satisfy(env.Request.Writes)))
 	f.Expect(f.leaderMoves()).To(gomega.Equal(moves))
 }
@@ -248,7 +248,7 @@ func TestBalancersStartNoMoveThatLeavesTheCluster(t *testing.T) {
 	f.Expect(f.sent("CANCEL_MOVE")).To(gomega.BeZero())
 
 	f.await(f.create("SystemBalancer", "checks", onSystem+"interval: 1s, moves: {placement: true}"), balanced)
-	f.awaitRequests("STATSZ", 3)
+	f.awaitPasses(3)
 	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
 
 	f.Must(f.js.DeleteStream(t.Context(), "b"))
@@ -270,7 +270,7 @@ func TestSystemBalancerMovesNoReplicaWithoutATagOfItsCluster(t *testing.T) {
 	system := f.create("SystemBalancer", "system", onSystem+"interval: 1s, moves: {leader: false, placement: true}")
 	f.Eventually(f.field).WithArguments(system, "waits").Should(gomega.WithTransform(
 		func(waits any) string { return fmt.Sprint(waits) }, gomega.ContainSubstring("no tag sets this cluster apart")))
-	f.awaitRequests("STATSZ", 5)
+	f.awaitPasses(5)
 	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
 	f.retag(f.servers[2], "site:east")
 	f.Eventually(f.located(f.js, "large")).Should(gomega.MatchRegexp("east-[12] messages=1"))

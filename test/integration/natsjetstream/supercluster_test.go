@@ -274,7 +274,8 @@ func (f *fixture) metric(name string) (sum float64) {
 	return 0
 }
 
-func (f *fixture) awaitRequests(part string, n int) {
+func (f *fixture) awaitPasses(n int) {
 	f.Helper()
+	const part = "STATSZ"
 	f.Eventually(f.sent).WithArguments(part).Should(gomega.BeNumerically(">=", f.sent(part)+n))
 }
