@@ -213,6 +213,9 @@ func TestLogDescribesRollout(t *testing.T) {
 			t.Errorf("logged %d waits, want at least 3; actions (-want +got):\n%s", waits, diff)
 		}
 
+		o.runUntil("the replicas are verified", 5*time.Minute, func() bool {
+			return meta.IsStatusConditionTrue(o.Cluster().Status.Conditions, v1beta2.ConditionFullyReplicated)
+		})
 		o.log.Reset()
 		start := time.Now()
 		o.runUntil("five minutes pass", time.Hour, func() bool { return time.Since(start) > 5*time.Minute })
