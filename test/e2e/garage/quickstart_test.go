@@ -3,11 +3,15 @@
 package garage_test
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"testing"
 	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -39,6 +43,11 @@ func TestQuickstartBecomesReadyAndScalesUp(t *testing.T) {
 	checkNotRestarted(f, three)
 
 	f.VerifyLoad(load)
+	f.Must(framework.Until(ctx, 20*time.Minute, "the replicas to be verified", func(context.Context) (bool, string) {
+		f.Must(f.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
+		found := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated)
+		return found.Reason == v1beta2.ReasonReplicasVerified, found.Message
+	}))
 	f.ExpectSteadyState()
 }
 
