@@ -61,7 +61,7 @@ func TestPowerCutLosesObjectsWithoutFsync(t *testing.T) {
 	f.ExpectLoss(load)
 }
 
-// TestNewNodeSurvivesPowerCuts cuts the power when the node has just written its key, and when it has just become ready.
+// TestNewNodeSurvivesPowerCuts cuts the power when the node has just written its key, and when it is just ready.
 func TestNewNodeSurvivesPowerCuts(t *testing.T) {
 	tier.FullOnly(t)
 	f := garageenv.Wrap(shard.Start(t, framework.Garage()))
