@@ -22,6 +22,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
@@ -154,7 +155,8 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 		b = settled.Check(t.Context(), client, overSYS, true)
 		return a.Settled && b.Settled
 	})
-	if diff := cmp.Diff(a, b, cmpopts.IgnoreFields(settled.ServerFacts{}, "Uptime")); diff != "" {
+	if diff := cmp.Diff(a, b, cmpopts.IgnoreFields(settled.ServerFacts{}, "Uptime", "MetaLog"),
+		cmpopts.IgnoreFields(replicas.Contents{}, "Samples")); diff != "" {
 		t.Errorf("verdicts (-HTTP +$SYS):\n%s", diff)
 	}
 	for _, server := range p.servers {
@@ -166,7 +168,7 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(byHTTP, bySYS, cmpopts.EquateEmpty(),
+		if diff := cmp.Diff(byHTTP, bySYS, cmpopts.EquateEmpty(), cmpopts.IgnoreTypes(monitorapi.MetaLog{}),
 			cmpopts.IgnoreFields(monitorapi.Peer{}, "Current")); diff != "" {
 			t.Errorf("JSZ of %s (-HTTP +$SYS):\n%s", server.Name, diff)
 		}

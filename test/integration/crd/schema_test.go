@@ -241,6 +241,7 @@ var kinds = map[string]struct {
 		`Settled .status.conditions[?(@.type=="Settled")].status`,
 		`Progress .status.conditions[?(@.type=="Progressing")].reason`,
 		"Age .metadata.creationTimestamp",
+		`Agree .status.conditions[?(@.type=="ReplicasAgree")].status (wide)`,
 		`Doing .status.conditions[?(@.type=="Progressing")].message (wide)`,
 	}},
 	trustFile: {11, []string{`Ready .status.conditions[?(@.type=="Ready")].status`, "Age .metadata.creationTimestamp"}},

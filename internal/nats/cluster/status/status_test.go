@@ -88,6 +88,8 @@ func TestBuildHealthy(t *testing.T) {
 			condition("Ready", metav1.ConditionTrue, "AllServersReady", "3 of 3 servers ready"),
 			condition("Settled", metav1.ConditionTrue, "AllGroupsCurrent", "all"),
 			condition("Progressing", metav1.ConditionFalse, "UpToDate", "All servers match the spec."),
+			condition("ReplicasAgree", metav1.ConditionTrue, "CountsMatch",
+				"the message counts of the replicas show no lasting difference"),
 		},
 	}
 	got := Build(healthy(), now)
