@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
 // settledRows covers clusters in steady state.
@@ -27,7 +28,7 @@ func settledRows() []group {
 			{name: "a queue is not empty although its worker is idle", pitfalls: []int{2}, run: idleIsNotEmpty},
 			{
 				name:  "variables are read and set, or refused with status 200",
-				calls: "GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables,
+				calls: "GetScrub GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables,
 			},
 			{name: "each repair starts a named worker that finishes", calls: "LaunchRepairOperation", run: repairs},
 			{name: "the other repairs start none", run: repairsWithoutWorker},
@@ -174,6 +175,10 @@ func variables(l fixture) {
 	must[adminapi.NodeID](l)(c.SetWorkerVariable(l.Context(), "resync-tranquility", "0"))
 	if got := get("resync-tranquility"); got != "0" {
 		l.Errorf("resync-tranquility is %q", got)
+	}
+	running := []adminapi.Worker{{Name: adminapi.ScrubWorker, Progress: fact.Known("1%")}}
+	if scrub, err := l.client(0).GetScrub(l.Context(), running); err != nil || scrub.CompletedAt.Unix() > 0 {
+		l.Errorf("during the first scrub: %+v, %v", scrub, err)
 	}
 	if got := get("scrub-last-completed"); (got == "never") == l.before(before24) {
 		l.Errorf("scrub-last-completed is %q", got)

@@ -249,6 +249,7 @@ var kinds = map[string]struct {
 	garageFile: {170, []string{
 		"Storage .status.storageReplicas", "Gateway .status.gatewayReplicas",
 		"Ready .status.readyReplicas", "Zone .spec.zone", "Phase .status.phase",
+		`Replicated .status.conditions[?(@.type=="FullyReplicated")].status (wide)`,
 		"Diagnosis .status.layoutDiagnosis (wide)", "Age .metadata.creationTimestamp",
 	}},
 	bucketFile: {60, []string{
@@ -284,7 +285,9 @@ var kinds = map[string]struct {
 	}},
 	nodeFile: {80, []string{
 		"Cluster .spec.clusterRef.name", "Zone .status.zone", "Capacity .spec.capacity", "Connected .status.connected",
-		"InLayout .status.inLayout", "Pool .spec.nodeLocalPoolName (wide)", "Node .spec.kubernetesNodeName (wide)",
+		"InLayout .status.inLayout", "Replication .status.replication.state (wide)",
+		"Backlog .status.replication.backlog (wide)", "Scrubbed .status.scrub.completedAt (wide)",
+		"Pool .spec.nodeLocalPoolName (wide)", "Node .spec.kubernetesNodeName (wide)",
 		"Age .metadata.creationTimestamp",
 	}},
 }
