@@ -56,7 +56,7 @@ var advice = map[string]string{
 	v1alpha1.ReasonJobFailed:         "Use the same version for the controller and the agent",
 	v1alpha1.ReasonNotRestored:       "Restore it. If it is meant to be empty, exclude it until it has data",
 	v1alpha1.ReasonNoRoom:            "Raise the GarageBucket's quota, or add storage to the GarageCluster",
-	owner.ReasonHeldByOtherCluster:   "After the loss of a Kubernetes cluster, use kubectl holdfast recover",
+	owner.ReasonHeldByOtherCluster:   "After the loss of a Kubernetes cluster, use the plugin's recover command",
 }
 
 // copyAdvice overrides advice for a HoldfastCopy.

@@ -65,7 +65,7 @@ func (r *Recovery) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	r.Printer.Field(view.Green, "Done", "The recovery is complete. To see what remains, run: kubectl holdfast status -A")
+	r.Printer.Field(view.Green, "Done", "The recovery is complete. The status command shows what remains.")
 	return nil
 }
 
