@@ -16,7 +16,8 @@ import (
 var (
 	// decisionPackages matches the files that may hold decision code, and wiringPackages the exceptions among them.
 	decisionPackages = regexp.MustCompile(
-		`^internal/(\w+/cluster|nats/(settled|replicas|grants|auth/revocation|jetstream/(config|discard|lifecycle|placement))` +
+		`^internal/(\w+/cluster|nats/(settled|replicas|grants|auth/revocation` +
+			`|jetstream/(config|discard|lifecycle|placement))` +
 			`|rook/(replace|room|degraded|disks|rookapi)|kit/(gates|fact)|backup/retention)/` +
 			`|^internal/backup/\w+/consent\.go`,
 	)

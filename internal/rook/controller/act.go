@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -41,7 +42,7 @@ func (o *operation) act(ctx context.Context, plan replace.Plan) error {
 func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	switch record := plan.Record; plan.Action {
 	case replace.Forget:
-		return o.finish(ctx, plan)
+		return finish(ctx, o.ceph(), plan)
 	case replace.MarkOut:
 		return o.ceph().MarkOut(ctx, o.id)
 	case replace.MarkIn:
@@ -71,12 +72,12 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 }
 
 // finish keeps what a later request needs from the record, and deletes the key that is no longer needed.
-func (o *operation) finish(ctx context.Context, plan replace.Plan) (err error) {
+func finish(ctx context.Context, c ceph.Client, plan replace.Plan) (err error) {
 	if plan.Notice.Reason == replace.ReasonCancelled {
-		err = o.ceph().KeepScrubs(ctx, plan.Record.UUID, plan.Record.ScrubHistory)
+		err = c.KeepScrubs(ctx, plan.Record.UUID, plan.Record.ScrubHistory)
 	}
 	if err == nil && plan.DropsKey() {
-		err = o.ceph().DropKeptKey(ctx, plan.Record.UUID)
+		err = c.DropKeptKey(ctx, plan.Record.UUID)
 	}
 	return err
 }

@@ -164,7 +164,7 @@ func decide[T any](
 func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycle.Step, error) {
 	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
 	if err == nil && state.Current != nil && next.Desired != nil && !s.IsConsumer() {
-		err = s.checkReplicas(ctx, state.Current, next.Desired)
+		err = checkReplicas(ctx, s, state.Current, next.Desired)
 	}
 	if err != nil {
 		return next, err

@@ -54,7 +54,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 
 // checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the
 // leader's, whatever it stores.
-func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desired config.Config) error {
+func checkReplicas(ctx context.Context, s *session, current *jsapi.Info, desired config.Config) error {
 	if config.Same(current.Config, desired, "num_replicas") && config.Same(current.Config, desired, "placement") {
 		return nil
 	}
