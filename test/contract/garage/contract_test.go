@@ -141,6 +141,7 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 		UpdateKey DeleteKey ListBucketsInfo ListKeysInfo ListAdminTokens DeleteAdminToken`) {
 		called[call] = true
 	}
+	called["GetScrub"] = true // it has no endpoint of its own, and the row of GetWorkerVariable runs it
 	methods := map[string]bool{}
 	for method := range reflect.TypeFor[*adminapi.Client]().Methods() {
 		methods[method.Name] = true

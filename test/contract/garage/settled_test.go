@@ -28,7 +28,7 @@ func settledRows() []group {
 			{name: "a queue is not empty although its worker is idle", pitfalls: []int{2}, run: idleIsNotEmpty},
 			{
 				name:  "variables are read and set, or refused with status 200",
-				calls: "GetScrub GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables,
+				calls: "GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables,
 			},
 			{name: "each repair starts a named worker that finishes", calls: "LaunchRepairOperation", run: repairs},
 			{name: "the other repairs start none", run: repairsWithoutWorker},
