@@ -325,7 +325,7 @@ spec:
                     description: lastWrite is the time of the target's newest object.
                       An acknowledgement does not cover later ones.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -371,7 +371,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -507,7 +507,7 @@ spec:
                       description: expiresAt is when a temporary credential expires
                         at the latest.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -576,7 +576,7 @@ spec:
               finishedAt:
                 description: finishedAt is when it completed or failed.
                 format: date-time
-                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
@@ -688,7 +688,7 @@ spec:
                     description: waitingSince is when a source of this Job was first
                       unavailable.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -860,7 +860,7 @@ spec:
                     startedAt:
                       description: startedAt is when the backup began.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -877,7 +877,7 @@ spec:
               startedAt:
                 description: startedAt is when the operation started.
                 format: date-time
-                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
@@ -916,7 +916,7 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -995,7 +995,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string

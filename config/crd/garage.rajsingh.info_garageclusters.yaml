@@ -5682,7 +5682,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -5767,7 +5767,7 @@ spec:
                     description: completedAt is when the migration completed or was
                       abandoned.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -5797,7 +5797,7 @@ spec:
                   phaseStartedAt:
                     description: phaseStartedAt is when the current phase began.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -5811,14 +5811,14 @@ spec:
                     description: resumedAt is when all objects were readable again
                       and the downtime ended.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
                   startedAt:
                     description: startedAt is when the downtime began.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -5948,7 +5948,7 @@ spec:
                   triggeredAt:
                     description: triggeredAt is when the operation started.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6243,7 +6243,7 @@ spec:
                       description: lastSeen is when the site became disconnected.
                         It is unset while the site is connected.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -6296,7 +6296,7 @@ spec:
                   verifiedAt:
                     description: verifiedAt is when the last verification ended.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6330,7 +6330,7 @@ spec:
                     description: completedAt is when the site had no data and no role
                       left. The GarageCluster can then be deleted.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6363,7 +6363,7 @@ spec:
                   startedAt:
                     description: startedAt is when the operator accepted the request.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6400,7 +6400,7 @@ spec:
                           description: doneAt is when the repair was first seen finished
                             without errors.
                           format: date-time
-                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           maxItems: 0
                           minItems: 1
                           type: string
@@ -6431,7 +6431,7 @@ spec:
                           description: startedAt is when the operator decided to launch
                             the repair.
                           format: date-time
-                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           maxItems: 0
                           minItems: 1
                           type: string
@@ -6454,7 +6454,7 @@ spec:
                   completedAt:
                     description: completedAt is when every phase had passed.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6475,7 +6475,7 @@ spec:
                           description: doneAt is when the repair was first seen finished
                             without errors.
                           format: date-time
-                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           maxItems: 0
                           minItems: 1
                           type: string
@@ -6506,7 +6506,7 @@ spec:
                           description: startedAt is when the operator decided to launch
                             the repair.
                           format: date-time
-                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           maxItems: 0
                           minItems: 1
                           type: string
@@ -6537,7 +6537,7 @@ spec:
                     description: earliestEnd is the earliest time at which the drain
                       can complete, given Garage's fixed delays.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6572,7 +6572,7 @@ spec:
                         description: orderedAt is when the operator requested the
                           scan.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         type: string
@@ -6610,7 +6610,7 @@ spec:
                         description: orderedAt is when the operator requested the
                           scan.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         type: string
@@ -6662,7 +6662,7 @@ spec:
                     description: quietSince is when the node's metadata tables became
                       empty.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6681,7 +6681,7 @@ spec:
                         description: doneAt is when the repair was first seen finished
                           without errors.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         type: string
@@ -6711,7 +6711,7 @@ spec:
                         description: startedAt is when the operator decided to launch
                           the repair.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         type: string
@@ -6791,7 +6791,7 @@ spec:
                     description: settledAt is when all members had stopped using older
                       layout versions.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -6809,7 +6809,7 @@ spec:
                         description: doneAt is when the repair was first seen finished
                           without errors.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         type: string
@@ -6839,7 +6839,7 @@ spec:
                         description: startedAt is when the operator decided to launch
                           the repair.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         type: string
@@ -6857,7 +6857,7 @@ spec:
                   startedAt:
                     description: startedAt is when the drain started.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -7010,7 +7010,7 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -7089,7 +7089,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string

@@ -242,7 +242,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -299,7 +299,7 @@ spec:
                 description: lastSyncedTime is when a successful sync last changed
                   this status. It does not advance in steady state.
                 format: date-time
-                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
@@ -312,7 +312,7 @@ spec:
                 description: nextCheckTime is when a Terminal condition is checked
                   again under terminalPolicy Retry.
                 format: date-time
-                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
@@ -366,7 +366,7 @@ spec:
                       time:
                         description: time is when the server reported it.
                         format: date-time
-                        pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                         maxItems: 0
                         minItems: 1
                         maxLength: 64
@@ -379,7 +379,7 @@ spec:
                   created:
                     description: created is when the object was created on the server.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     maxLength: 64
@@ -443,7 +443,7 @@ spec:
                           description: lastContact is set if the origin is not connected,
                             but has been since the stream's leader started.
                           format: date-time
-                          pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                           maxItems: 0
                           minItems: 1
                           type: string
@@ -549,7 +549,7 @@ spec:
                   started:
                     description: started is when the servers began the move.
                     format: date-time
-                    pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
@@ -579,7 +579,7 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -658,7 +658,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string

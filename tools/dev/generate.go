@@ -65,7 +65,7 @@ const (
 )
 
 // timePattern leaves out what the format date-time accepts and metav1.Time rejects, such as a lowercase T.
-const timePattern = `^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`
+const timePattern = `^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`
 
 // missingBounds returns the keywords that limit a schema to the values that its Go type decodes. line is one keyword
 // of the schema, and has reports whether it has another.

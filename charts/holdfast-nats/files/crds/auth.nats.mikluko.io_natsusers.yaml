@@ -279,7 +279,7 @@ spec:
                         lastTransitionTime is the last time the condition transitioned from one status to another.
                         This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -336,7 +336,7 @@ spec:
                 description: expiresAt is when the current JWT expires. It is set
                   only with spec.jwtTTL.
                 format: date-time
-                pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 maxItems: 0
                 minItems: 1
                 type: string
@@ -380,7 +380,7 @@ spec:
                       description: at is the revocation time. JWTs issued in or before
                         that second are invalid.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -389,7 +389,7 @@ spec:
                         expiredBy is a time by which every revoked JWT has expired. The revocation is removed five minutes later. It is
                         set only for a generated key of a user with spec.jwtTTL.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -426,7 +426,7 @@ spec:
                         deadline is when the wait starts to need the user. Nothing else happens at that time. It is absent for work that
                         can take any time, such as copying data.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
@@ -505,7 +505,7 @@ spec:
                     since:
                       description: since is when this gate closed in this step.
                       format: date-time
-                      pattern: ^[\d-]{10}T[\d:]{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       maxItems: 0
                       minItems: 1
                       type: string
