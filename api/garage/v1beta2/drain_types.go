@@ -40,8 +40,8 @@ type StorageDrain struct {
 	// startedAt is when the drain started.
 	// +required
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// scrubAfter is the end of the latest scrub before the drain, in Unix milliseconds. If it is set, every storage node
-	// must complete a later scrub before the role is removed.
+	// scrubAfter is the time, in Unix milliseconds, after which
+	// each node must complete a scrub.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ScrubAfter int64 `json:"scrubAfter,omitempty"`

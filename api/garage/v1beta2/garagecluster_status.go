@@ -105,7 +105,7 @@ type GarageClusterStatus struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ReplicationFactor int32 `json:"replicationFactor,omitempty"`
-	// replication records the verification behind the FullyReplicated condition. Each GarageNode reports its backlog.
+	// replication records the last check of the replicas.
 	// +optional
 	Replication ReplicationStatus `json:"replication,omitzero"`
 	// factorMigration records the latest change of the replication factor.

@@ -27,15 +27,15 @@ const AnnotationAcceptMetadata = "garage.rajsingh.info/accept-metadata"
 // ReplicationStatus records the last verification that all data has all of its replicas.
 // +kubebuilder:validation:MinProperties=1
 type ReplicationStatus struct {
-	// verifiedAt is when the last verification ended.
+	// verifiedAt is when the check ended.
 	// +optional
 	VerifiedAt *metav1.Time `json:"verifiedAt,omitempty"`
-	// layoutHash is a digest of the storage roles that were verified.
+	// layoutHash is a digest of the verified roles.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	LayoutHash string `json:"layoutHash,omitempty"`
-	// outdated is true if there has been an outage or a layout change since then.
+	// outdated is true after an outage or layout change.
 	// +optional
 	Outdated *bool `json:"outdated,omitempty"`
 }

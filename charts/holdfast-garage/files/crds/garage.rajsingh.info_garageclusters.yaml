@@ -6279,22 +6279,19 @@ spec:
                 minimum: 0
                 type: integer
               replication:
-                description: replication records the verification behind the FullyReplicated
-                  condition. Each GarageNode reports its backlog.
+                description: replication records the last check of the replicas.
                 minProperties: 1
                 properties:
                   layoutHash:
-                    description: layoutHash is a digest of the storage roles that
-                      were verified.
+                    description: layoutHash is a digest of the verified roles.
                     maxLength: 64
                     minLength: 1
                     type: string
                   outdated:
-                    description: outdated is true if there has been an outage or a
-                      layout change since then.
+                    description: outdated is true after an outage or layout change.
                     type: boolean
                   verifiedAt:
-                    description: verifiedAt is when the last verification ended.
+                    description: verifiedAt is when the check ended.
                     format: date-time
                     pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
@@ -6776,8 +6773,8 @@ spec:
                     type: integer
                   scrubAfter:
                     description: |-
-                      scrubAfter is the end of the latest scrub before the drain, in Unix milliseconds. If it is set, every storage node
-                      must complete a later scrub before the role is removed.
+                      scrubAfter is the time, in Unix milliseconds, after which
+                      each node must complete a scrub.
                     format: int64
                     minimum: 1
                     type: integer
