@@ -69,7 +69,8 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 	home, watched, other := in.env.Namespace(t), in.env.Namespace(t), in.env.Namespace(t)
 	found := c.rendered(t, home, map[string]any{"watchNamespaces": []any{watched}})
 	for _, object := range found {
-		if strings.HasPrefix(object.GetKind(), "Role") || strings.HasSuffix(object.GetName(), "-finalizers") {
+		if strings.HasPrefix(object.GetKind(), "Role") || strings.HasSuffix(object.GetName(), "-finalizers") ||
+			strings.HasSuffix(object.GetName(), "-everywhere") {
 			in.Must(in.env.Client.Create(t.Context(), object.DeepCopy()))
 			t.Cleanup(func() { _ = in.env.Client.Delete(context.Background(), object) })
 		}
