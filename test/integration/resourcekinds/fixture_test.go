@@ -57,8 +57,10 @@ func start(t *testing.T) *fixture {
 	f.startGarage()
 	f.startNATS()
 	f.CreateSecret("vault", map[string]string{"access-key-id": "a", "secret-access-key": "b"})
+	clusterID, err := owner.ReadCluster(t.Context(), f.Client)
+	f.Must(err)
 	backups := &backupcontroller.Controller{
-		ResyncPeriod: resync, Registry: prometheus.NewRegistry(), Clock: clock.RealClock{},
+		ClusterID: clusterID, ResyncPeriod: resync, Registry: prometheus.NewRegistry(), Clock: clock.RealClock{},
 	}
 	backups.Agent.Image = "agent"
 	env.Run(t, f.user("holdfast-backup", "controller"), backupcontroller.ManagerOptions(), backups.Setup)
