@@ -71,7 +71,8 @@ func TestControllerReleasesResourcesOfADeletedNamespace(t *testing.T) {
 	for _, object := range found {
 		if strings.HasPrefix(object.GetKind(), "Role") || strings.HasSuffix(object.GetName(), "-finalizers") ||
 			strings.HasSuffix(object.GetName(), "-everywhere") {
-			in.Must(in.env.Client.Create(t.Context(), object.DeepCopy()))
+			in.Must(in.env.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
+				client.ForceOwnership, client.FieldOwner("helm")))
 			t.Cleanup(func() { _ = in.env.Client.Delete(context.Background(), object) })
 		}
 	}
