@@ -187,7 +187,8 @@ func TestRestartHappensOnce(t *testing.T) {
 func TestLeaderMoves(t *testing.T) {
 	for want, r := range map[string]Request{
 		`a ["x"]`: request("", "", "Fhf"), `a ["" "x"]`: request("", "", "fHf"),
-		`b ["" "y"]`: request("a", "b", "Fhh"), ` ["" "x"]`: request("", "", "fHh"), ` ["x"]`: request("", "", "Fh"), ` []`: request("a", "c", "Ffl"),
+		`b ["" "y"]`: request("a", "b", "Fhh"), ` ["" "x"]`: request("", "", "fHh"),
+		` ["x"]`: request("", "", "Fh"), ` []`: request("a", "c", "Ffl"),
 	} {
 		now := r.Groups[orders]
 		now.Consumers = map[string]string{"x": "b", "y": "a", "z": ""}
