@@ -216,7 +216,7 @@ func TestInterruptedSuspensionOfATenantsKeyNeedsNoGrant(t *testing.T) {
 	alice.deleteAndWait(keyKind, "app")
 	f.Expect(f.observed("photos").Keys).To(gomega.BeEmpty())
 
-	// The suspended key is nobody's previous key.
+	// A suspended key cannot be claimed as a previous key.
 	alice.ready(keyKind, "heir", "")
 	alice.forge(keyKind, "heir", `"previousKey":{"accessKeyId":%q}`, id)
 	f.Eventually(func() *v1beta1.PreviousKey { return alice.key("heir").PreviousKey }).Should(gomega.BeNil())

@@ -21,7 +21,7 @@ var (
 	gateDatabase = wait.Gate{Name: "MetadataDatabaseIntact", Reason: v1beta2.ReasonMetadataDamaged}
 	// gateRequest waits for the user to correct or remove a request for a metadata repair that has no effect.
 	gateRequest = wait.Gate{Name: "RepairRequestValid", Reason: v1beta2.ReasonRecoveryBlocked}
-	// gatePeers waits for the storage nodes that may have an intact replica of a database that is to be repaired.
+	// gatePeers waits for the storage nodes that may have an intact replica of the damaged database.
 	gatePeers = wait.Gate{Name: "RepairPeersReady", Patience: wait.Startup, Reason: v1beta2.ReasonRepairingMetadata}
 	// gateSource waits for the user to choose a snapshot, because no intact replica of some metadata may remain.
 	gateSource = wait.Gate{Name: "SnapshotChosen", Reason: v1beta2.ReasonNoIntactMetadata}
