@@ -54,6 +54,11 @@ type NodeReplication struct {
 	// database is set while the metadata database may be empty or rolled back.
 	// +optional
 	Database DatabaseDoubt `json:"database,omitempty"`
+	// unknownBlock is the hash of a block file that no database refers to, as after a rollback of all replicas.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	UnknownBlock string `json:"unknownBlock,omitempty"`
 	// minBlockReferences is about half the number of rows in the block_ref table, while the database is not in doubt.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
@@ -76,4 +81,9 @@ type NodeScrub struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	TotalCorruptBlocks int64 `json:"totalCorruptBlocks,omitempty"`
+	// readError is set from a failure to read a block until a later process has completed a scrub without one.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	ReadError string `json:"readError,omitempty"`
 }
