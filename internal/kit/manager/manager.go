@@ -6,12 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/retry"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,6 +29,8 @@ import (
 const (
 	// reconcileTimeout cancels a reconcile that is stuck on an unresponsive server.
 	reconcileTimeout = time.Minute
+	// crdAttempts is the number of seconds for which a missing CRD delays the start, before it is an error.
+	crdAttempts = 25
 
 	firstRetry = 250 * time.Millisecond
 	lastRetry  = time.Minute
@@ -52,7 +58,13 @@ func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := manager.New(cluster, settings)
+	// Helm creates the CRDs together with the Deployment, so the API server may not serve them yet.
+	var m manager.Manager
+	_ = retry.OnError(wait.Backoff{Duration: time.Second, Steps: crdAttempts}, meta.IsNoMatchError, func() error {
+		settings.Cache.ByObject = maps.Clone(o.Cached) // an attempt writes its defaults there
+		m, err = manager.New(cluster, settings)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("creating the manager: %w", err)
 	}
@@ -78,10 +90,8 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 	lease := rest.CopyConfig(cluster)
 	lease.RateLimiter = nil
 	return manager.Options{
-		Scheme: o.Scheme,
-		Cache: cache.Options{
-			ByObject: o.Cached, DefaultNamespaces: namespaces, ReaderFailOnMissingInformer: true,
-		},
+		Scheme:    o.Scheme,
+		Cache:     cache.Options{DefaultNamespaces: namespaces, ReaderFailOnMissingInformer: true},
 		NewCache:  newCache,
 		NewClient: newCacheAwareClient(o.Cached),
 		Client: client.Options{

@@ -102,6 +102,31 @@ func status(trust *x509.CertPool, url, token string) int {
 
 func probe(o manager.Options, path string) int { return status(nil, "http://"+o.ProbeAddress+path, "") }
 
+// lateDiscovery hides an API group from the first two attempts to find it.
+type lateDiscovery struct {
+	http.RoundTripper
+	misses *atomic.Int32
+}
+
+func (l lateDiscovery) RoundTrip(request *http.Request) (*http.Response, error) {
+	request = request.Clone(request.Context())
+	request.Header.Set("Accept", "application/json") // aggregated discovery would include the group's kinds
+	if request.URL.Path == "/apis/coordination.k8s.io/v1" && l.misses.Add(1) <= 2 {
+		request.URL.Path = "/apis/missing.example.com/v1"
+	}
+	return l.RoundTripper.RoundTrip(request)
+}
+
+func TestStartWaitsUntilItsKindsAreServed(t *testing.T) {
+	e, g := env.Start(t), gomega.NewWithT(t)
+	o, cluster, misses := options(e.Namespace(t)), rest.CopyConfig(e.Config), new(atomic.Int32)
+	o.Cached[&coordinationv1.Lease{}] = cache.ByObject{}
+	cluster.Wrap(func(next http.RoundTripper) http.RoundTripper { return lateDiscovery{next, misses} })
+	start(t, cluster, o)
+	g.Eventually(probe, waitTimeout).WithArguments(o, "/readyz").Should(gomega.Equal(http.StatusOK))
+	g.Expect(misses.Load()).To(gomega.BeNumerically(">", 2))
+}
+
 func TestLeaderHandover(t *testing.T) {
 	e := env.Start(t)
 	g := gomega.NewWithT(t)
