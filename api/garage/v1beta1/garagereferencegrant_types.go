@@ -72,7 +72,7 @@ type GrantLimits struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	MaxBuckets *int64 `json:"maxBuckets,omitempty"`
-	// maxKeys is the number of keys. The two keys of a rotation count as one.
+	// maxKeys is the number of keys, by default 1000. The two keys of a rotation count as one.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	MaxKeys *int64 `json:"maxKeys,omitempty"`

@@ -168,8 +168,8 @@ spec:
                     minimum: 0
                     type: integer
                   maxKeys:
-                    description: maxKeys is the number of keys. The two keys of a
-                      rotation count as one.
+                    description: maxKeys is the number of keys, by default 1000. The
+                      two keys of a rotation count as one.
                     format: int64
                     minimum: 0
                     type: integer
