@@ -1,5 +1,5 @@
 # Prevents a tenant from removing the auth controller's finalizers, which would delete a NatsUser or NatsAccount without
-# revoking its access. The controller and cluster administrators are recognized by their permission to update status.
+# revoking its access. The controller and cluster administrators are recognized by the cluster-wide verb attest.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -19,11 +19,11 @@ spec:
         name in oldObject.metadata.?finalizers.orValue([]) && !(name in object.metadata.?finalizers.orValue([])))
   validations:
   - expression: |-
-      !variables.removed || authorizer.group(request.resource.group).resource(request.resource.resource)
-        .subresource('status').namespace(request.namespace).name(request.name).check('update').allowed()
+      !variables.removed ||
+      authorizer.group(request.resource.group).resource(request.resource.resource).check('attest').allowed()
     reason: Forbidden
     message: >-
-      Removing this finalizer would skip the revocation, so it requires permission to update the status subresource.
+      Removing this finalizer would skip the revocation, so it requires the verb attest in all namespaces.
       If a deletion is blocked, see the Ready condition. To edit the object, use kubectl apply instead of replace.
 ---
 apiVersion: admissionregistration.k8s.io/v1

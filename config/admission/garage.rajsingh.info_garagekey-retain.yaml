@@ -1,5 +1,5 @@
-# Keeps a tenant's key from outliving its GarageKey, after which the operator could not revoke its permissions. Users
-# who can write the status are exempt, because they could also erase the record of the key.
+# Keeps a tenant's key from outliving its GarageKey, after which the operator could not revoke its permissions. The
+# operator and cluster administrators are recognized by the cluster-wide verb attest, which no Role can give.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -29,12 +29,11 @@ spec:
   validations:
   - expression: |-
       !variables.removesFinalizer && !variables.setsRetain ||
-      authorizer.group('garage.rajsingh.info').resource('garagekeys').subresource('status')
-      .namespace(request.namespace).check('update').allowed()
+      authorizer.group('garage.rajsingh.info').resource('garagekeys').check('attest').allowed()
     reason: Forbidden
     message: >-
-      A key in another namespace's GarageCluster must be deleted with its GarageKey. Only an administrator who can
-      update garagekeys/status can set deletionPolicy to Retain or remove the finalizer.
+      A key in another namespace's GarageCluster must be deleted with its GarageKey. Only an administrator with the
+      verb attest in all namespaces can set deletionPolicy to Retain or remove the finalizer.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -257,3 +257,14 @@ func Policy(tb testing.TB, c client.Client, namespace, file string) {
 		}
 	}
 }
+
+// WildcardUser returns a client that a Role allows everything in the fixture's namespace.
+func (f *Fixture) WildcardUser() client.Client {
+	f.Helper()
+	anything := []string{"*"}
+	role := &rbacv1.Role{Rules: []rbacv1.PolicyRule{{APIGroups: anything, Resources: anything, Verbs: anything}}}
+	role.Namespace = f.Namespace
+	user, err := client.New(f.Env.UserWithRole(f.TB, role), client.Options{})
+	f.Must(err)
+	return user
+}

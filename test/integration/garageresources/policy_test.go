@@ -6,11 +6,9 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -22,19 +20,23 @@ func TestTenantCannotLeaveKeyBehind(t *testing.T) {
 	f := startHandle(t, 1)
 	eve := f.tenant(1)
 	env.Policy(t, f.Client, eve.Namespace, "garage.rajsingh.info_garagekey-retain.yaml")
-	user, err := client.New(f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{{
-		APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"garagekeys"}, Verbs: []string{"*"},
-	}}}), client.Options{})
-	f.Must(err)
+	env.Policy(t, f.Client, eve.Namespace, "garage.rajsingh.info_status.yaml")
+	user := eve.WildcardUser()
 	patch := func(name, body string) error {
 		return user.Patch(t.Context(), eve.Object(keyKind, name), client.RawPatch(types.MergePatchType, []byte(body)),
 			client.DryRunAll)
 	}
 	rejected := failWith("Only an administrator")
-	f.apply(grantKind, "tenants", "from: [{kind: GarageKey, namespaceSelector: {}}]")
+	f.apply(grantKind, "tenants", clusterGrant)
 	eve.ready(keyKind, "app", "")
 	f.Eventually(patch).WithArguments("app", release).Should(rejected)
 	f.Expect(patch("app", retain)).To(rejected)
+	eve.ready(bucketKind, "app", "")
+	for _, kind := range []string{keyKind, bucketKind} {
+		f.Eventually(func() error {
+			return user.Status().Patch(t.Context(), eve.Object(kind, "app"), mergePatch(`{"status":null}`), client.DryRunAll)
+		}).Should(failWith("attest"))
+	}
 	created := eve.Object(keyKind, "new")
 	created.Object["spec"] = map[string]any{
 		"deletionPolicy": "Retain", "clusterRef": map[string]any{"name": "garage", "namespace": f.Namespace},

@@ -113,14 +113,7 @@ func TestTenantCannotRemoveFinalizers(t *testing.T) {
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	env.Policy(t, l.Client, l.Namespace, "auth.nats.mikluko.io_finalizers.yaml")
-	tenant, err := client.New(l.Env.UserWithRole(t, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace},
-		Rules: []rbacv1.PolicyRule{{
-			APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"natsaccounts", "natsusers"},
-			Verbs: []string{"*"},
-		}},
-	}), client.Options{})
-	l.Must(err)
+	tenant := l.WildcardUser()
 	credentials, strip := l.credentials("shop"), l.mergePatch("metadata: {finalizers: null}")
 	for kind, name := range map[string]string{userKind: "shop", accountKind: "orders"} {
 		l.Eventually(func() error { return tenant.Patch(t.Context(), l.Object(kind, name), strip, client.DryRunAll) }).

@@ -11,3 +11,7 @@
   resources: [namespaces]
   resourceNames: [kube-system]
   verbs: [get]
+# An admission policy requires this verb, which allows no request by itself, for writing these statuses.
+- apiGroups: [garage.rajsingh.info]
+  resources: [garagebuckets, garagekeys]
+  verbs: [attest]
