@@ -8,7 +8,6 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -37,7 +36,7 @@ const (
 //
 // skipped, which may be nil, reports whether the reconcile did not evaluate an operation. Its previous waits then stay.
 func Publish(
-	object client.Object, previous common.Waits, now time.Time, waits []Wait, skipped func(operation string) bool,
+	object Object, previous common.Waits, now time.Time, waits []Wait, skipped func(operation string) bool,
 ) common.Waits {
 	var next common.Waits
 	for _, w := range merge(waits) {
@@ -132,7 +131,7 @@ func merge(waits []Wait) (merged []Wait) {
 }
 
 // entry converts the wait, without its times. The object may be nil.
-func (w Wait) entry(object client.Object) common.Wait {
+func (w Wait) entry(object Object) common.Wait {
 	entry := common.Wait{
 		Operation: cmp.Or(w.Operation.Name, Reconcile), Step: msgfmt.Truncate(w.Operation.Step, maxName),
 		Done: int32(max(w.Operation.Done, 0)), Total: int32(max(w.Operation.Total, 0)),
@@ -151,7 +150,7 @@ func (w Wait) entry(object client.Object) common.Wait {
 	return entry
 }
 
-func (r Remedy) entry(object client.Object) common.Remedy {
+func (r Remedy) entry(object Object) common.Remedy {
 	if r.editsSpec && object != nil {
 		r.Command = Kubectl("edit", object)
 	}

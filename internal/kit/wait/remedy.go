@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
@@ -43,8 +44,14 @@ func (r Remedy) Discarding(items ...loss.Item) Remedy {
 	return r
 }
 
+// Object is client.Object. Importing that would link all of client-go into the test of every mutant of decision code.
+type Object interface {
+	metav1.Object
+	runtime.Object
+}
+
 // Kubectl returns the command "kubectl VERB KIND NAME -n NAMESPACE ARGS".
-func Kubectl(verb string, object client.Object, args ...string) []string {
+func Kubectl(verb string, object Object, args ...string) []string {
 	command := []string{"kubectl", verb, KindOf(object), object.GetName()}
 	if object.GetNamespace() != "" {
 		command = append(command, "-n", object.GetNamespace())
@@ -53,7 +60,7 @@ func Kubectl(verb string, object client.Object, args ...string) []string {
 }
 
 // KindOf returns the kind of an object as an argument of kubectl. Typed objects usually have an empty TypeMeta.
-func KindOf(object client.Object) string {
+func KindOf(object Object) string {
 	kind := cmp.Or(object.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(object).Elem().Name())
 	if kind == "PersistentVolumeClaim" {
 		return "pvc"
