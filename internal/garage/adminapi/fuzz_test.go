@@ -2,6 +2,9 @@ package adminapi
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -49,5 +52,27 @@ func TestAReplyOfTinyItemsIsNotDecoded(t *testing.T) {
 	_, err := c.ListKeys(t.Context())
 	if IgnoreTooLarge(err) == nil || !errors.Is(err, budget.ErrExhausted) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestKeysAreListedInPages(t *testing.T) {
+	for _, total := range []int{keysPerPage, 2*keysPerPage + 1} {
+		for _, hasPages := range []bool{true, false} {
+			c := client(t, "http://member:3903", transport(func(r *http.Request) (*http.Response, error) {
+				from, limit := 0, total
+				if hasPages {
+					from, _ = strconv.Atoi(r.FormValue("offset"))
+					limit, _ = strconv.Atoi(r.FormValue("limit"))
+				}
+				var page []string
+				for i := from; i < min(from+limit, total); i++ {
+					page = append(page, fmt.Sprintf(`{"id":"%05d","name":""}`, i))
+				}
+				return replying(200, "["+strings.Join(page, ",")+"]")(r)
+			}))
+			if keys, err := c.ListKeys(t.Context()); err != nil || len(keys) != total {
+				t.Errorf("with pages %t: got %d of %d keys, and %v", hasPages, len(keys), total, err)
+			}
+		}
 	}
 }

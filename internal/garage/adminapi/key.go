@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 )
@@ -64,17 +63,36 @@ func MarkerKeyID(n int) string { return fmt.Sprintf("%s%08x", markerKeyPrefix, n
 // IsMarkerKey reports whether the ID is reserved for a marker key.
 func IsMarkerKey(id string) bool { return strings.HasPrefix(id, markerKeyPrefix) }
 
-// ListKeys returns the ID, name and times of every key except the marker keys. Garage lists at most 10,000.
-func (c *Client) ListKeys(ctx context.Context) ([]Key, error) {
-	keys, err := invoke(ctx, c, readCall("ListKeys", nil), nil, func(o *object) []Key {
-		return list(o, o.raw, "the reply", func(o *object) Key {
-			key := Key{ID: required[string](o, "id"), Name: required[string](o, "name")}
-			key.Created, _ = maybe[time.Time](o, "created").Get()
-			key.Expiration, _ = maybe[time.Time](o, "expiration").Get()
-			return key
+// keysPerPage keeps a page below maxReply, even if every key has the longest name that a GarageKey can give it.
+const keysPerPage = 2000
+
+// ListKeys returns the ID, name and times of every key except the marker keys. Garage before 2.5 has no pages, and
+// lists at most 10,000.
+func (c *Client) ListKeys(ctx context.Context) (keys []Key, _ error) {
+	for from := ""; ; {
+		page, err := invoke(ctx, c, pageCall("ListKeys", from, keysPerPage), nil, func(o *object) []Key {
+			return list(o, o.raw, "the reply", readListedKey)
 		})
-	})
-	return slices.DeleteFunc(keys, func(key Key) bool { return IsMarkerKey(key.ID) }), err
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range page {
+			if key.ID > from && !IsMarkerKey(key.ID) { // a page starts with the last key of the one before
+				keys = append(keys, key)
+			}
+		}
+		if len(page) != keysPerPage || page[len(page)-1].ID <= from {
+			return keys, nil
+		}
+		from = page[len(page)-1].ID
+	}
+}
+
+func readListedKey(o *object) Key {
+	key := Key{ID: required[string](o, "id"), Name: required[string](o, "name")}
+	key.Created, _ = maybe[time.Time](o, "created").Get()
+	key.Expiration, _ = maybe[time.Time](o, "expiration").Get()
+	return key
 }
 
 // ListKeysInfo is like ListBucketsInfo, for keys without their secrets. It includes the marker keys.

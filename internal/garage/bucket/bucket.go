@@ -93,7 +93,7 @@ func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1
 func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	s, started := &syncer{Session: session, bucket: bucket}, time.Now()
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef); err != nil {
-		return err
+		return evict(ctx, s, err)
 	}
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
 		return err
@@ -170,7 +170,7 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	case !isHeld:
 		return nil
 	}
-	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef)
+	denied := evict(ctx, s, s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef))
 	if err := cmp.Or(s.enforceLimits(ctx), denied); err != nil { // the deletion can wait while keys still write
 		return managed.Skippable(err)
 	}

@@ -185,6 +185,40 @@ func (s *syncer) enforceLimits(ctx context.Context) (err error) {
 	return err
 }
 
+// evict takes the result of the authorization for the cluster, and passes it on. Without the grant, the bucket must not
+// be served as a website, and keys that still have theirs must stay within its quotas.
+func evict(ctx context.Context, s *syncer, denied error) error {
+	if resource.ReasonOf(denied) == "" || s.bucket.Status.BucketID == "" ||
+		s.Connect(ctx, s.bucket.Spec.ClusterRef) != nil {
+		return denied
+	}
+	return cmp.Or(adminapi.IgnoreNotFound(disableWebsite(ctx, s)), s.enforceLimits(ctx), denied)
+}
+
+// disableWebsite asks Garage instead of the status, because an owner key can also enable a website through S3.
+func disableWebsite(ctx context.Context, s *syncer) error {
+	status, version := &s.bucket.Status, s.Version("evicted")
+	if cached, ok := s.Buckets.Get(s.Target, status.BucketID, version, true); ok && !cached.Website.Enabled {
+		return nil
+	}
+	observed, err := s.Garage.GetBucket(ctx, status.BucketID)
+	if err == nil && !observed.Website.Enabled {
+		s.Buckets.Put(s.Target, observed.ID, version, observed, s.Started)
+		status.WebsiteEnabled, status.WebsiteURL = new(false), ""
+		return nil
+	}
+	listed, err := s.readMarkers(ctx) // the tenant can make the reply above unreadable
+	if err != nil || !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
+		return err
+	}
+	_, err = s.Garage.UpdateBucket(ctx, listed.ID, adminapi.BucketUpdate{Website: &adminapi.Website{}})
+	if s.Buckets.Forget(s.Target, listed.ID); adminapi.IgnoreTooLarge(err) != nil {
+		return err
+	}
+	s.Emit("BucketUpdated", "Disabled the website, because no grant lets this namespace use the cluster")
+	return nil
+}
+
 // imposed returns the settings that the bucket has because of a grant.
 func (s *syncer) imposed() []string {
 	if s.limits.HasQuotas() {

@@ -90,7 +90,7 @@ func (s *syncer) createKey(ctx context.Context, id, secret string) error {
 		return s.rejectCredentials("the access key ID is reserved for the operator")
 	}
 	var created adminapi.Key
-	err := withinKeyLimit(ctx, s.editor, func() (err error) {
+	err := withinKeyLimit(ctx, s.editor, id, func() (err error) {
 		created, err = s.Garage.ImportKey(ctx, id, secret, s.name())
 		s.Inventory.NoteMarked(s.Identity(), err)
 		return err

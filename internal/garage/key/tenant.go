@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -168,23 +167,20 @@ func checkCreateBucket(ctx context.Context, e editor) error {
 		"Remove spec.permissions.createBucket")
 }
 
-// withinKeyLimit calls create unless the namespace has too many keys. A GarageKey can always replace its own.
-func withinKeyLimit(ctx context.Context, e editor, create func() error) error {
+// withinKeyLimit calls create unless the namespace has too many keys for one with the given ID.
+func withinKeyLimit(ctx context.Context, e editor, id string, create func() error) error {
 	limits, err := e.Limits(ctx, e.Client)
 	if err != nil {
 		return err
 	}
-	return e.WithinLimit(limits.Keys, func(after time.Time) (int, error) {
+	count := func(after time.Time) (int, error) {
 		all, err := e.Inventory.Keys(ctx, e.Garage, after)
-		names, own := sets.New[string](), e.Identity()
-		for _, key := range all {
-			if other := marker.OfKey(key).Identity; other.ID == own.ID && other.Namespace == own.Namespace {
-				names.Insert(other.Name)
-			}
+		return policy.CountKeys(all, e.Identity(), id, e.key.Spec.ImportKey != nil), err
+	}
+	if limits.Keys == nil && e.IsTenant() { // an exact count takes a new list for each key, so it starts halfway
+		if used, _ := count(time.Time{}); used >= policy.DefaultMaxKeys/2 {
+			limits.Keys = new(int64(policy.DefaultMaxKeys))
 		}
-		if names.Has(own.Name) {
-			return -1, err
-		}
-		return names.Len(), err
-	}, create)
+	}
+	return e.WithinLimit(limits.Keys, count, create)
 }

@@ -71,7 +71,12 @@ func (s *Session) WithinLimit(limit *int64, count func(after time.Time) (int, er
 		return resource.ErrStale
 	}
 	defer unlock()
-	if used, err := count(s.Inventory.LastMarked(tenant)); err != nil {
+	started := time.Now()
+	used, err := count(s.Inventory.LastMarked(tenant))
+	if err == nil && int64(used) < *limit { // only a refusal may rest on an old list: a restore creates buckets too
+		used, err = count(started)
+	}
+	if err != nil {
 		return err
 	} else if int64(used) >= *limit {
 		return s.OverLimit(fmt.Sprintf("This namespace has reached its limit of %d %ss, which includes what deleted ones "+

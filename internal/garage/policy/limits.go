@@ -3,7 +3,37 @@ package policy
 import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
+
+// DefaultMaxKeys keeps one tenant from filling the list of keys, on which the revocation of orphaned keys depends.
+const DefaultMaxKeys = 1000
+
+// CountKeys returns the number of keys that a GarageKey's namespace has or has left behind. It returns -1 if a key with
+// the given ID would not add to them, because it is one of them or rotates the GarageKey's only key.
+func CountKeys(all []adminapi.Key, own owner.Identity, id string, imports bool) (count int) {
+	byName := map[string]int{}
+	for _, key := range all {
+		other := marker.OfKey(key).Identity
+		if suspension, suspended := SuspensionOf(key); suspended {
+			other = owner.Identity{ID: own.ID, Namespace: suspension.Namespace, Name: "/" + key.ID}
+		}
+		if other.ID != own.ID || other.Namespace != own.Namespace {
+			continue
+		}
+		if key.ID == id {
+			return -1
+		}
+		if byName[other.Name]++; byName[other.Name] != 2 { // the second key is that of a rotation
+			count++
+		}
+	}
+	if byName[own.Name] == 1 && !imports {
+		return -1
+	}
+	return count
+}
 
 // Limits are the lowest limits of a tenant's grants. nil means unlimited.
 type Limits struct {

@@ -3,8 +3,11 @@
 package garageresources
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -14,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -102,14 +106,21 @@ func TestWithdrawnClusterGrantEndsAccessAndKeepsData(t *testing.T) {
 	alice.ready(keyKind, "app", spec+"rotation: {revision: next}")
 	app, created := alice.s3("app", "photos"), alice.s3("app", "created")
 	f.Must(errors.Join(old.write(), created.put("", ""), created.write()))
+	alice.ready(bucketKind, "site", "website: {enabled: true}")
+	// An owner key can do the same through S3.
+	website := adminapi.BucketUpdate{Website: &adminapi.Website{Enabled: true, IndexDocument: "object"}}
+	f.Expect(f.admin.UpdateBucket(t.Context(), f.observed("photos").ID, website)).Error().To(gomega.Succeed())
+	served := func() []bool { return []bool{f.observed("site").Website.Enabled, f.observed("photos").Website.Enabled} }
 
 	f.Delete(grantKind, "tenants")
 	alice.await(keyKind, "app", v1beta1.ReasonReferenceNotPermitted)
 	f.Eventually(func() []error { return []error{old.list(), app.list(), created.list()} }).
 		Should(gomega.HaveEach(beForbidden()))
 	f.Eventually(func() []adminapi.BucketKey { return f.observed("photos").Keys }).Should(gomega.BeEmpty())
+	f.Eventually(served).Should(gomega.HaveExactElements(false, false))
 
 	f.apply(grantKind, "tenants", clusterGrant)
+	f.Eventually(served).Should(gomega.HaveExactElements(true, false))
 	alice.await(keyKind, "app", v1beta1.ReasonKeyReady)
 	f.Expect(app.List(t.Context(), f.server)).To(gomega.HaveLen(1))
 	f.Expect(created.List(t.Context(), f.server)).To(gomega.HaveLen(1))
@@ -220,4 +231,37 @@ func TestInterruptedSuspensionOfATenantsKeyNeedsNoGrant(t *testing.T) {
 	alice.ready(keyKind, "heir", "")
 	alice.forge(keyKind, "heir", `"previousKey":{"accessKeyId":%q}`, id)
 	f.Eventually(func() *v1beta1.PreviousKey { return alice.key("heir").PreviousKey }).Should(gomega.BeNil())
+}
+
+// The leftovers are added to Garage's list, because importing a thousand keys takes minutes.
+func TestLeftoverKeysCountAgainstTheDefaultLimit(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := newFixture(t, 2)
+	suspended := policy.Suspension{Namespace: f.tenant(1).Namespace}.Name()
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		response, err := http.DefaultTransport.RoundTrip(request)
+		if err != nil || endpointOf(request) != "ListKeys" {
+			return response, err
+		}
+		var keys []any
+		err = errors.Join(json.NewDecoder(response.Body).Decode(&keys), response.Body.Close())
+		for i := range policy.DefaultMaxKeys - 1 {
+			keys = append(keys, map[string]string{"id": fmt.Sprint("leftover", i), "name": suspended})
+		}
+		body, unencoded := json.Marshal(keys)
+		response.Body = io.NopCloser(bytes.NewReader(body))
+		return response, errors.Join(err, unencoded)
+	}))
+	f.startServer()
+	alice, eve := f.startTenants()
+	id, secret := "GK"+managed.RandomHex(12), managed.RandomHex(32)
+	alice.ready(keyKind, "app", inlineKey, id, secret)
+	alice.deleteAndWait(keyKind, "app")
+	alice.apply(keyKind, "more", "")
+	alice.await(keyKind, "more", v1beta1.ReasonGrantLimitExceeded)
+	alice.ready(keyKind, "app", inlineKey, id, secret)
+	eve.ready(keyKind, "app", "")
+	f.apply(grantKind, "limits", clusterGrant+"limits: {maxKeys: 2000}")
+	alice.await(keyKind, "more", v1beta1.ReasonKeyReady)
 }
