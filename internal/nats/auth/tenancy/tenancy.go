@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"time"
 
 	"github.com/nats-io/jwt/v2"
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
@@ -48,7 +49,14 @@ func overLimit(cause, advice string) error {
 		With(wait.Do(advice), wait.Do("Otherwise, ask for other spec.limits in the NatsReferenceGrant"))
 }
 
-func checkCount(used int64, limit *int64, what string) error {
+// tieWindow covers the second in which an object was created, and the delay of the cache. Until it ends, another object
+// can appear that precedes this one.
+const tieWindow = 2 * time.Second
+
+func checkCount(object client.Object, used int64, limit *int64, what string) error {
+	if limit != nil && time.Since(object.GetCreationTimestamp().Time).Abs() < tieWindow {
+		return resource.Skip(tieWindow, "objects of the same second must be counted together")
+	}
 	if limit == nil || used < *limit {
 		return nil
 	}
@@ -82,7 +90,8 @@ func AdmitAccount(
 	delete(used, key)
 	limits, err := Limits(ctx, reader, account.Object, account.Operator())
 	for _, limit := range limits {
-		err = cmp.Or(err, checkCount(int64(len(used)), limit.MaxAccounts, "accounts, which includes disabled ones"))
+		err = cmp.Or(err,
+			checkCount(account.Object, int64(len(used)), limit.MaxAccounts, "accounts, which includes disabled ones"))
 	}
 	return err
 }
@@ -153,7 +162,7 @@ func (u Usage) AdmitUser(user *v1beta1.NatsUser, limits []natsv1beta1.ReferenceG
 		}
 	}
 	for _, limit := range limits {
-		err = cmp.Or(err, checkCount(before, limit.MaxUsers, "users in the account"))
+		err = cmp.Or(err, checkCount(user, before, limit.MaxUsers, "users in the account"))
 	}
 	if free := u.Capacity*3/4 - len(u.Revocations) - reserved - max(orphans, 0); err != nil || own < free {
 		return err

@@ -3,6 +3,8 @@ package tenancy_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nats-io/jwt/v2"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -48,4 +50,28 @@ func TestCapDividesStorageAndKeepsJetStream(t *testing.T) {
 			t.Error("the previous claims were modified")
 		}
 	}
+}
+
+func TestUsersOfOneSecondAreCountedTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := []natsv1beta1.ReferenceGrantLimits{{MaxUsers: new(int64(1))}}
+		usage, admitted := tenancy.Usage{Capacity: 64}, map[string]bool{}
+		admitAll := func() {
+			for _, user := range usage.Users {
+				if usage.AdmitUser(&user, limits) == nil {
+					admitted[user.Name] = true
+				}
+			}
+		}
+		for _, name := range []string{"b", "a"} {
+			var user v1beta1.NatsUser
+			user.Name, user.CreationTimestamp.Time = name, time.Now()
+			usage.Users = append(usage.Users, user)
+			admitAll()
+		}
+		<-time.After(time.Minute)
+		if admitAll(); len(admitted) != 1 {
+			t.Errorf("admitted %v", admitted)
+		}
+	})
 }
