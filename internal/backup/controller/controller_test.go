@@ -14,7 +14,6 @@ import (
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -184,14 +183,15 @@ func TestADeletedObjectLosesItsCredentials(t *testing.T) {
 	status := v1alpha1.OperationStatus{Credentials: []v1alpha1.Credential{
 		{Type: v1alpha1.TemporaryUser, ID: user.Name, Job: "job", Source: v1alpha1.ObjectReference{Namespace: "shared"}},
 	}}
-	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[orphan]())
+	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[loan]())
 	defer queue.ShutDown()
 	for _, object := range []client.Object{
 		&v1alpha1.HoldfastBackup{Status: v1alpha1.HoldfastBackupStatus{OperationStatus: status}},
 		&v1alpha1.HoldfastRestore{Status: v1alpha1.HoldfastRestoreStatus{OperationStatus: status}},
 		&v1alpha1.HoldfastCopy{Status: v1alpha1.HoldfastCopyStatus{OperationStatus: status}},
 	} {
-		enqueueOrphan(ctx, event.DeleteEvent{Object: object}, queue)
+		enqueue(queue, object, object, false) // an update adds only new credentials
+		enqueue(queue, object, nil, true)
 		g.Expect(queue.Len()).To(gomega.Equal(1))
 		deleted, _ := queue.Get()
 		server := fake.NewClientBuilder().WithScheme(scheme).WithObjects(user.DeepCopy()).Build()

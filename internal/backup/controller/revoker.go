@@ -2,6 +2,8 @@ package controller
 
 import (
 	"context"
+	"reflect"
+	"slices"
 
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -20,56 +22,84 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
-// A revoker revokes the credentials of backups and restores whose finalizer was removed, which a tenant can do. The
-// only record is then the object's last state, so after a restart of the controller the credentials just expire.
+// A revoker revokes the credentials that a tenant could otherwise keep: by removing the finalizer, or by occupying its
+// namespace's workers while a grant is withdrawn. The only record of a deleted object is its last state, so after a
+// restart of the controller its credentials just expire.
 type revoker struct {
 	env  resource.Env
 	pool *connect.Pool
 }
 
-// An orphan is a copy of a deleted object, with one of its credentials.
-type orphan struct {
-	object client.Object
-	status *v1alpha1.OperationStatus
-	// source is the namespace of the credential's source.
-	source string
+// A loan is one credential of a backup, restore or copy. The object must not be modified.
+type loan struct {
+	object     client.Object
+	credential v1alpha1.Credential
+	isDeleted  bool
 }
+
+type loanQueue = workqueue.TypedRateLimitingInterface[loan]
 
 func (r revoker) setup(mgr ctrlmanager.Manager, options controller.Options) error {
-	deletions := handler.TypedFuncs[client.Object, orphan]{DeleteFunc: enqueueOrphan}
-	_, workers := fair.New(controller.TypedOptions[orphan]{
+	changes := handler.TypedFuncs[client.Object, loan]{
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q loanQueue) { enqueue(q, e.Object, nil, false) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q loanQueue) { enqueue(q, e.ObjectNew, e.ObjectOld, false) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q loanQueue) { enqueue(q, e.Object, nil, true) },
+	}
+	_, workers := fair.New(controller.TypedOptions[loan]{
 		SkipNameValidation: options.SkipNameValidation, MaxConcurrentReconciles: options.MaxConcurrentReconciles,
-	}, func(o orphan) fair.Lane { return fair.Lane{Group: o.source, Tenant: o.object.GetNamespace()} })
-	return builder.TypedControllerManagedBy[orphan](mgr).Named("backup-credentials").WithOptions(workers).
-		Watches(&v1alpha1.HoldfastBackup{}, deletions).Watches(&v1alpha1.HoldfastRestore{}, deletions).
-		Watches(&v1alpha1.HoldfastCopy{}, deletions).Complete(r)
+	}, func(l loan) fair.Lane {
+		return fair.Lane{Group: l.credential.Source.Namespace, Tenant: l.object.GetNamespace()}
+	})
+	return builder.TypedControllerManagedBy[loan](mgr).Named("backup-credentials").WithOptions(workers).
+		Watches(&v1alpha1.HoldfastBackup{}, changes).Watches(&v1alpha1.HoldfastRestore{}, changes).
+		Watches(&v1alpha1.HoldfastCopy{}, changes).Complete(r)
 }
 
-func enqueueOrphan(_ context.Context, deleted event.DeleteEvent, queue workqueue.TypedRateLimitingInterface[orphan]) {
-	var o orphan
-	switch object := deleted.Object.DeepCopyObject().(type) {
+func journalOf(object client.Object) (kind string, journal []v1alpha1.Credential) {
+	switch object := object.(type) {
 	case *v1alpha1.HoldfastBackup:
-		o = orphan{object: object, status: &object.Status.OperationStatus}
+		return v1alpha1.KindBackup, object.Status.Credentials
 	case *v1alpha1.HoldfastRestore:
-		o = orphan{object: object, status: &object.Status.OperationStatus}
+		return v1alpha1.KindRestore, object.Status.Credentials
 	case *v1alpha1.HoldfastCopy:
-		o = orphan{object: object, status: &object.Status.OperationStatus}
-	default:
-		return
+		return v1alpha1.KindCopy, object.Status.Credentials
 	}
-	for _, credential := range o.status.Credentials {
-		status := *o.status
-		status.Credentials = []v1alpha1.Credential{credential}
-		queue.Add(orphan{o.object, &status, credential.Source.Namespace})
+	return "", nil
+}
+
+func holds(object client.Object, credential v1alpha1.Credential) bool {
+	_, journal := journalOf(object)
+	return slices.ContainsFunc(journal, func(c v1alpha1.Credential) bool { return reflect.DeepEqual(c, credential) })
+}
+
+// enqueue adds all credentials of a deleted object, and otherwise the new ones that depend on a grant.
+func enqueue(queue loanQueue, object, before client.Object, isDeleted bool) {
+	_, journal := journalOf(object)
+	for _, credential := range journal {
+		if isDeleted || credential.Source.Namespace != object.GetNamespace() && !holds(before, credential) {
+			queue.Add(loan{object, credential, isDeleted})
+		}
 	}
 }
 
-// Reconcile retries until each credential is revoked or has expired.
-func (r revoker) Reconcile(ctx context.Context, o orphan) (result reconcile.Result, _ error) {
-	access := sources.Access{Session: &resource.Session{Env: r.env}, Pool: r.pool, Owner: o.object, Status: o.status}
+// Reconcile repeats until the credential has left the journal or, after a deletion, is revoked or has expired.
+func (r revoker) Reconcile(ctx context.Context, l loan) (result reconcile.Result, _ error) {
+	object, name := l.object.DeepCopyObject().(client.Object), client.ObjectKeyFromObject(l.object)
+	access := sources.Access{Session: &resource.Session{Env: r.env}, Pool: r.pool, Owner: object}
+	access.Kind, _ = journalOf(object)
+	access.Status = &v1alpha1.OperationStatus{
+		Job: v1alpha1.JobStatus{Name: l.credential.Job}, Credentials: []v1alpha1.Credential{l.credential},
+	}
+	if !l.isDeleted {
+		if err := r.env.Client.Get(ctx, name, object); err != nil || !holds(object, l.credential) {
+			return result, client.IgnoreNotFound(err)
+		}
+		if result.RequeueAfter = r.env.RetryPeriod; access.Recheck(ctx) == nil {
+			return result, nil
+		}
+	}
 	if err := access.Revoke(ctx, ""); err != nil {
-		log.FromContext(ctx).Info("Cannot revoke a credential of a deleted object yet",
-			"object", client.ObjectKeyFromObject(o.object), "error", err.Error())
+		log.FromContext(ctx).Info("Cannot revoke a credential yet", "object", name, "error", err.Error())
 		result.RequeueAfter = retryPeriod
 	}
 	return result, nil

@@ -66,6 +66,7 @@ func TestBackupAndRestore(t *testing.T) {
 		{"a bucket of another cluster is left out", (*fixture).checkBucketOfOtherCluster, true},
 		{"a restore stays within the grant", (*fixture).checkRestoreLimits, true},
 		{"a tenant cannot obstruct a revocation", (*fixture).checkObstruction, true},
+		{"hanging handles delay no revocation", (*fixture).checkHangingHandles, true},
 		{"removing the finalizer keeps no credentials", (*fixture).checkRemovedFinalizer, true},
 		{"a bucket is not restored into another tenant's", (*fixture).checkTakenName, true},
 		{"empty runs and copied objects do no harm", (*fixture).checkEmptyAndCopied, true},
