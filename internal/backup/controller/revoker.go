@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"time"
 
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -97,6 +98,7 @@ func (r revoker) Reconcile(ctx context.Context, l loan) (result reconcile.Result
 		if result.RequeueAfter = r.env.RetryPeriod; access.Recheck(ctx) == nil {
 			return result, nil
 		}
+		result.RequeueAfter = time.Minute // a reconcile that is still running may yet create the credential
 	}
 	if err := access.Revoke(ctx, ""); err != nil {
 		log.FromContext(ctx).Info("Cannot revoke a credential yet", "object", name, "error", err.Error())

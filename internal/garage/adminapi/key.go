@@ -66,10 +66,14 @@ func IsMarkerKey(id string) bool { return strings.HasPrefix(id, markerKeyPrefix)
 // keysPerPage keeps a page below maxReply, even if every key has the longest name that a GarageKey can give it.
 const keysPerPage = 2000
 
+// maxKeyPages bounds the whole list, which a hostile server would never end.
+const maxKeyPages = 25
+
 // ListKeys returns the ID, name and times of every key except the marker keys. Garage before 2.5 has no pages, and
 // lists at most 10,000.
 func (c *Client) ListKeys(ctx context.Context) (keys []Key, _ error) {
-	for from := ""; ; {
+	from := ""
+	for range maxKeyPages {
 		page, err := invoke(ctx, c, pageCall("ListKeys", from, keysPerPage), nil, func(o *object) []Key {
 			return list(o, o.raw, "the reply", readListedKey)
 		})
@@ -86,6 +90,9 @@ func (c *Client) ListKeys(ctx context.Context) (keys []Key, _ error) {
 		}
 		from = page[len(page)-1].ID
 	}
+	e := c.fail(readCall("ListKeys", nil), NotUnderstood, fmt.Sprintf("there are more than %d keys", len(keys)))
+	e.tooLarge = true
+	return nil, e
 }
 
 func readListedKey(o *object) Key {

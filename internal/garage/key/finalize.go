@@ -167,7 +167,12 @@ func Delete(
 	recorder events.Recorder, object client.Object,
 ) error {
 	for _, alias := range policy.RescueAliases(key, successor) {
-		_, err := garage.AddBucketAlias(ctx, alias)
+		// Garage serves a website only under a global alias, so the alias would publish the bucket.
+		_, err := garage.UpdateBucket(ctx, alias.BucketID, adminapi.BucketUpdate{Website: &adminapi.Website{}})
+		if adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+			return err
+		}
+		_, err = garage.AddBucketAlias(ctx, alias)
 		if isRejected(err) { // anyone can take the name
 			alias.Global = "bucket-" + managed.RandomHex(16)
 			_, err = garage.AddBucketAlias(ctx, alias)

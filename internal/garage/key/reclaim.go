@@ -81,10 +81,13 @@ func (e editor) checkHeld(ctx context.Context) error {
 
 // withIdentity returns the keys that carry the identity and whose credentials have the origin that the spec asks for.
 func withIdentity(all []adminapi.Key, identity owner.Identity, spec v1beta1.GarageKeySpec) []adminapi.Key {
-	return slices.DeleteFunc(slices.Clone(all), func(key adminapi.Key) bool {
-		marked := marker.OfKey(key)
-		return marked.Identity != identity || marked.Imported != (spec.ImportKey != nil)
-	})
+	var own []adminapi.Key
+	for _, key := range all {
+		if marked := marker.OfKey(key); marked.Identity == identity && marked.Imported == (spec.ImportKey != nil) {
+			own = append(own, key)
+		}
+	}
+	return own
 }
 
 // findOwn returns the listed key that the GarageKey would take back, or the zero value. A Secret only chooses between

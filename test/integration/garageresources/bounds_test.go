@@ -126,6 +126,21 @@ func TestWithdrawnClusterGrantEndsAccessAndKeepsData(t *testing.T) {
 	f.Expect(created.List(t.Context(), f.server)).To(gomega.HaveLen(1))
 }
 
+func TestDeletingAKeyPublishesNoWebsite(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(keyKind, "app", "permissions: {createBucket: true}")
+	created := f.s3("app", "created")
+	f.Must(created.put("", ""))
+	id := f.garageKey(created.AccessKey).Buckets[0].ID
+	website := adminapi.BucketUpdate{Website: &adminapi.Website{Enabled: true, IndexDocument: "object"}}
+	f.Expect(f.admin.UpdateBucket(t.Context(), id, website)).To(gomega.HaveField("Website.Enabled", true))
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(f.admin.GetBucket(t.Context(), id)).To(gomega.And(
+		gomega.HaveField("GlobalAliases", gomega.HaveLen(1)), gomega.HaveField("Website.Enabled", false)))
+}
+
 func TestGrantLimitsATenant(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
