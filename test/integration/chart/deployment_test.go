@@ -15,7 +15,7 @@ func TestPolicies(t *testing.T) {
 	for name, c := range map[string]struct {
 		chart chart
 		want  int
-	}{"garage": {garageChart(), 12}, "nats": {natsChart(), 4}} {
+	}{"garage": {garageChart(), 13}, "nats": {natsChart(), 4}} {
 		count := func(values map[string]any) (policies, bindings int) {
 			for _, object := range c.chart.rendered(t, "default", values) {
 				switch object.GetKind() {
