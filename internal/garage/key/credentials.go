@@ -91,7 +91,7 @@ func (s *syncer) createKey(ctx context.Context, id, secret string) error {
 	}
 	var created adminapi.Key
 	err := withinKeyLimit(ctx, s.editor, id, func() (err error) {
-		created, err = s.Garage.ImportKey(ctx, id, secret, s.name())
+		created, err = s.Garage.ImportKey(ctx, id, secret, s.name(0))
 		s.Inventory.NoteMarked(s.Identity(), err)
 		return err
 	})
@@ -156,7 +156,7 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 	if errors.Is(err, adminapi.ErrInvalidRequest) {
 		return s.rejectCredentials(err.Error())
 	}
-	if err != nil || s.observed.ID == "" || s.observed.Name == s.name() {
+	if err != nil || s.observed.ID == "" || s.observed.Name == s.name(marker.OfKey(s.observed).Checked) {
 		return err
 	}
 	return s.claimExisting(ctx, secret)

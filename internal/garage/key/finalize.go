@@ -208,5 +208,6 @@ func (e editor) suspend(ctx context.Context) error {
 		return err
 	}
 	e.Emit("KeySuspended", "Expired the imported key %s and revoked its permissions. Importing it again restores it", id)
-	return recordRevoked(ctx, e, revoked.Entry{ID: id, Holder: e.Holder()})
+	return cmp.Or(recordWithdrawn(ctx, e, nil, e.key.Status.ManagedCreateBucket),
+		recordRevoked(ctx, e, revoked.Entry{ID: id, Holder: e.Holder()}))
 }

@@ -76,6 +76,8 @@ type syncer struct {
 	isFresh  bool
 	declared declaration
 	region   string
+	// revokedUpTo is the next value of the marker's Checked, or 0.
+	revokedUpTo int64
 	// checkedAt is when checkpoint last looked for withdrawn access, and isInterrupted is true if it found any.
 	checkedAt     time.Time
 	isInterrupted bool
@@ -99,8 +101,8 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.retirePrevious}
 	if denied == nil {
 		steps = append(steps,
-			s.validate, s.AddFinalizer, s.ensureKey, endSuspension(s), s.updateKey, s.grant, s.prepareRotation, s.checkEndpoint,
-			s.writeSecret, s.startOverlap)
+			s.validate, s.AddFinalizer, s.ensureKey, endSuspension(s), applyRecords(s), s.updateKey, s.grant,
+			s.prepareRotation, s.checkEndpoint, s.writeSecret, s.startOverlap)
 	}
 	for _, run := range steps {
 		if err := run(ctx); err != nil {
@@ -177,7 +179,7 @@ func (s *syncer) pendingUpdate() (update adminapi.KeyUpdate) {
 	update.Allow.CreateBucket = s.key.Spec.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket
 	update.Deny.CreateBucket = !s.key.Spec.Permissions.CreateBucket && s.observed.Permissions.CreateBucket &&
 		marker.OfKey(s.observed).CreateBucket // a rollback has brought it back
-	if name := s.name(); s.observed.Name != name {
+	if name := s.name(max(s.revokedUpTo, marker.OfKey(s.observed).Checked)); s.observed.Name != name {
 		update.Name = name
 	}
 	if expiration := policy.Expiration(s.key, s.observed); expiration.Unix() != s.observed.Expiration.Unix() {

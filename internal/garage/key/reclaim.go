@@ -24,13 +24,13 @@ func hasOwnStatus(key *v1beta1.GarageKey) bool {
 func (e editor) label() string { return cmp.Or(e.key.Spec.Name, e.key.Name) }
 
 // name returns the current key's name in Garage, whose marker repeats the journal.
-func (e editor) name() string {
+func (e editor) name(checked int64) string {
 	spec, status := e.key.Spec, e.key.Status
 	marked := marker.Key{
 		Identity: e.Identity(), Holder: e.Holder(), Cluster: e.ClusterID, Local: e.Target.IsLocal(),
 		Retained: spec.DeletionPolicy == v1beta1.DeletionRetain, Imported: spec.ImportKey != nil,
 		CreateBucket: status.ManagedCreateBucket, Grants: marker.GrantsOf(status.ManagedGrants),
-		Revision: status.RotationRevision,
+		Revision: status.RotationRevision, Checked: checked,
 	}
 	if status.PreviousKey != nil {
 		marked.Previous = status.PreviousKey.AccessKeyID

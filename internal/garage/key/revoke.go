@@ -13,9 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
-	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
-	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
@@ -127,6 +125,7 @@ func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
 			e.Emit("PermissionsRevoked", "Revoked createBucket from key %s", id)
 		}
 	}
+	failed = cmp.Or(failed, recordWithdrawn(ctx, e, nil, true))
 	e.key.Status.ManagedCreateBucket = failed != nil
 	return failed
 }
@@ -143,8 +142,7 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 	if err := e.checkHeld(ctx); err != nil {
 		return err
 	}
-	started, done := time.Now(), policy.Access{}
-	interrupted, isSummarized := false, marker.GrantsOf(e.key.Status.ManagedGrants).IsSummary()
+	started, done, interrupted := time.Now(), policy.Access{}, false
 	for id, entry := range obsolete {
 		if interrupted = time.Since(started) > revocationTurn; interrupted {
 			break
@@ -154,13 +152,12 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 		for _, keyID := range managed.KeyIDs(e.key) {
 			err = cmp.Or(err, e.revokeEntry(ctx, keyID, entry))
 		}
-		if err == nil && isSummarized {
-			grants := marker.GrantsOf([]v1beta1.BucketAccess{{BucketID: id, Permissions: entry.Permissions}})
-			err = recordRevoked(ctx, e, revoked.Entry{ID: e.key.Status.AccessKeyID, Grants: grants})
-		}
 		if failed = cmp.Or(failed, err); err == nil {
 			done[id] = entry
 		}
+	}
+	if err := recordWithdrawn(ctx, e, done, false); err != nil {
+		return err
 	}
 	if len(done) > 0 {
 		e.key.Status.ManagedGrants = policy.AccessOf(e.key.Status.ManagedGrants...).Without(done).List()

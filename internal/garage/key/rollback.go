@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
 // keyTimeout bounds each request about one key, whose tenant can make the reply slow.
@@ -27,6 +28,48 @@ const keyTimeout = 5 * time.Second
 func recordRevoked(ctx context.Context, e editor, entry revoked.Entry) error {
 	entry.Namespace, entry.Local = e.key.Namespace, e.Target.IsLocal()
 	return revoked.Record(ctx, e.Client, e.Events, e.Target.Cluster, entry)
+}
+
+// recordWithdrawn records revoked permissions. It must succeed before they leave the journal.
+func recordWithdrawn(ctx context.Context, e editor, access policy.Access, createBucket bool) (failed error) {
+	var grants marker.Grants
+	for _, entry := range access.Permissions().List() {
+		grants += marker.GrantsOf([]v1beta1.BucketAccess{entry}) + ","
+	}
+	for _, id := range managed.KeyIDs(e.key) {
+		if grants != "" || createBucket {
+			failed = cmp.Or(failed, recordRevoked(ctx, e, revoked.Entry{ID: id, Grants: grants, CreateBucket: createBucket}))
+		}
+	}
+	return failed
+}
+
+// applyRecords returns the step that repeats the revocations that are newer than the key's marker, so that the marker
+// can advance. From then on they apply only after a rollback, and not to a later grant, even one by hand.
+func applyRecords(s *syncer) func(context.Context) error {
+	return func(ctx context.Context) error {
+		status := &s.key.Status
+		regrants := status.SecretRef != nil && len(s.declared.access.Without(accessOf(s.observed))) > 0
+		hidesChanges := s.isFresh && marker.OfKey(s.observed).Grants.IsSummary()
+		if s.pendingUpdate() == (adminapi.KeyUpdate{}) && !regrants && !hidesChanges {
+			return nil
+		}
+		records, err := revoked.Read(ctx, s.Live, s.Target.Cluster)
+		r := policy.Recorded(s.observed, records[s.observed.ID])
+		_, resumes := policy.SuspensionOf(s.observed)
+		if err != nil || !cmp.Or(r.Grants != "", r.CreateBucket, resumes) {
+			return err
+		}
+		s.revokedUpTo, r.CreateBucket = time.Now().UnixMilli(), r.CreateBucket && !status.ManagedCreateBucket
+		if !s.isFresh {
+			return resource.ErrStale
+		}
+		found, err := revokeReturned(ctx, s.Garage.Client, s.observed, r, s.key)
+		if len(found) > 0 {
+			s.Emit("PermissionsRevoked", "Revoked %s from key %s again", msgfmt.Names(found), s.observed.ID)
+		}
+		return err
+	}
 }
 
 // endSuspension returns the step that removes the record of a disabled key, before the key becomes valid again.
@@ -143,7 +186,7 @@ func (a Auditor) revoke(
 		case err == nil && current.Name != key.Name: // its GarageKey has dealt with it
 			return nil, nil
 		case err == nil:
-			return revokeReturned(ctx, garage, current, r, policy.AccessOf(manager.Status.ManagedGrants...))
+			return revokeReturned(ctx, garage, current, r, cmp.Or(manager, &v1beta1.GarageKey{}))
 		case !a.delaysPod, adminapi.IgnoreTooLarge(err) != nil && limited.Err() == nil:
 			return nil, err
 		}
@@ -186,7 +229,7 @@ func (a Auditor) end(
 }
 
 func revokeReturned(
-	ctx context.Context, garage *adminapi.Client, key adminapi.Key, r policy.Returned, journal policy.Access,
+	ctx context.Context, garage *adminapi.Client, key adminapi.Key, r policy.Returned, manager *v1beta1.GarageKey,
 ) (found []string, failed error) {
 	note := func(what string, err error) {
 		if err = adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)); err == nil {
@@ -198,6 +241,7 @@ func revokeReturned(
 		_, err := garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Deny: key.Permissions})
 		note("createBucket", err)
 	}
+	journal := policy.AccessOf(manager.Status.ManagedGrants...)
 	for _, entry := range policy.AccessOf(r.Grants.Journal(key)...).Without(journal).Permissions().List() {
 		_, err := garage.DenyBucketKey(ctx, adminapi.PermissionChange{
 			BucketID: entry.BucketID, KeyID: key.ID, Permissions: adminapi.Permissions(entry.Permissions),

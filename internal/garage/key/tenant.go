@@ -89,7 +89,7 @@ func markEarly(ctx context.Context, s *syncer) error {
 	if _, suspended := policy.SuspensionOf(s.observed); suspended || s.observed.ID == "" || !s.IsTenant() {
 		return nil
 	}
-	s.observed.Name = s.name()
+	s.observed.Name = s.name(0)
 	return s.rename(ctx, s.observed.ID, s.observed.Name)
 }
 
@@ -132,7 +132,7 @@ func evict(ctx context.Context, e editor) error {
 			return err
 		}
 		if marker.OfKey(key).Holder == "" {
-			key.Name = e.name()
+			key.Name = e.name(0)
 		}
 		e.Keys.Forget(e.Target, id)
 		if err := Disable(ctx, e.Garage.Client, e.Inventory, key); adminapi.IgnoreNotFound(err) != nil {

@@ -36,6 +36,8 @@ type Key struct {
 	// CreateBucket and Grants are the access that the GarageKey has declared, and must revoke.
 	CreateBucket bool
 	Grants       Grants
+	// Checked is the Unix time, in milliseconds, up to which the recorded revocations have been applied, or 0.
+	Checked int64
 	// Revision is the rotation that created the key, and Previous is the ID of the key that it replaces.
 	Revision, Previous string
 	// Disabled is true if the operator expired the key because it had no GarageKey. Expiration is the expiry before
@@ -60,6 +62,9 @@ func (k Key) Name(label string) string {
 	}
 	if !k.Expiration.IsZero() {
 		values["expiry"] = strconv.FormatInt(k.Expiration.Unix(), 10)
+	}
+	if k.Checked != 0 {
+		values["checked"] = strconv.FormatInt(k.Checked, 10)
 	}
 	for name, value := range values {
 		if value != "" { // with a space, a value from a status could add a field or a whole marker
@@ -99,6 +104,7 @@ func SplitKey(name string) (label string, marked Key) {
 	}
 	marked.Grants, marked.Previous = Grants(values["grants"]), values["previous"]
 	marked.Cluster = owner.ParseCluster(values["cluster"])
+	marked.Checked, _ = strconv.ParseInt(values["checked"], 10, 64)
 	marked.Revision, _ = url.QueryUnescape(values["revision"])
 	if seconds, err := strconv.ParseInt(values["expiry"], 10, 64); err == nil {
 		marked.Expiration = time.Unix(seconds, 0).UTC()

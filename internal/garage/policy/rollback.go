@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -22,39 +23,46 @@ func DecideReturned(key adminapi.Key, records []revoked.Entry, manager *v1beta1.
 	if !key.Expiration.IsZero() && !key.Expiration.After(now) {
 		return Returned{}
 	}
-	recorded := fromRecords(key, records)
+	recorded := Recorded(key, records)
 	if manager == nil || recorded.Expire {
-		return Returned{Expire: recorded.Expire, Disable: recorded.Disable}
+		return recorded
 	}
 	marked, status := marker.OfKey(key), manager.Status
 	r := Returned{
 		Expire:       Overdue(manager, now)[key.ID].Equal(LongAgo),
 		Disable:      key.ID == status.AccessKeyID && status.ExpiresAt != nil && !status.ExpiresAt.After(now),
-		CreateBucket: marked.CreateBucket && !status.ManagedCreateBucket,
+		CreateBucket: cmp.Or(marked.CreateBucket, recorded.CreateBucket) && !status.ManagedCreateBucket,
+		Grants:       recorded.Grants,
 	}
-	switch journal := marker.GrantsOf(status.ManagedGrants); {
-	case marked.Grants.IsSummary() && journal.IsSummary():
-		r.Grants = recorded.Grants
-	case marked.Grants != journal:
-		r.Grants = marked.Grants
+	// The marker still shows a revocation whose record is lost.
+	journal := marker.GrantsOf(status.ManagedGrants)
+	if marked.Grants != journal && !marked.Grants.IsSummary() {
+		r.Grants += marked.Grants
 	}
 	return r
 }
 
-func fromRecords(key adminapi.Key, records []revoked.Entry) (r Returned) {
+// Recorded returns the revocations that the key's marker does not show as applied.
+func Recorded(key adminapi.Key, records []revoked.Entry) (r Returned) {
 	marked := marker.OfKey(key)
-	_, revivedByHand := SuspensionOf(key)
 	for _, e := range records {
 		switch {
 		case key.Created.After(e.Created):
-		case e.Grants != "":
-			r.Grants += e.Grants + ","
+		case e.Grants != "", e.CreateBucket:
+			if e.At > marked.Checked && !isRevivedByHand(key) {
+				r.Grants, r.CreateBucket = r.Grants+e.Grants, cmp.Or(r.CreateBucket, e.CreateBucket)
+			}
 		case e.Holder == "":
 			r.Expire = true
 		// Any other holder may have resumed the key through another GarageCluster, which has its own records.
-		case e.Holder == marked.Holder, marked.Holder == "" && !revivedByHand, e.Local && marked.Local:
+		case e.Holder == marked.Holder, marked.Holder == "" && !isRevivedByHand(key), e.Local && marked.Local:
 			r.Disable = true
 		}
 	}
 	return r
+}
+
+func isRevivedByHand(key adminapi.Key) bool {
+	_, suspended := SuspensionOf(key)
+	return suspended && !key.Expiration.Equal(LongAgo)
 }

@@ -32,7 +32,11 @@ func TestDecideReturned(t *testing.T) {
 		manager *v1beta1.GarageKey
 		want    Returned
 	}{
-		"being restored":     {marked: marker.Key{Grants: "a:r"}, records: records{{Grants: "a:r"}}},
+		"being restored":     {marked: marker.Key{Grants: "a:r", Checked: 2}, records: records{{Grants: "a:r,"}}},
+		"retained":           {marker.Key{Checked: 1}, records{{Grants: "a:w,"}}, nil, Returned{Grants: "a:w,"}},
+		"declared since":     {marker.Key{Grants: "a:r"}, records{{Grants: "a:w,"}}, reading(1), Returned{Grants: "a:w,"}},
+		"could create":       {marker.Key{}, records{{CreateBucket: true}}, reading(0), Returned{CreateBucket: true}},
+		"fewer buckets":      {marked: marker.Key{Grants: "*:r"}, manager: reading(1)},
 		"deleted":            {records: records{{Created: now}}, want: Returned{Expire: true}},
 		"deleted, and taken": {records: records{{}}, manager: reading(1), want: Returned{Expire: true}},
 		"deleted when newer": {records: records{{Created: now.Add(time.Hour)}}, want: Returned{Expire: true}},
@@ -46,10 +50,10 @@ func TestDecideReturned(t *testing.T) {
 		"unchanged":          {marked: marker.Key{Grants: "a:r"}, manager: reading(1)},
 		"narrowed":           {marker.Key{Grants: "a:rw"}, nil, reading(1), Returned{Grants: "a:rw"}},
 		"createBucket":       {marker.Key{CreateBucket: true}, nil, reading(0), Returned{CreateBucket: true}},
-		"many buckets":       {marker.Key{Grants: "*:r"}, records{{Grants: "b:r"}}, reading(200), Returned{Grants: "b:r,"}},
+		"many buckets":       {marker.Key{Grants: "*:r"}, records{{Grants: "b:r"}}, reading(200), Returned{Grants: "b:r"}},
 	} {
 		for i := range c.records {
-			c.records[i].Created = cmp.Or(c.records[i].Created, now)
+			c.records[i].Created, c.records[i].At = cmp.Or(c.records[i].Created, now), 2
 		}
 		c.marked.Holder = "h"
 		c.marked.Identity = owner.ID("").Of(v1beta1.KindGarageKey, &metav1.ObjectMeta{Namespace: "n", Name: "k"})
@@ -59,6 +63,15 @@ func TestDecideReturned(t *testing.T) {
 		}
 		if key.Expiration = now; DecideReturned(key, c.records, c.manager, now) != (Returned{}) {
 			t.Errorf("%s: an expired key is revoked again", name)
+		}
+	}
+}
+
+func TestRecordsApplyToASuspendedKeyUnlessItWasRevivedByHand(t *testing.T) {
+	for expiration, want := range map[time.Time]Returned{LongAgo: {Disable: true, Grants: "a:w,"}, {}: {}} {
+		key := adminapi.Key{Name: Suspension{Namespace: "n"}.Name(), Expiration: expiration}
+		if got := Recorded(key, []revoked.Entry{{Holder: "h"}, {Grants: "a:w,", At: 1}}); got != want {
+			t.Errorf("expiry %s: got %+v, want %+v", expiration, got, want)
 		}
 	}
 }

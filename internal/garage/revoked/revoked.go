@@ -25,7 +25,7 @@ import (
 // maxBytes is half of what a ConfigMap can store, and enough for about 3,000 entries.
 const maxBytes = 512 << 10
 
-// An Entry is one revocation. Without Holder and Grants, the key was deleted.
+// An Entry is one revocation. Without Holder, Grants and CreateBucket, the key was deleted.
 type Entry struct {
 	ID string `json:"id"`
 	// Created excludes a newer key with the same ID, as in a later Garage cluster. It defaults to the time of the record.
@@ -34,9 +34,10 @@ type Entry struct {
 	Holder string `json:"holder,omitempty"`
 	// Local is true if only this installation runs the cluster.
 	Local bool `json:"local,omitempty"`
-	// Grants is set if only these permissions were revoked, and the key's marker is too short to show that.
-	Grants marker.Grants `json:"grants,omitempty"`
-	// Namespace is that of the GarageKey, and At is the Unix time of the record.
+	// Grants or CreateBucket is set if only those permissions were revoked. Each entry of Grants ends with a comma.
+	Grants       marker.Grants `json:"grants,omitempty"`
+	CreateBucket bool          `json:"createBucket,omitempty"`
+	// Namespace is that of the GarageKey, and At is the Unix time of the record in milliseconds.
 	Namespace string `json:"namespace"`
 	At        int64  `json:"at"`
 }
@@ -47,8 +48,8 @@ func configMap(cluster client.Object) *corev1.ConfigMap {
 	}
 }
 
-func entryName(id string, grants marker.Grants, disabled bool) string {
-	return digest.Of([]any{id, grants, disabled})[:16]
+func (e Entry) name() string {
+	return digest.Of([]any{e.ID, e.Grants, e.CreateBucket, e.Holder != ""})[:16]
 }
 
 func patch(ctx context.Context, api client.Writer, record *corev1.ConfigMap, data map[string]any) error {
@@ -58,15 +59,16 @@ func patch(ctx context.Context, api client.Writer, record *corev1.ConfigMap, dat
 
 // Resume removes the entry of a disabled key.
 func Resume(ctx context.Context, api client.Writer, cluster client.Object, id string) error {
-	return client.IgnoreNotFound(patch(ctx, api, configMap(cluster), map[string]any{entryName(id, "", true): nil}))
+	disabled := Entry{ID: id, Holder: "any"}
+	return client.IgnoreNotFound(patch(ctx, api, configMap(cluster), map[string]any{disabled.name(): nil}))
 }
 
 // Record adds an entry. A refusal is only a warning, because it must not block the deletion of a namespace.
 func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cluster client.Object, e Entry) error {
 	record := configMap(cluster)
-	e.At, e.Created = time.Now().Unix(), cmp.Or(e.Created, time.Now())
+	e.At, e.Created = time.Now().UnixMilli(), cmp.Or(e.Created, time.Now())
 	value, err := json.Marshal(e)
-	added := map[string]any{entryName(e.ID, e.Grants, e.Holder != ""): string(value)}
+	added := map[string]any{e.name(): string(value)}
 	if err = cmp.Or(err, patch(ctx, api, record, added)); apierrors.IsNotFound(err) {
 		err = cmp.Or(client.IgnoreAlreadyExists(api.Create(ctx, record)), patch(ctx, api, record, added))
 	}
@@ -81,7 +83,7 @@ func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cl
 	return err
 }
 
-// surplus returns the patch for a full record. It removes the oldest tenth of the namespace with the most entries, so
+// surplus returns the patch for a full record. It removes the oldest tenth of the namespace that uses the most space, so
 // that a tenant displaces only its own.
 func surplus(data map[string]string) map[string]any {
 	size := 0
@@ -91,13 +93,15 @@ func surplus(data map[string]string) map[string]any {
 	if size <= maxBytes {
 		return nil
 	}
-	var most []string
+	largest, sizes := "", map[string]int{}
 	entries, names, dropped := decode(data), map[string][]string{}, map[string]any{}
 	for name, e := range entries {
-		if names[e.Namespace] = append(names[e.Namespace], name); len(names[e.Namespace]) > len(most) {
-			most = names[e.Namespace]
+		names[e.Namespace] = append(names[e.Namespace], name)
+		if sizes[e.Namespace] += len(data[name]); sizes[e.Namespace] > sizes[largest] {
+			largest = e.Namespace
 		}
 	}
+	most := names[largest]
 	slices.SortFunc(most, func(a, b string) int { return cmp.Compare(entries[a].At, entries[b].At) })
 	for _, name := range most[:(len(most)+9)/10] {
 		dropped[name] = nil

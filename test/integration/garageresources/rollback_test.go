@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -47,6 +48,49 @@ func TestRevokedAccessStaysRevokedAfterRollback(t *testing.T) {
 			}
 		})
 	}
+}
+
+// In the snapshot, no marker names a GarageKey that still exists.
+func TestWithdrawnPermissionStaysWithdrawnWhoeverManagedTheKey(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const retain, creates = "deletionPolicy: Retain", "permissions: {createBucket: true}, "
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	k := f.startCluster(1)
+	f.ready(bucketKind, "photos", "")
+	allow := func(id string) {
+		f.Expect(f.admin.AllowBucketKey(t.Context(), adminapi.PermissionChange{
+			BucketID: f.observed("photos").ID, KeyID: id, Permissions: adminapi.Permissions{Read: true, Write: true},
+		})).NotTo(gomega.BeZero())
+	}
+	adopted, moved, secret := "GK"+strings.Repeat("1", 24), "GK"+strings.Repeat("2", 24), strings.Repeat("3", 64)
+	f.Expect(f.admin.ImportKey(t.Context(), adopted, secret, "old")).NotTo(gomega.BeZero())
+	allow(adopted)
+	f.ready(keyKind, "first", readWrite+creates+inlineKey, moved, secret)
+	f.ready(keyKind, "retained", readWrite+creates+retain)
+	f.ready(keyKind, "by-hand", readWrite)
+	f.ready(keyKind, "by-hand", readOnly)
+	allow(f.key("by-hand").AccessKeyID)
+	f.Expect(f.admin.CreateMetadataSnapshot(t.Context())).NotTo(gomega.BeEmpty())
+
+	f.ready(keyKind, "adopted", readWrite+inlineKey, adopted, secret)
+	f.ready(keyKind, "adopted", readOnly+inlineKey, adopted, secret)
+	f.deleteAndWait(keyKind, "first")
+	f.ready(keyKind, "second", readOnly+inlineKey, moved, secret)
+	f.ready(keyKind, "retained", readOnly+retain)
+	saved := map[string]s3Client{}
+	for _, name := range []string{"adopted", "second", "retained"} {
+		saved[name] = f.s3(name, "photos")
+	}
+	f.deleteAndWait(keyKind, "retained")
+	stop()
+	f.rollBack(k, "garage-storage-0-0")
+	for name, client := range saved {
+		f.Expect(client.write()).To(beForbidden(), name)
+		f.Expect(f.admin.GetKey(t.Context(), client.AccessKey)).To(gomega.HaveField("Permissions.CreateBucket", false), name)
+	}
+	f.Must(errors.Join(saved["adopted"].list(), saved["retained"].list(), f.s3("by-hand", "photos").write()))
 }
 
 // snapshotAndRevoke returns credentials that are valid in a snapshot, and were then withdrawn in different ways.
