@@ -3,7 +3,6 @@ package operate
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -42,7 +41,9 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 	suspects := slices.DeleteFunc(slices.Clone(r.Cluster.Members), func(m status.Member) bool {
 		return m.Name != object.Name && (m.Ready || m.Role == v1beta2.TierGateway)
 	})
-	r.Danger = strings.TrimSpace(repair.ReadHazard(r.Cluster.Object.(*v1beta2.GarageCluster), len(suspects)))
+	if quorum := repair.ReadQuorum(r.Cluster.Object.(*v1beta2.GarageCluster)); quorum > 0 && len(suspects) >= quorum {
+		request, r.Danger = repair.AllowStaleReads(request), repair.StaleReadsWarning
+	}
 	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
 		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
 	return r.annotating(object, fields{request.Key: request.Token}), nil

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -85,11 +86,14 @@ func (l *drainFixture) awaitSnapshots() {
 
 var repairID = regexp.MustCompile(`-\d{14}`)
 
-func newRepairInjector(node string) *crashinject.Injector {
+// newRepairInjector tells the status writes apart by their step, and so the requests for the objects in repeated.
+func newRepairInjector(node string, repeated ...string) *crashinject.Injector {
 	concerns := func(object string) bool { return strings.Contains(object, "/"+node) || object == "pods" }
 	return crashinject.New(crashinject.Options{
-		Named:   func(object string) string { return repairID.ReplaceAllString(object, "") },
-		Anytime: func(_, object string) bool { return !concerns(object) },
+		Named: func(object string) string { return repairID.ReplaceAllString(object, "") },
+		Anytime: func(_, object string) bool {
+			return object != "garagenodes/"+node+"/status" && !slices.Contains(repeated, object)
+		},
 		Part: func(object string, body []byte) (string, bool) {
 			var written v1beta1.GarageNode
 			isJournal := strings.HasPrefix(object, "garagenodes/"+node) && json.Unmarshal(body, &written) == nil
@@ -125,6 +129,7 @@ func TestRepairKilledAtEveryWrite(t *testing.T) {
 		l.recovered(g)
 	})
 	printCrashSummary(t, r)
+	l.Expect(r.Left()).To(gomega.BeEmpty())
 	l.Expect(l.identities()).To(gomega.Equal(identities))
 	l.expectLayoutVersion(1, 3)
 
@@ -136,6 +141,22 @@ func TestRepairKilledAtEveryWrite(t *testing.T) {
 	l.waitForReason(l.cluster, v1beta2.ConditionFullyReplicated, v1beta2.ReasonReplicasVerified)
 	l.Expect(env.Get(l, render.PodName(node), &corev1.Pod{}).UID).To(gomega.Equal(pod))
 	l.expectRebuilt()
+}
+
+// With two replicas, the empty one alone answers reads.
+func TestRefillWaitsForConsentToStaleReads(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startRecoveries(t, 2, 2)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	before := env.Get(l, firstNode, &v1beta1.GarageNode{})
+	l.kubectl(observe.Node{GarageNode: before}.RepairRequest().Remedy("").Command[1:])
+	l.Eventually(l.reportsLoss(v1beta2.ReasonRecoveryBlocked)).Should(gomega.Succeed())
+	l.Expect(l.nodes()[firstNode].Status.Repair).To(gomega.BeZero())
+	l.Expect(l.followFirst(firstNode, v1beta2.ReasonRecoveryBlocked)[0].Description).To(gomega.ContainSubstring("missing"))
+	l.Eventually(l.recovered).Should(gomega.Succeed())
+	l.Expect(l.nodes()[firstNode].Status.ObservedPodUID).NotTo(gomega.Equal(before.Status.ObservedPodUID))
+	l.expectReadable(0, 1)
 }
 
 func (l *fixture) objectRows(ordinal int) uint64 {
@@ -176,7 +197,7 @@ func TestSingleNodeRestoresACheckedSnapshot(t *testing.T) {
 	identities, blocks := l.identities(), l.blocksOf(node)
 
 	l.overwrite(lmdbFile, 8192, node)
-	r, o := newRepairInjector(node), controllerOptions{clock: l.clock}
+	r, o := newRepairInjector(node, "pods"), controllerOptions{clock: l.clock}
 	r.Begin("restore")
 	var remedies []common.Remedy
 	for _, reason := range []string{v1beta2.ReasonMetadataDamaged, v1beta2.ReasonNoIntactMetadata} {

@@ -28,6 +28,7 @@ func (n Node) RepairRequest() consent.Consent {
 	pod := cmp.Or(n.GarageNode.Status.ObservedPodUID, n.GarageNode.UID)
 	return consent.Consent{
 		On: n.GarageNode, Key: v1beta2.AnnotationRepairMetadata, Token: fmt.Sprintf("%s/%.8s", LossTarget(n.GarageNode), pod),
+		List: true,
 	}
 }
 

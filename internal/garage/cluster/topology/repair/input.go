@@ -73,11 +73,13 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 		Lost: snap.IsLost(node), Crashing: !responds && node.LastCrash() != nil, Damaged: isDamaged(snap, node),
 		Stopped: isStopped(node), CaughtUp: responds && node.CaughtUp() && !hasUncheckedKeys(snap, node),
 		Zone: node.GarageNode.Status.Zone, Factor: int(render.Factor(snap.Cluster)), Now: now,
+		ReadQuorum:       ReadQuorum(snap.Cluster),
+		AllowsStaleReads: strings.HasSuffix(consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata), staleReads),
 	}}
 	if node.Repairing() { // the token names the Pod from before the repair
 		s.Requested = consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata) != ""
 	}
-	if s.Requested {
+	if s.Requested || s.Damaged {
 		s.addPeers(snap)
 	}
 	s.addTask()

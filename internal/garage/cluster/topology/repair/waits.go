@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -23,6 +22,8 @@ var (
 	gateRequest = wait.Gate{Name: "RepairRequestValid", Reason: v1beta2.ReasonRecoveryBlocked}
 	// gatePeers waits for the storage nodes that may have an intact replica of the damaged database.
 	gatePeers = wait.Gate{Name: "RepairPeersReady", Patience: wait.Startup, Reason: v1beta2.ReasonRepairingMetadata}
+	// gateClients waits for the user to accept that objects can appear missing while a database is refilled.
+	gateClients = wait.Gate{Name: "StaleReadsAllowed", Reason: v1beta2.ReasonRecoveryBlocked}
 	// gateSource waits for the user to choose a snapshot, because no intact replica of some metadata may remain.
 	gateSource = wait.Gate{Name: "SnapshotChosen", Reason: v1beta2.ReasonNoIntactMetadata}
 	// gatePods waits for the Pods of a metadata repair to stop, start or connect.
@@ -36,7 +37,7 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 	s, name, cancel := examine(snap, node, now), node.Name(), node.RepairRequest().Withdraw("Cancel the repair")
 	switch decision.Decide(s.Input) {
 	case decision.AwaitRequest:
-		return s.awaitRequest(snap)
+		return s.awaitRequest()
 	case decision.AwaitPeers:
 		w := gatePeers.Closedf("The repair of %s needs %s to be up and current", name, msgfmt.Names(s.Awaited()))
 		if peer, exists := snap.Nodes.Get(s.Awaited()[0]); exists && Unsupported(peer) == "" {
@@ -44,6 +45,8 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 				peer.RepairRequest().Remedy("If the database of "+peer.Name()+" is damaged or gone, repair it too"))
 		}
 		return w.With(cancel)
+	case decision.AwaitClients:
+		return gateClients.Closed("Reads could use only empty replicas during the repair of "+name).With(s.remedy(), cancel)
 	case decision.AwaitConsent:
 		return s.awaitConsent().With(cancel)
 	case decision.AwaitTask:
@@ -62,18 +65,14 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 	}
 }
 
-func (s *subject) awaitRequest(snap observe.Snapshot) wait.Wait {
+func (s *subject) awaitRequest() wait.Wait {
 	request, name := s.node.RepairRequest(), s.node.Name()
 	switch value, unsupported := consent.Value(request.On, request.Key), Unsupported(s.node); {
 	case unsupported != "":
 		return gateRequest.If(value != "", name+" cannot be repaired, because "+unsupported).
 			With(request.Withdraw("Remove the annotation"))
 	case s.Crashing && s.Damaged:
-		damaged := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
-			return !node.Repairing() && !isDamaged(snap, node)
-		})
-		return gateDatabase.Closedf("The metadata database of %s is damaged (%s)", name, symptom(s.node)).
-			With(request.Remedy(ReadHazard(snap.Cluster, len(damaged)) + "Repair it, which keeps the node's ID and blocks"))
+		return gateDatabase.Closedf("The metadata database of %s is damaged (%s)", name, symptom(s.node)).With(s.remedy())
 	default:
 		return gateRequest.If(value != "", "The request to repair "+name+" is outdated or names another node").
 			With(request.Withdraw("Remove the annotation"), request.Remedy("To repair the database now, request it again"))
@@ -114,12 +113,32 @@ func (s *subject) consentTo(choice string) consent.Consent {
 	}
 }
 
-// ReadHazard returns a warning with a final space if that many empty replicas are a read quorum, and "" otherwise.
-// Peers query a node even while it is out of the S3 Service.
-func ReadHazard(cluster *v1beta2.GarageCluster, empty int) string {
-	factor := int(render.Factor(cluster))
-	if factor == 1 || render.Consistency(cluster) == v1beta2.ConsistencyConsistent && 2*empty < factor {
-		return ""
+// remedy returns the command that requests the repair, with the consent to stale reads if it needs that.
+func (s *subject) remedy() wait.Remedy {
+	const text = "Repair it, which keeps the node's ID and blocks"
+	if s.CausesStaleReads() {
+		return AllowStaleReads(s.node.RepairRequest()).Remedy(StaleReadsWarning + " " + text)
 	}
-	return "Objects can appear missing until the repair ends, so first pause the clients that sync or prune by listing. "
+	return s.node.RepairRequest().Remedy(text)
+}
+
+const (
+	// StaleReadsWarning is what the user accepts with AllowStaleReads.
+	StaleReadsWarning = "Objects can appear missing until the repair ends, so first pause the clients that sync or prune."
+	staleReads        = ",allow-stale-reads"
+)
+
+// AllowStaleReads adds that consent to the request for a repair.
+func AllowStaleReads(request consent.Consent) consent.Consent {
+	request.Token += staleReads
+	return request
+}
+
+// ReadQuorum returns the number of replicas that answer a read, or 0 if there is only one replica.
+func ReadQuorum(cluster *v1beta2.GarageCluster) int {
+	factor := int(render.Factor(cluster))
+	if factor > 1 && render.Consistency(cluster) == v1beta2.ConsistencyConsistent {
+		return (factor + 1) / 2
+	}
+	return min(factor-1, 1)
 }

@@ -55,6 +55,10 @@ type Input struct {
 	Peers []Peer
 	// Factor is the replication factor, and Spread is the least number of zones that have a replica of each row.
 	Factor, Spread int
+	// ReadQuorum is the number of replicas that answer a read, or 0 if no peer reads from this node. AllowsStaleReads is
+	// true if the user accepts answers from the refilling replicas alone.
+	ReadQuorum       int
+	AllowsStaleReads bool
 
 	// Snapshots are the names of the snapshots that passed the check. Choice is what the user has consented to.
 	Snapshots []string
@@ -87,6 +91,7 @@ const (
 const (
 	AwaitRequest Next = "AwaitRequest"
 	AwaitPeers   Next = "AwaitPeers"
+	AwaitClients Next = "AwaitClients"
 	AwaitTask    Next = "AwaitTask"
 	AwaitConsent Next = "AwaitConsent"
 	AwaitCatchUp Next = "AwaitCatchUp"
@@ -117,6 +122,8 @@ func (in Input) begin() Next {
 		return AwaitRequest
 	case len(in.Awaited()) > 0:
 		return AwaitPeers
+	case in.CausesStaleReads() && !in.AllowsStaleReads:
+		return AwaitClients
 	}
 	return Begin
 }
@@ -129,6 +136,8 @@ func (in Input) prepare() Next {
 		return Stop
 	case len(in.Awaited()) > 0:
 		return AwaitPeers
+	case in.CausesStaleReads() && !in.AllowsStaleReads:
+		return AwaitClients
 	case in.hasIntactReplica():
 		return Refill
 	case in.Task == TaskAbsent:
@@ -166,6 +175,13 @@ func (in Input) Awaited() (names []string) {
 		}
 	}
 	return names
+}
+
+// CausesStaleReads reports whether the damaged nodes are a read quorum. Peers query a node even while it is out of the
+// S3 Service, so objects would appear missing until it has caught up.
+func (in Input) CausesStaleReads() bool {
+	damaged := slices.DeleteFunc(slices.Clone(in.Peers), func(peer Peer) bool { return !peer.Damaged })
+	return in.ReadQuorum > 0 && len(damaged)+1 >= in.ReadQuorum
 }
 
 // hasIntactReplica reports whether the damaged nodes are too few, or in too few zones, to have every replica of a row.

@@ -67,6 +67,31 @@ func TestSource(t *testing.T) {
 	}
 }
 
+func TestStaleReadsNeedConsent(t *testing.T) {
+	for step, proceeds := range map[string]Next{"": Begin, Preparing: Refill} {
+		for _, c := range []struct {
+			quorum  int
+			peer    Peer
+			allowed bool
+			want    Next
+		}{
+			{0, damaged, false, proceeds},
+			{1, intact, false, AwaitClients},
+			{1, intact, true, proceeds},
+			{1, damaged, false, AwaitClients},
+			{2, intact, false, proceeds},
+			{2, damaged, false, AwaitClients},
+		} {
+			if got := Decide(Input{
+				Step: step, Requested: true, Damaged: true, Stopped: true, Factor: 3, Peers: []Peer{intact, c.peer},
+				ReadQuorum: c.quorum, AllowsStaleReads: c.allowed,
+			}); got != c.want {
+				t.Errorf("step %q, %+v: got %s", step, c, got)
+			}
+		}
+	}
+}
+
 func TestSteps(t *testing.T) {
 	for want, inputs := range map[Next][]Input{
 		Abandon: {
