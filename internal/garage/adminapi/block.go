@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 )
 
 // MaxBlockReferences is the most references that GetBlockInfo returns. A list of that length may be incomplete.
@@ -28,6 +29,15 @@ func (c *Client) GetBlockInfo(ctx context.Context, hash string) (Answer[[]BlockR
 	return invokeNode(ctx, c, getBlockInfo, map[string]string{"blockHash": hash}, func(o *object) []BlockReference {
 		return listOf(o, "versions", readBlockReference)
 	})
+}
+
+// HasBlockReference reports whether the node's own database has a reference to the block, or the tombstone of one.
+func (c *Client) HasBlockReference(ctx context.Context, hash string) (bool, error) {
+	_, err := c.GetBlockInfo(ctx, hash)
+	if err != nil && strings.Contains(err.Error(), "Block not found") {
+		return false, nil
+	}
+	return IgnoreTooLarge(err) == nil, IgnoreTooLarge(err)
 }
 
 func readBlockReference(o *object) BlockReference {

@@ -1,4 +1,4 @@
-// Package metadatadir has the operator subcommands that flush and repair the files in Garage's metadata directory.
+// Package metadatadir has the operator subcommands that flush, check and repair Garage's metadata directory.
 package metadatadir
 
 import (
@@ -16,6 +16,8 @@ const (
 	// TaskFlush and TaskDiscardKey also take the data directories.
 	TaskFlush      = "flush-node-key"
 	TaskDiscardKey = "discard-node-key"
+	// TaskSampleBlocks also takes the times of an outage, and the data directories.
+	TaskSampleBlocks = "sample-blocks"
 	// TaskCheckSnapshots and TaskReplaceDatabase also take the snapshot directory, the repair's ID, and a snapshot or "".
 	TaskCheckSnapshots  = "check-snapshots"
 	TaskReplaceDatabase = "replace-database"
@@ -32,6 +34,8 @@ func Run(args []string) (string, error) {
 		return "", flushFiles(args[1:]...)
 	case args[0] == TaskDiscardKey:
 		return "", discardKey(args[1])
+	case args[0] == TaskSampleBlocks && len(args) > 3:
+		return sampleBlocks(args[2], args[3:])
 	case len(args) != 5:
 	case args[0] == TaskCheckSnapshots:
 		names, err := completeSnapshots(args[2])

@@ -7,9 +7,11 @@ package garagepower_test
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +55,14 @@ func TestObjectsSurvivePowerCutOfAllNodes(t *testing.T) {
 	f, load := cutUnderLoad(t)
 	f.Until(5*time.Minute, "ready", garageenv.Ready)
 	f.ExpectReadThrough(f.VerifyLoad(load), 3)
+	f.Until(3*time.Minute, "confirmed by the block files", func(*v1beta2.GarageCluster) (bool, string) {
+		for name, node := range f.Nodes() {
+			if record := node.Status.Replication; record.Database != "" || strings.HasSuffix(record.Process, "/0") {
+				return false, fmt.Sprintf("%s has %+v", name, record)
+			}
+		}
+		return true, ""
+	})
 }
 
 // TestPowerCutLosesObjectsWithoutFsync shows that the test above can fail.

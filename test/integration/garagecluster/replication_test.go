@@ -5,6 +5,7 @@ package garagecluster
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -223,6 +224,62 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	l.Expect(l.acceptMetadata()).To(gomega.BeTrue())
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
 	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
+}
+
+// The operator is down during the rollback, the Pods stay, and only one object is newer than the snapshots.
+func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, stop := startRecoveries(t, 3, 3)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	stop()
+	l.awaitSnapshots()
+	hash, err := l.putBlock(l.server(0), "newer")
+	l.Must(err)
+	files := func() []int { return l.countBlocks(3, []string{hash}) }
+	l.Eventually(files).Should(gomega.HaveEach(1))
+	l.Consistently(files, 4*time.Second).Should(gomega.HaveEach(1)) // it no longer looks like an interrupted upload
+	swapWithSnapshots := func() {
+		for _, pod := range threePods {
+			snapshots, _ := filepath.Glob(l.kubelet.Dir(pod, "/data/data/snapshots/*/db.lmdb"))
+			live := l.kubelet.Dir(pod, "/data/metadata/"+lmdbFile)
+			l.Must(errors.Join(os.Rename(live, live+"~"), os.Rename(snapshots[0], live), os.Rename(live+"~", snapshots[0])))
+		}
+		for _, pod := range threePods {
+			l.kubelet.Kill(pod)
+		}
+	}
+	swapWithSnapshots()
+	l.startController(controllerOptions{clock: l.clock, durable: true})
+	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
+	l.Consistently(files, 45*time.Second, time.Second).Should(gomega.HaveEach(1))
+	l.Expect(l.fullyReplicated(l).Message).To(gomega.ContainSubstring(hash[:16]))
+
+	swapWithSnapshots()
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(files()).To(gomega.HaveEach(1))
+	l.Expect(l.objectRows(0)).To(gomega.BeEquivalentTo(len(l.objects) + 1))
+}
+
+func TestUnreadableBlockIsNoReplica(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startRecoveries(t, 2, 2)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	hash, err := l.putBlock(l.server(0), "unreadable")
+	l.Must(err)
+	file := l.blockFiles(0, hash)[0]
+	// The scrub lists the regular file, and then reads the link, which fails with EIO.
+	l.Must(errors.Join(os.Rename(file, file+".old"), os.Symlink("/proc/self/mem", file)))
+	l.Must(l.mergePatch(l.cluster, `{metadata: {annotations: {`+v1beta2.AnnotationScrubCommand+`: start}}}`))
+	l.awaitReplication(v1beta2.ReasonBlockErrors)
+	l.Eventually(l.behind).Should(gomega.ConsistOf(firstNode))
+	t.Log(l.fullyReplicated(l).Message)
+
+	l.Must(os.Remove(file))
+	l.kubelet.Kill(threePods[0])
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(file).To(gomega.BeARegularFile())
 }
 
 // The disks record how much metadata to expect, so a recreation needs the user only if it is missing.

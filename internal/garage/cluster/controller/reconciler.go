@@ -72,7 +72,7 @@ type Reconciler struct {
 	// Pools enables node-local pools and zoneFrom, and reports the Kubernetes version for them. It requires the cache
 	// entries of CachedForPools. If it is nil, Kubernetes Nodes and DaemonSets are not watched.
 	Pools discovery.ServerVersionInterface
-	// Durable enables the Pods that flush the keys of new nodes, and the operator's metadata snapshots.
+	// Durable enables the Pods that flush the keys of new nodes or sample blocks, and the operator's metadata snapshots.
 	Durable bool
 	// RevokeAgain, if set, runs before a node joins the S3 Service, and after it restarts.
 	RevokeAgain serving.RevokeFunc

@@ -83,6 +83,7 @@ func (r *reconciliation) guardReplicas(ctx context.Context) {
 	}
 	r.out.proceed(evictions.GuardGateways(ctx, r.env, r.snap, workload.GatewayBudget(r.snap)))
 	snap, rounds := r.snap.WithoutLost(), &r.memory.CatchUp
+	r.memory.replicas.Samples = r.durable
 	catchingUp := r.memory.replicas.Observe(ctx, r.env, snap, rounds)
 	if err := evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), catchingUp); err != nil {
 		r.out.proceed(step.Fail(r.snap.Cluster, err))

@@ -36,8 +36,8 @@ type Node struct {
 	ScanPods []corev1.Pod
 	// TaskPods are the short-lived Pods that a recovery created for this node.
 	TaskPods []corev1.Pod
-	// RepairPods are those of a metadata repair, and KeyPods those for the key of a new node.
-	RepairPods, KeyPods []corev1.Pod
+	// RepairPods are those of a metadata repair, KeyPods those for the key of a new node, and SamplePods list blocks.
+	RepairPods, KeyPods, SamplePods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
 	PVCs []corev1.PersistentVolumeClaim
 }
@@ -214,6 +214,8 @@ func assemble(
 			node.RepairPods = append(node.RepairPods, allPods[i])
 		case task == metadatadir.TaskFlush, task == metadatadir.TaskDiscardKey:
 			node.KeyPods = append(node.KeyPods, allPods[i])
+		case task == metadatadir.TaskSampleBlocks:
+			node.SamplePods = append(node.SamplePods, allPods[i])
 		case task != "":
 			node.TaskPods = append(node.TaskPods, allPods[i])
 		default:

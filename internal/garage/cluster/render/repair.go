@@ -2,6 +2,10 @@ package render
 
 import (
 	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/pelletier/go-toml/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -9,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -54,7 +59,7 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 
 // NodeKeyPod returns the Pod that flushes or discards the key of the new node that runs in pod.
 func NodeKeyPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, task string) *corev1.Pod {
-	out, readOnly := taskPod(node.Spec.ClusterRef.Name, pod, user, image, task), task == metadatadir.TaskFlush
+	out, readOnly := taskPod(node.Spec.ClusterRef.Name, pod, user, image, task), task != metadatadir.TaskDiscardKey
 	out.Namespace, out.Name = node.Namespace, MetadataTaskName(node.Name, task, fmt.Sprintf("%.8s", pod.UID))
 	container := &out.Spec.Containers[0]
 	for i, mount := range container.VolumeMounts {
@@ -69,5 +74,26 @@ func NodeKeyPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata
 			pvc.ReadOnly = readOnly // see DiskScanPod
 		}
 	}
+	return out
+}
+
+// BlockSamplePod returns the Pod that samples the block files from before the start of the Garage process in pod. It
+// returns nil if none is running.
+func BlockSamplePod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image string) *corev1.Pod {
+	garage := pods.Container(pod, ContainerGarage)
+	if garage == nil || garage.State.Running == nil {
+		return nil
+	}
+	from, to := int64(math.MaxInt64), garage.State.Running.StartedAt.Add(time.Second).UnixMilli() // it is rounded down
+	if last := garage.LastTerminationState.Terminated; last != nil && !strings.HasSuffix(last.Reason, "Unknown") {
+		from = last.FinishedAt.UnixMilli()
+	} else if garage.RestartCount > 0 { // only the newest file shows when the power failed
+		from = 0
+	}
+	out := NodeKeyPod(node, pod, user, image, metadatadir.TaskSampleBlocks)
+	out.Name, out.Spec.ActiveDeadlineSeconds = fmt.Sprint(out.Name, "-", garage.RestartCount), nil
+	container := &out.Spec.Containers[0]
+	container.Args = slices.Insert(container.Args, 2, fmt.Sprintf("%d-%d", from, to))
+	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
 	return out
 }

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -14,20 +15,25 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 const (
 	readTimeout = 10 * time.Second
 	// countPause is the time between two counts of a node's rows, as a multiple of their duration. SQLite reads every row.
 	countPause = 100
+	// maxReadError is the limit of status.scrub.readError.
+	maxReadError = 256
 )
 
 // A reading is the outcome of a member's latest query.
 type reading struct {
 	// silent explains why the member did not answer, or is "".
 	silent string
-	// unreadable is true if a scrub of the current process has failed to read a block.
+	// unreadable is true if a scrub of the current process has failed to read a block, or cannot try again.
 	unreadable bool
+	// rescrubbing is true once the current process has started the scrub that can clear scrub.ReadError.
+	rescrubbing bool
 	// references is the number of rows in the block_ref table, if this reconcile has counted them.
 	references          fact.Fact[int64]
 	nextRead, nextCount time.Time
@@ -47,7 +53,7 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	defer cancel()
 	api, err := env.Admin.Client(ctx, n.node)
 	if err == nil {
-		err = n.readWorkers(ctx, api, dangling)
+		err = n.readWorkers(ctx, api, dangling, isSuspended(snap) || n.node.Suspended() != "")
 	}
 	if err != nil {
 		n.silent = err.Error()
@@ -57,16 +63,14 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	if n.silent, n.nextRead = "", start.Add(step.WhenUnsettled); start.Before(n.nextCount) {
 		return
 	}
-	statistics, _ := api.GetNodeStatistics(ctx) // without a count, the database is in doubt after a restart
+	statistics, _ := api.GetNodeStatistics(ctx) // the block files show a rollback without it
 	n.nextCount = start.Add(countPause * env.Clock.Since(start))
 	if tables, known := statistics.Value.Tables.Get(); known && statistics.Node == n.id() {
 		n.references = fact.Known(int64(tables["block_ref"].Items))
-	} else if process.Incarnation() == n.Process {
-		n.counts = nil
 	}
 }
 
-func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling *resync.Dangling) error {
+func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling *resync.Dangling, paused bool) error {
 	list, err := api.ListWorkers(ctx)
 	response := observe.WorkersOf(n.id(), list, err)
 	workers, known := response.Get()
@@ -86,10 +90,27 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 	if count > 0 || !adminapi.AwaitsRetry(workers, len(failed.Value)) {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}
-	scrub := adminapi.ScrubOf(workers)
-	n.scrub, n.unreadable = scrubStatus(n.scrub, scrub), scrub.ReadError != nil
 	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
-	return nil
+	if n.trackScrub(adminapi.ScrubOf(workers)) && !paused {
+		_, err = api.LaunchRepairOperation(ctx, adminapi.ScrubStart)
+		n.rescrubbing = err == nil
+	}
+	return err
+}
+
+// trackScrub reports whether a scrub must start. A restart forgets a read error, and a resumed scrub skips that block,
+// so only a whole new scrub clears the error.
+func (n *member) trackScrub(reported adminapi.Scrub) bool {
+	before := n.scrub.CompletedAt
+	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), reported.ReadError != nil
+	switch {
+	case n.unreadable:
+		n.scrub.ReadError = msgfmt.Truncate(cmp.Or(n.scrub.ReadError, reported.ReadError.Message), maxReadError)
+	case n.rescrubbing && !before.Equal(n.scrub.CompletedAt):
+		n.scrub.ReadError = ""
+	}
+	n.unreadable = n.unreadable || n.hasReadError() && !reported.Enabled
+	return n.hasReadError() && !n.unreadable && !reported.Running
 }
 
 // scrubStatus derives the findings of the last scrub from Garage's running total.

@@ -7,8 +7,8 @@
 // package rebuild verifies all nodes, with one block repair on each that restarted. No operation waits for that.
 //
 // A block repair deletes the files that the node's tables do not refer to. None starts unasked while any database may
-// be empty or rolled back. That doubt begins with a restart, unless the number of block references shows otherwise. It
-// ends when intact peers have refilled the database, or with the user's consent.
+// be empty or rolled back. That doubt begins with every restart. It ends when intact peers have refilled the database,
+// when the database refers to the newest block files on the node's disks, or with the user's consent.
 //
 // # Crash safety
 //
@@ -48,6 +48,8 @@ const calmPeriod = 15 * time.Second
 type Memory struct {
 	// Recorded has the minBlockReferences that the disks record, by node name. It is nil until they have been read.
 	Recorded map[string]int64
+	// Samples enables the Pods that sample block files. Without them, only minBlockReferences can show a rollback.
+	Samples bool
 
 	cluster *v1beta2.ReplicationStatus
 	// members store data, and joining are the new nodes that have no role yet.
@@ -71,12 +73,13 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	if m.missed == "" {
 		m.caughtUp(snap)
 	}
+	m.checkDisks(ctx, env, snap)
 	if m.acceptance(snap.Cluster).Given() {
 		env.Events.Action(snap.Cluster, nil, "MetadataAccepted", "Accept",
 			"Accepted the metadata database of "+msgfmt.Names(m.names((*member).inDoubt)))
 		for _, n := range m.members {
 			if n.inDoubt() {
-				n.trust()
+				n.Database, n.UnknownBlock, n.MinBlockReferences, n.lastCount = "", "", 0, 0
 			}
 		}
 	}
@@ -93,9 +96,6 @@ func (m *Memory) Restore(
 		!slices.Contains(behind, snap.Cluster.Status.StorageRollout.GarageNodeName) {
 		out = catchup.Run(ctx, env, snap, rounds, behind[0])
 		out.Incomplete = true
-	}
-	if names := m.names(func(n *member) bool { return n.unreadable }); names != nil {
-		out.Warnings = []string{"A scrub could not read blocks on " + msgfmt.Names(names) + ". Check the disks and the logs."}
 	}
 	var pending wait.Wait
 	if len(m.members) > 0 && ptr.Deref(m.cluster.Outdated, m.cluster.VerifiedAt == nil) {
@@ -137,21 +137,28 @@ func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
 		busy = cmp.Or(busy, snap.Draining())
 	}
 	suspended := m.names(func(n *member) bool { return n.isBehind() && n.node.Suspended() != "" })
+	checking := m.names((*member).isBeingChecked)
 	switch behind := m.names((*member).isCatchingUp); {
 	case m.unhealthy != "":
 		return waiting(m.unhealthy)
 	case len(behind) > 0:
 		return waiting(msgfmt.Because(msgfmt.Names(behind)+" may lack metadata", m.missed))
-	case len(m.names((*member).inDoubt)) > 0:
+	case len(m.names((*member).inDoubt)) > 0 && len(checking) == 0:
 		return m.awaitAcceptance(snap.Cluster)
 	case busy != "":
 		return waiting("the recovery, restart or drain of " + busy + " must finish first")
 	case status.FactorMigration.Running():
 		return waiting("the replication factor is changing")
-	case len(suspended) > 0, ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false):
+	case len(suspended) > 0, isSuspended(snap):
 		return waiting("spec.maintenance.suspended is true for " + cmp.Or(msgfmt.Names(suspended), "the cluster"))
+	case len(checking) > 0:
+		return waiting("the block files of " + msgfmt.Names(checking) + " are being compared with the metadata")
 	}
 	return wait.Wait{}
+}
+
+func isSuspended(snap observe.Snapshot) bool {
+	return ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false)
 }
 
 // isNew reports whether every storage node has been up since before the first layout, and so before the first write.

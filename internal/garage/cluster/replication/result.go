@@ -2,6 +2,7 @@ package replication
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,6 +25,9 @@ const Operation = "Replication"
 
 // gateAccepted waits for the user to restore or accept a metadata database that no intact peer can refill.
 var gateAccepted = wait.Gate{Name: "MetadataAccepted", Reason: v1beta2.ReasonMetadataUnconfirmed}
+
+// gateDisks waits for the user to repair a disk from which a scrub could not read a block.
+var gateDisks = wait.Gate{Name: "DisksReadable", Reason: v1beta2.ReasonBlockErrors}
 
 // Result is what the statuses report.
 type Result struct {
@@ -61,11 +65,27 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 	if failed := layout.NewAdvisor(snap).BlockErrors(failing); failed.Blocks() && m.names((*member).inDoubt) == nil {
 		pending = failed
 	}
+	if !pending.Blocks() {
+		pending = m.awaitDisks(snap.Cluster)
+	}
 	r.Condition = m.condition(pending)
 	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}
 	return r
+}
+
+// awaitDisks waits while a node may have a block file that it cannot read. Garage does not replace such a file.
+func (m *Memory) awaitDisks(cluster *v1beta2.GarageCluster) wait.Wait {
+	for _, n := range m.members {
+		if name := n.node.Name(); n.unreadable {
+			return gateDisks.Closedf("%s could not read a block: %s", name, n.scrub.ReadError).On(name).With(wait.Do(
+				"Repair or replace its disk, keep scrubs enabled, and restart the node, which repeats the scrub",
+				"kubectl", "holdfast", "restart", "garagecluster/"+cluster.Name, name, "-n", cluster.Namespace))
+		}
+	}
+	names := m.names((*member).hasReadError)
+	return rebuild.GateRepairs.If(names != nil, "the scrub of "+msgfmt.Names(names)+" is repeated after a read error")
 }
 
 // doubtStalls reports whether rows are known to be missing, or an operation needs a block repair. Doubt alone does not
@@ -88,7 +108,7 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 			"Every storage node has its metadata and blocks.")
 	case pending.Gate == gateAccepted:
 		reason = v1beta2.ReasonMetadataUnconfirmed
-	case pending.Gate == layout.GateErrors:
+	case pending.Gate == layout.GateErrors, pending.Gate == gateDisks:
 		reason = v1beta2.ReasonBlockErrors
 	}
 	return condition(metav1.ConditionFalse, reason, "Some data may lack a replica: "+wait.Describe(pending))
@@ -97,13 +117,19 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	names := m.names((*member).inDoubt)
 	restore := wait.Do("If objects are missing, put the newer databases back")
+	var evidence string
 	for _, n := range slices.Backward(m.members) {
+		if n.UnknownBlock != "" {
+			evidence = fmt.Sprintf("no database refers to the file of block %.16s", n.UnknownBlock)
+		} else if n.inDoubt() && n.sample.failure != nil {
+			evidence = cmp.Or(evidence, "the block files cannot be checked: "+n.sample.failure.Error())
+		}
 		if n.Database == v1beta1.DatabaseIncomplete {
 			restore = n.node.RepairRequest().Remedy("If objects are missing, repair each database, which can restore a snapshot")
 		}
 	}
-	return gateAccepted.Closedf("the metadata database of %s may be empty or rolled back, and too few intact peers "+
-		"remain to refill it", msgfmt.Names(names)).On(names...).With(
+	return gateAccepted.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
+		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(
 		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs"))
 }
 
@@ -114,7 +140,7 @@ func Discount(snap observe.Snapshot, data *redundancy.Group) {
 		if node, exists := snap.Nodes.Get(member.Name); exists && !node.External() {
 			record := node.GarageNode.Status.Replication
 			behind := !node.CaughtUp() || record.State != v1beta1.ReplicationVerified || record.BlockErrors > 0
-			data.Members[i].Unavailable = member.Unavailable || behind
+			data.Members[i].Unavailable = cmp.Or(member.Unavailable, behind, node.GarageNode.Status.Scrub.ReadError != "")
 		}
 	}
 	verified := snap.Cluster.Status.Replication

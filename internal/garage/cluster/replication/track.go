@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"strings"
 
 	"k8s.io/utils/ptr"
 
@@ -27,15 +26,16 @@ type member struct {
 	v1beta1.NodeReplication
 	reading
 
-	node  observe.Node
-	scrub v1beta1.NodeScrub
-	// counts are the last two numbers of block references while the database was not in doubt. One is not enough,
-	// because a new process can answer before its Pod shows the restart.
-	counts []int64
+	node   observe.Node
+	scrub  v1beta1.NodeScrub
+	sample sample
+	// lastCount is the previous number of block references. A new process can answer before its Pod shows the restart.
+	lastCount int64
 }
 
 func (n *member) id() adminapi.NodeID { return observe.Recorded(n.node.GarageNode) }
 func (n *member) inDoubt() bool       { return n.Database != "" }
+func (n *member) hasReadError() bool  { return n.scrub.ReadError != "" }
 func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
 func (n *member) isCatchingUp() bool  { return n.State == v1beta1.ReplicationCatchingUp }
 
@@ -115,54 +115,36 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 	replicated, migrating := render.Factor(cluster) > 1, cluster.Status.FactorMigration.Running()
 	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
 	if n.Process != process.Incarnation() {
-		if n.inDoubt() || !purging && !n.keptDatabase(process, replicated) {
+		if n.inDoubt() || !purging {
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
-		n.State, n.Process = v1beta1.ReplicationCatchingUp, process.Incarnation()
+		n.State, n.Process, n.sample = v1beta1.ReplicationCatchingUp, process.Incarnation(), sample{}
 		// An only replica has no peer to fetch from, and a migration repairs every node itself.
 		n.NeedsBlockRepair = new(replicated && !migrating)
 	}
 	if cmp.Or(purging, process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)) {
-		n.MinBlockReferences, n.counts = 0, nil // its rows are moving to other nodes
+		n.MinBlockReferences, n.lastCount = 0, 0 // its rows are moving to other nodes
 	} else if count, known := n.references.Get(); known {
-		n.trackReferences(count, replicated)
+		n.trackReferences(count)
 	}
 }
 
-// keptDatabase reports whether there is evidence that a new process has the database of the previous one.
-func (n *member) keptDatabase(process observe.Process, replicated bool) bool {
-	switch count, known := n.references.Get(); {
-	case n.Process == "", !replicated: // no peer could end the doubt that a stricter test would often cause
-		return count >= n.MinBlockReferences
-	case !known || count < n.MinBlockReferences:
-		return false
-	case len(n.counts) > 0:
-		return count >= slices.Max(n.counts)
-	}
-	return strings.HasPrefix(n.Process, string(process.PodUID)+"/") // restoring a volume takes a new Pod
-}
-
-func (n *member) trackReferences(count int64, replicated bool) {
-	switch {
-	case n.inDoubt() && count < n.MinBlockReferences:
-		n.Database = v1beta1.DatabaseIncomplete
-	case n.Database == v1beta1.DatabaseUnconfirmed && !replicated && n.MinBlockReferences > 0: // it was put back
-		n.trust()
-	}
+func (n *member) trackReferences(count int64) {
 	if n.inDoubt() {
+		if count < n.MinBlockReferences {
+			n.Database = v1beta1.DatabaseIncomplete
+		}
 		return
 	}
-	n.counts = append(n.counts[max(len(n.counts)-1, 0):], count)
-	if count = slices.Max(n.counts); 2*count < 3*n.MinBlockReferences || count > 4*n.MinBlockReferences {
+	count, n.lastCount = max(count, n.lastCount), count
+	if 2*count < 3*n.MinBlockReferences || count > 4*n.MinBlockReferences {
 		n.MinBlockReferences = (count + 1) / 2
 	}
 }
 
-func (n *member) trust() { n.Database, n.MinBlockReferences, n.counts = "", 0, nil }
-
-// caughtUp records that the members have pushed their tables to each other. That ends the doubt about a database if
-// every row had a replica on an intact one: any write quorum, or any set of replicas, must include such a node.
-func (m *Memory) caughtUp(snap observe.Snapshot) {
+// canRefill reports whether every row had a replica on a member that is not in doubt: any write quorum, or any set of
+// replicas, must include one.
+func (m *Memory) canRefill(snap observe.Snapshot) bool {
 	// The database of a node that the operator does not run is no more known to be intact than a lost one.
 	others := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
 		return slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
@@ -174,13 +156,19 @@ func (m *Memory) caughtUp(snap observe.Snapshot) {
 		}
 	}
 	unproven := m.names(func(n *member) bool { return n.inDoubt() || n.isBehind() })
-	refilled := lost+len(m.names((*member).inDoubt)) <= factor/2 || lost+len(unproven) < factor
+	return !snap.Cluster.Status.FactorMigration.Running() &&
+		(lost+len(m.names((*member).inDoubt)) <= factor/2 || lost+len(unproven) < factor)
+}
+
+// caughtUp records that the members have pushed their tables to each other.
+func (m *Memory) caughtUp(snap observe.Snapshot) {
+	refilled := m.canRefill(snap)
 	for _, n := range m.members {
 		if n.isCatchingUp() {
 			n.State = v1beta1.ReplicationResyncing
 		}
-		if refilled && !snap.Cluster.Status.FactorMigration.Running() {
-			n.Database = ""
+		if refilled {
+			n.Database, n.UnknownBlock = "", ""
 		}
 	}
 }

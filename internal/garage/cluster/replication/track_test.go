@@ -1,7 +1,9 @@
 package replication
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +28,8 @@ type fixture struct {
 
 	snap observe.Snapshot
 	rows map[string]int64
+	// forgotten has the nodes whose database lacks the newest block.
+	forgotten string
 }
 
 func newFixture(factor int32) *fixture {
@@ -84,6 +88,19 @@ func (f *fixture) restart(names string, rows int64) {
 	f.edit(names, func(p *observe.Process) { p.Restarts++; f.rows[string(p.ID)] = rows })
 }
 
+// checkDisks looks up a sample of one block on each node that is in doubt. An empty database refers to nothing.
+func (f *fixture) checkDisks(hash string) {
+	for _, n := range f.members {
+		if n.sample.hashes = []string{hash}; n.inDoubt() {
+			n.lookUpSample(func(hash string) (bool, error) {
+				return f.rows[n.node.Name()] != 0 && (hash != "newest" || !strings.Contains(f.forgotten, n.node.Name())), nil
+			})
+		}
+	}
+}
+
+func (f *fixture) rollBack(names string, rows int64) { f.restart(names, rows); f.forgotten = names }
+
 func (f *fixture) replacePods() { f.edit("abc", func(p *observe.Process) { p.PodUID = "new" }) }
 func (f *fixture) newLeader()   { f.Memory = Memory{} }
 
@@ -109,18 +126,24 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 		"both replicas are empty":      {2, func(f *fixture) { f.restart("ab", 0) }, incomplete},
 		"all crashed":                  {3, func(f *fixture) { f.restart("abc", 100) }, ""},
 		"all Pods replaced":            {3, (*fixture).replacePods, ""},
-		"all rolled back by one row":   {3, func(f *fixture) { f.restart("abc", 99) }, unconfirmed},
-		"all uncounted":                {3, func(f *fixture) { f.restart("abc", -1) }, unconfirmed},
+		"all rolled back by one row":   {3, func(f *fixture) { f.rollBack("abc", 99) }, unconfirmed},
+		"all rolled back to more rows": {3, func(f *fixture) { f.rollBack("abc", 150) }, unconfirmed},
+		"a write quorum rolled back":   {3, func(f *fixture) { f.restart("c", 100); f.rollBack("ab", 100) }, unconfirmed},
+		"rolled back unobserved":       {3, func(f *fixture) { f.newLeader(); f.rollBack("abc", 99) }, unconfirmed},
+		"recreated from snapshots":     {3, func(f *fixture) { f.recreate(50, 99); f.forgotten = "abc" }, unconfirmed},
+		"taken over empty":             {3, func(f *fixture) { f.recreate(0, 0) }, unconfirmed},
+		"only replica is rolled back":  {1, func(f *fixture) { f.rollBack("a", 99) }, unconfirmed},
+		"all uncounted":                {3, func(f *fixture) { f.restart("abc", -1) }, ""},
 		"power cut with the operator":  {3, func(f *fixture) { f.newLeader(); f.restart("abc", 50) }, ""},
 		"rolled back in that cut":      {3, func(f *fixture) { f.newLeader(); f.restart("abc", 49) }, incomplete},
-		"Pods replaced unobserved":     {3, func(f *fixture) { f.newLeader(); f.replacePods() }, unconfirmed},
+		"Pods replaced unobserved":     {3, func(f *fixture) { f.newLeader(); f.replacePods() }, ""},
 		"recreated":                    {3, func(f *fixture) { f.recreate(50, 100) }, ""},
 		"recreated empty":              {3, func(f *fixture) { f.recreate(50, 0) }, incomplete},
 		"only replica is empty":        {1, func(f *fixture) { f.restart("a", 0) }, incomplete},
 		"only replica lost tombstones": {1, func(f *fixture) { f.restart("a", 50) }, ""},
 		"only replica is put back":     {1, func(f *fixture) { f.restart("a", 0); f.observe(); f.restart("a", 100) }, ""},
 		"empty, written to, restarted": {
-			3, func(f *fixture) { f.restart("abc", 0); f.observe(); f.restart("abc", 200) }, unconfirmed,
+			3, func(f *fixture) { f.restart("abc", 0); f.observe(); f.rollBack("abc", 200) }, unconfirmed,
 		},
 		"empty before the Pod shows the restart": {
 			1, func(f *fixture) { f.rows["a"] = 0; f.observe(); f.restart("a", 0) }, incomplete,
@@ -147,6 +170,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("may lack metadata"))
 			f.newLeader()
 			f.observe()
+			f.checkDisks("newest")
 			f.caughtUp(f.snap)
 			node := f.snap.Nodes[0]
 			node.GarageNode.Status.Replication = f.members[0].NodeReplication
@@ -161,6 +185,50 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want != ""))
 		})
 	}
+}
+
+func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(1)
+	f.rollBack("a", 100)
+	f.observe()
+	f.caughtUp(f.snap)
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
+	f.members[0].sample.hashes = []string{"newest"}
+	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("cannot be checked: timeout"))
+	f.checkDisks("newest")
+	f.observe()
+
+	f.newLeader()
+	f.restart("a", 200)
+	f.observe()
+	f.caughtUp(f.snap)
+	f.checkDisks("written since")
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
+	f.forgotten = ""
+	f.checkDisks("written since")
+	g.Expect(f.obstacle(f.snap)).To(gomega.BeZero())
+}
+
+func TestOnlyAWholeNewScrubClearsAReadError(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	n := f.members[0]
+	expect := func(reported adminapi.Scrub, starts bool, reason string, down ...string) {
+		t.Helper()
+		g.Expect(n.trackScrub(reported)).To(gomega.Equal(starts))
+		n.rescrubbing, n.node.GarageNode.Status.Scrub = starts, n.scrub
+		g.Expect(f.result(f.snap, wait.Wait{}).Condition.Reason).To(gomega.Equal(reason))
+		data := health.Replicas(f.snap)
+		Discount(f.snap, &data)
+		g.Expect(data.Down()).To(gomega.Equal(down))
+	}
+	failure := &adminapi.WorkerError{Message: "IO error"}
+	expect(adminapi.Scrub{Enabled: true, ReadError: failure}, false, v1beta2.ReasonBlockErrors, "a")
+	expect(adminapi.Scrub{}, false, v1beta2.ReasonBlockErrors, "a")
+	expect(adminapi.Scrub{Enabled: true, Running: true}, false, v1beta2.ReasonRestoringReplicas, "a") // resumed
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(1, 0)}, true, v1beta2.ReasonRestoringReplicas, "a")
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(1, 0)}, true, v1beta2.ReasonRestoringReplicas, "a")
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(2, 0)}, false, v1beta2.ReasonReplicasVerified)
 }
 
 func TestAcceptanceDoesNotCoverALaterRestart(t *testing.T) {
@@ -240,7 +308,7 @@ func TestReferenceFloorChangesRarely(t *testing.T) {
 		got []int64
 	)
 	for _, count := range []int64{1, 1, 100, 200, 75, 75, 74, 74, 149, 0, 0} {
-		n.trackReferences(count, true)
+		n.trackReferences(count)
 		got = append(got, n.MinBlockReferences)
 	}
 	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{1, 1, 50, 50, 50, 50, 50, 37, 75, 75, 0}))

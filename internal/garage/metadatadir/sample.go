@@ -1,0 +1,78 @@
+package metadatadir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	// sampleDepth is the number of newest files that a sample is taken from.
+	sampleDepth = 1 << 14
+	// inFlight is the number of milliseconds by which a block's file may reach the disk before its reference.
+	inFlight = 2000
+)
+
+type blockFile struct {
+	hash    string
+	written int64
+}
+
+// sampleBlocks returns the hashes of the newest block file, the second newest, the fourth, and so on. The outage is two
+// Unix times in milliseconds, "FROM-TO". Later files are left out, and so are those of interrupted uploads.
+func sampleBlocks(outage string, directories []string) (string, error) {
+	var from, to int64
+	_, err := fmt.Sscanf(outage, "%d-%d", &from, &to)
+	var files []blockFile
+	for _, directory := range directories {
+		err = errors.Join(err, walkBlocks(directory, func(file blockFile) {
+			if file.written <= to {
+				files = append(files, file)
+			}
+			if len(files) == 2*sampleDepth {
+				files = newest(files)
+			}
+		}))
+	}
+	if files = newest(files); len(files) == 0 || err != nil {
+		return "", err
+	}
+	stopped := max(from, files[0].written)
+	files = slices.DeleteFunc(files, func(file blockFile) bool { return file.written >= stopped-inFlight })
+	var hashes []string
+	for rank := 1; rank <= len(files); rank *= 2 {
+		hashes = append(hashes, files[rank-1].hash)
+	}
+	return strings.Join(hashes, " "), nil
+}
+
+func newest(files []blockFile) []blockFile {
+	slices.SortFunc(files, func(a, b blockFile) int { return cmp.Compare(b.written, a.written) })
+	return files[:min(len(files), sampleDepth)]
+}
+
+func walkBlocks(directory string, visit func(blockFile)) error {
+	return filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || path == directory {
+			return err
+		}
+		hash := strings.TrimSuffix(entry.Name(), ".zst")
+		if entry.IsDir() && len(hash) != 2 {
+			return fs.SkipDir
+		}
+		if len(hash) != 64 {
+			return nil
+		}
+		info, err := entry.Info()
+		if err == nil {
+			visit(blockFile{hash, info.ModTime().UnixMilli()})
+		} else if !errors.Is(err, fs.ErrNotExist) { // Garage keeps running
+			return err
+		}
+		return nil
+	})
+}
