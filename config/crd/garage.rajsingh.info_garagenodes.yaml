@@ -2390,6 +2390,12 @@ spec:
                     - Resyncing
                     - Verified
                     type: string
+                  unknownBlock:
+                    description: unknownBlock is the hash of a block file that no
+                      database refers to, as after a rollback of all replicas.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
                 required:
                 - state
                 type: object
@@ -2418,6 +2424,12 @@ spec:
                     format: int64
                     minimum: 0
                     type: integer
+                  readError:
+                    description: readError is set from a failure to read a block until
+                      a later process has completed a scrub without one.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
                   running:
                     description: running is true while a scrub is running or paused.
                     type: boolean

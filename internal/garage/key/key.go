@@ -189,11 +189,6 @@ func (s *syncer) pendingUpdate() (update adminapi.KeyUpdate) {
 }
 
 func (s *syncer) updateKey(ctx context.Context) error {
-	if !s.isFresh && s.pendingUpdate() != (adminapi.KeyUpdate{}) { // a copy may have taken the key in the meantime
-		if err := s.checkHeld(ctx); err != nil {
-			return err
-		}
-	}
 	update, expiration := s.pendingUpdate(), policy.Expiration(s.key, s.observed)
 	// The revocations trust status.expiresAt, so the key must never outlive it, even if a later step fails.
 	if at := s.key.Status.ExpiresAt; at != nil && (expiration.IsZero() || expiration.Unix() > at.Unix()) {

@@ -44,6 +44,11 @@ func recordWithdrawn(ctx context.Context, e editor, access policy.Access, create
 	return failed
 }
 
+func readReturned(ctx context.Context, e editor, key adminapi.Key) (policy.Returned, error) {
+	records, err := revoked.Read(ctx, e.Live, e.Target.Cluster)
+	return policy.Recorded(key, records[key.ID]), err
+}
+
 // applyRecords returns the step that repeats the revocations that are newer than the key's marker, so that the marker
 // can advance. From then on they apply only after a rollback, and not to a later grant, even one by hand.
 func applyRecords(s *syncer) func(context.Context) error {
@@ -51,19 +56,19 @@ func applyRecords(s *syncer) func(context.Context) error {
 		status := &s.key.Status
 		regrants := status.SecretRef != nil && len(s.declared.access.Without(accessOf(s.observed))) > 0
 		hidesChanges := s.isFresh && marker.OfKey(s.observed).Grants.IsSummary()
-		if s.pendingUpdate() == (adminapi.KeyUpdate{}) && !regrants && !hidesChanges {
+		updates := s.pendingUpdate() != adminapi.KeyUpdate{}
+		if !cmp.Or(updates, regrants, hidesChanges) {
 			return nil
 		}
-		records, err := revoked.Read(ctx, s.Live, s.Target.Cluster)
-		r := policy.Recorded(s.observed, records[s.observed.ID])
+		r, err := readReturned(ctx, s.editor, s.observed)
 		_, resumes := policy.SuspensionOf(s.observed)
-		if err != nil || !cmp.Or(r.Grants != "", r.CreateBucket, resumes) {
+		switch advances := cmp.Or(r.Grants != "", r.CreateBucket, resumes); {
+		case !s.isFresh && cmp.Or(updates, advances): // the key may have been rolled back, or taken by a copy
+			return resource.ErrStale
+		case err != nil, !advances:
 			return err
 		}
 		s.revokedUpTo, r.CreateBucket = time.Now().UnixMilli(), r.CreateBucket && !status.ManagedCreateBucket
-		if !s.isFresh {
-			return resource.ErrStale
-		}
 		found, err := revokeReturned(ctx, s.Garage.Client, s.observed, r, s.key)
 		if len(found) > 0 {
 			s.Emit("PermissionsRevoked", "Revoked %s from key %s again", msgfmt.Names(found), s.observed.ID)

@@ -1,6 +1,7 @@
 package key
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -51,10 +52,11 @@ func (s *syncer) prepareRotation(ctx context.Context) error {
 		return err
 	}
 	previous, err := s.Garage.GetKey(ctx, rotation.AccessKeyID)
-	if err != nil {
+	returned, unread := readReturned(ctx, s.editor, previous)
+	if err := cmp.Or(err, unread); err != nil {
 		return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
 	}
-	if previous.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket {
+	if previous.Permissions.CreateBucket && !cmp.Or(s.observed.Permissions.CreateBucket, returned.CreateBucket) {
 		if _, err := s.Garage.UpdateKey(ctx, s.observed.ID, adminapi.KeyUpdate{Allow: previous.Permissions}); err != nil {
 			return err
 		}
@@ -72,10 +74,15 @@ func (s *syncer) prepareRotation(ctx context.Context) error {
 
 // inherit ignores an alias that the current key already uses for another bucket. deleteKey then names that bucket.
 func (s *syncer) inherit(ctx context.Context, previous adminapi.Key) error {
-	if s.observed.ID == "" {
+	inherited := policy.Inherited(s.key, accessOf(previous), accessOf(s.observed))
+	if s.observed.ID == "" || len(inherited) == 0 {
 		return nil
 	}
-	for _, entry := range policy.Inherited(s.key, accessOf(previous), accessOf(s.observed)).List() {
+	returned, err := readReturned(ctx, s.editor, previous)
+	if err != nil {
+		return err
+	}
+	for _, entry := range inherited.Without(policy.AccessOf(returned.Grants.Journal(previous)...)).List() {
 		if err := s.add(ctx, entry); adminapi.IgnoreNotFound(err) != nil && !isRejected(err) {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// sampleDepth is the number of newest files that a sample is taken from.
+	// sampleDepth is the number of seconds with writes that a sample is taken from.
 	sampleDepth = 1 << 14
 	// inFlight is the number of milliseconds by which a block's file may reach the disk before its reference.
 	inFlight = 2000
@@ -22,8 +22,9 @@ type blockFile struct {
 	written int64
 }
 
-// sampleBlocks returns the hashes of the newest block file, the second newest, the fourth, and so on. The outage is two
-// Unix times in milliseconds, "FROM-TO". Later files are left out, and so are those of interrupted uploads.
+// sampleBlocks returns the hashes of about 40 block files: the last one of each of the latest seconds with writes, and
+// then at growing distances. The outage is two Unix times in milliseconds, "FROM-TO". Later files are left out, and so
+// are those of interrupted uploads.
 func sampleBlocks(outage string, directories []string) (string, error) {
 	var from, to int64
 	_, err := fmt.Sscanf(outage, "%d-%d", &from, &to)
@@ -44,7 +45,7 @@ func sampleBlocks(outage string, directories []string) (string, error) {
 	stopped := max(from, files[0].written)
 	files = slices.DeleteFunc(files, func(file blockFile) bool { return file.written >= stopped-inFlight })
 	var hashes []string
-	for rank := 1; rank <= len(files); rank *= 2 {
+	for rank := 1; rank <= len(files); rank += max(rank/4, 1) {
 		hashes = append(hashes, files[rank-1].hash)
 	}
 	return strings.Join(hashes, " "), nil
@@ -52,6 +53,7 @@ func sampleBlocks(outage string, directories []string) (string, error) {
 
 func newest(files []blockFile) []blockFile {
 	slices.SortFunc(files, func(a, b blockFile) int { return cmp.Compare(b.written, a.written) })
+	files = slices.CompactFunc(files, func(a, b blockFile) bool { return a.written/1000 == b.written/1000 })
 	return files[:min(len(files), sampleDepth)]
 }
 

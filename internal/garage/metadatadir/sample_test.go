@@ -23,14 +23,14 @@ func TestSampleHasTheNewestFilesFromBeforeTheOutage(t *testing.T) {
 		}
 	}
 	for outage, want := range map[string]string{
-		"20000-30000": "9 8 6 2", // idle when it stopped
-		"99999-5000":  "4 3 1",   // later writes
-		"12000-30000": "8 7 5 1", // one upload was interrupted
-		"0-30000":     "6 5 3",   // a power cut
+		"20000-30000": "9 8 7 6 5 4 3 2 0", // idle when it stopped
+		"99999-5000":  "4 3 2 1 0",         // later writes
+		"12000-30000": "8 7 6 5 4 3 2 1",   // one upload was interrupted
+		"0-30000":     "6 5 4 3 2 1 0",     // a power cut
 		"0-1":         "",
 	} {
 		got, err := Run(append([]string{TaskSampleBlocks, "", outage}, disks...))
-		g.Expect(strings.ReplaceAll(got, "0", ""), err).To(gomega.Equal(want), outage)
+		g.Expect(strings.ReplaceAll(got, strings.Repeat("0", 63), ""), err).To(gomega.Equal(want), outage)
 	}
 	g.Expect(Run([]string{TaskSampleBlocks, "", "0-1", disks[0] + "/missing"})).Error().To(gomega.HaveOccurred())
 }

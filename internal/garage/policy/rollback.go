@@ -36,7 +36,7 @@ func DecideReturned(key adminapi.Key, records []revoked.Entry, manager *v1beta1.
 	}
 	// The marker still shows a revocation whose record is lost.
 	journal := marker.GrantsOf(status.ManagedGrants)
-	if marked.Grants != journal && !marked.Grants.IsSummary() {
+	if marked.Grants != journal && cmp.Or(!marked.Grants.IsSummary(), !journal.IsSummary()) {
 		r.Grants += marked.Grants
 	}
 	return r

@@ -36,7 +36,7 @@ func TestDecideReturned(t *testing.T) {
 		"retained":           {marker.Key{Checked: 1}, records{{Grants: "a:w,"}}, nil, Returned{Grants: "a:w,"}},
 		"declared since":     {marker.Key{Grants: "a:r"}, records{{Grants: "a:w,"}}, reading(1), Returned{Grants: "a:w,"}},
 		"could create":       {marker.Key{}, records{{CreateBucket: true}}, reading(0), Returned{CreateBucket: true}},
-		"fewer buckets":      {marked: marker.Key{Grants: "*:r"}, manager: reading(1)},
+		"fewer buckets":      {marker.Key{Grants: "*:r"}, nil, reading(1), Returned{Grants: "*:r"}},
 		"deleted":            {records: records{{Created: now}}, want: Returned{Expire: true}},
 		"deleted, and taken": {records: records{{}}, manager: reading(1), want: Returned{Expire: true}},
 		"deleted when newer": {records: records{{Created: now.Add(time.Hour)}}, want: Returned{Expire: true}},

@@ -226,7 +226,8 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
 }
 
-// The operator is down during the rollback, the Pods stay, and only one object is newer than the snapshots.
+// The operator is down during the rollback, the Pods stay, and only one object is newer than the snapshots. The
+// nodes accept later writes and restart again before the operator returns.
 func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -250,11 +251,28 @@ func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
 		}
 	}
 	swapWithSnapshots()
+	var later []string
+	for range 2 {
+		l.Eventually(func() error {
+			hash, err := l.putBlock(l.server(0), rand.Text())
+			later = append(later, hash)
+			return err
+		}).Should(gomega.Succeed())
+		l.Consistently(files, 3*time.Second).Should(gomega.HaveEach(1))
+	}
+	for _, pod := range threePods {
+		l.kubelet.Kill(pod)
+	}
 	l.startController(controllerOptions{clock: l.clock, durable: true})
 	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
 	l.Consistently(files, 45*time.Second, time.Second).Should(gomega.HaveEach(1))
 	l.Expect(l.fullyReplicated(l).Message).To(gomega.ContainSubstring(hash[:16]))
 
+	for ordinal := range threePods { // the newer databases do not know these
+		for _, file := range l.blockFiles(ordinal, later...) {
+			l.Must(os.Remove(file))
+		}
+	}
 	swapWithSnapshots()
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
 	l.Expect(files()).To(gomega.HaveEach(1))

@@ -93,6 +93,34 @@ func TestWithdrawnPermissionStaysWithdrawnWhoeverManagedTheKey(t *testing.T) {
 	f.Must(errors.Join(saved["adopted"].list(), saved["retained"].list(), f.s3("by-hand", "photos").write()))
 }
 
+// The test rolls one key back by hand, so no new Pod causes a check before its GarageKey changes it again.
+func TestChangeOfARolledBackKeyRevokesFirst(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	f.ready(bucketKind, "photos", "")
+	for name, change := range map[string]func(){
+		"granted": func() { f.ready(bucketKind, "other", "keyPermissions: [{keyRef: {name: granted}, read: true}]") },
+		"rotated": func() { f.ready(keyKind, "rotated", readOnly+`rotation: {revision: "2"}`) },
+	} {
+		f.ready(keyKind, name, readWrite+"permissions: {createBucket: true}")
+		old, err := f.admin.GetKey(t.Context(), f.key(name).AccessKeyID)
+		f.Must(err)
+		f.ready(keyKind, name, readOnly)
+		f.Expect(f.admin.AllowBucketKey(t.Context(), adminapi.PermissionChange{
+			BucketID: old.Buckets[0].ID, KeyID: old.ID, Permissions: old.Buckets[0].Permissions,
+		})).NotTo(gomega.BeZero())
+		f.Expect(f.admin.UpdateKey(t.Context(), old.ID, adminapi.KeyUpdate{Name: old.Name, Allow: old.Permissions})).
+			NotTo(gomega.BeZero())
+		change()
+		f.Eventually(f.s3(name, "photos").write).Should(beForbidden(), name)
+		f.Eventually(f.admin.GetKey).WithArguments(t.Context(), f.key(name).AccessKeyID).
+			Should(gomega.HaveField("Permissions.CreateBucket", false), name)
+	}
+}
+
 // snapshotAndRevoke returns credentials that are valid in a snapshot, and were then withdrawn in different ways.
 func (f *fixture) snapshotAndRevoke() map[string]s3Client {
 	f.ready(bucketKind, "photos", "")

@@ -25,7 +25,8 @@ const samplePatience = 5 * time.Minute
 
 // A sample has some of the newest block files from before the current process. A rollback loses their references.
 type sample struct {
-	taken bool
+	// pending is true from when the sample is needed until all of it has been found.
+	pending, taken bool
 	// hashes are those for which no reference has been found yet.
 	hashes []string
 	// failure is why the sample could not be taken or looked up, or nil.
@@ -34,18 +35,27 @@ type sample struct {
 }
 
 func (n *member) isBeingChecked() bool {
-	return n.Database == v1beta1.DatabaseUnconfirmed && n.UnknownBlock == "" && n.sample.failure == nil
+	unchecked := n.Database == v1beta1.DatabaseUnconfirmed || n.sample.pending
+	return unchecked && n.UnknownBlock == "" && n.sample.failure == nil
+}
+
+// needsSample reports whether the doubt must not wait for a refill. A check that has begun continues, because peers
+// that have passed theirs only agree with their own disks.
+func (n *member) needsSample(snap observe.Snapshot, canRefill bool) bool {
+	process, responds := snap.Processes.Verified(n.node).Get()
+	alone := responds && !process.CanListKeys() && !process.Started.IsZero() && time.Since(process.Started) > time.Minute
+	return n.inDoubt() && cmp.Or(!canRefill, alone, n.sample.pending, n.UnknownBlock != "", len(n.node.SamplePods) > 0)
 }
 
 // checkDisks compares the block files with each database that is in doubt, unless intact peers will refill it.
 func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snapshot) {
-	needed := !m.canRefill(snap) && !isSuspended(snap)
+	canRefill := m.canRefill(snap)
 	observe.ForEach(len(m.members), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
 		n := m.members[i]
 		var running *corev1.Pod
-		if needed && n.inDoubt() && n.node.Pod != nil {
+		if n.sample.pending = n.needsSample(snap, canRefill); n.sample.pending && n.node.Pod != nil {
 			if m.Samples {
 				running = n.takeSample(ctx, env, snap)
 			}
@@ -72,7 +82,7 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	pod, task := &node.SamplePods[i], metadatadir.TaskSampleBlocks
 	switch container := ptr.Deref(pods.Container(pod, task), corev1.ContainerStatus{}).State; {
 	case container.Terminated != nil && container.Terminated.ExitCode == 0:
-		*s = sample{taken: true, hashes: strings.Fields(container.Terminated.Message)}
+		s.taken, s.hashes, s.failure = true, strings.Fields(container.Terminated.Message), nil
 	case pods.TaskEnded(pod, task), container.Running == nil && time.Since(pod.CreationTimestamp.Time) > samplePatience:
 		s.failedAt = time.Now()
 		s.failure = errors.New(msgfmt.Because("Pod "+pod.Name+" failed", pods.TaskProblem(pod, task)))
@@ -85,9 +95,13 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 // lookUpSample ends the doubt once every sampled block has a reference. A block without one stays in the status,
 // because later writes would hide it from the sample of the next process.
 func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
-	for _, hash := range slices.Concat(strings.Fields(n.UnknownBlock), n.sample.hashes) {
+	n.sample.failure = nil
+	for i, hash := range slices.Concat(strings.Fields(n.UnknownBlock), n.sample.hashes) {
 		found, err := isReferenced(hash)
-		if n.sample.failure = err; err != nil {
+		if err != nil {
+			if i == 0 { // otherwise the time may just have run out
+				n.sample.failure = err
+			}
 			return
 		}
 		if !found {
@@ -97,7 +111,7 @@ func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 		n.UnknownBlock = ""
 		n.sample.hashes = slices.DeleteFunc(n.sample.hashes, func(other string) bool { return other == hash })
 	}
-	if n.Database == v1beta1.DatabaseUnconfirmed {
+	if n.sample.pending = false; n.Database == v1beta1.DatabaseUnconfirmed {
 		n.Database = ""
 	}
 }

@@ -30,20 +30,27 @@ const (
 type reading struct {
 	// silent explains why the member did not answer, or is "".
 	silent string
-	// unreadable is true if a scrub of the current process has failed to read a block, or cannot try again.
-	unreadable bool
-	// rescrubbing is true once the current process has started the scrub that can clear scrub.ReadError.
-	rescrubbing bool
 	// references is the number of rows in the block_ref table, if this reconcile has counted them.
 	references          fact.Fact[int64]
 	nextRead, nextCount time.Time
+}
+
+// A scrubWatch is what the operator has seen of the current process's scrubs.
+type scrubWatch struct {
+	// unreadable is true once one has failed to read a block, or if none can try again.
+	unreadable bool
+	// rescrubbing is true once the one that can clear scrub.ReadError has started.
+	rescrubbing bool
 }
 
 // read queries a new process at once, and any other when it is due.
 func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, dangling *resync.Dangling) {
 	response := snap.Processes.Verified(n.node)
 	process, responds := response.Get()
-	if n.references = fact.Unknown[int64]("not counted"); !responds || process.Incarnation() != n.Process {
+	if responds && process.Incarnation() != n.Process {
+		n.scrubWatch = scrubWatch{}
+	}
+	if n.references = fact.Unknown[int64]("not counted"); cmp.Or(!responds, process.Incarnation() != n.Process) {
 		n.reading = reading{silent: response.Why()}
 	}
 	if !responds || env.Clock.Now().Before(n.nextRead) {
@@ -53,7 +60,7 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	defer cancel()
 	api, err := env.Admin.Client(ctx, n.node)
 	if err == nil {
-		err = n.readWorkers(ctx, api, dangling, isSuspended(snap) || n.node.Suspended() != "")
+		err = n.readWorkers(ctx, api, dangling, cmp.Or(isSuspended(snap), n.node.Suspended() != ""))
 	}
 	if err != nil {
 		n.silent = err.Error()
@@ -102,11 +109,11 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 // so only a whole new scrub clears the error.
 func (n *member) trackScrub(reported adminapi.Scrub) bool {
 	before := n.scrub.CompletedAt
-	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), reported.ReadError != nil
+	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), n.unreadable || reported.ReadError != nil
 	switch {
-	case n.unreadable:
+	case reported.ReadError != nil:
 		n.scrub.ReadError = msgfmt.Truncate(cmp.Or(n.scrub.ReadError, reported.ReadError.Message), maxReadError)
-	case n.rescrubbing && !before.Equal(n.scrub.CompletedAt):
+	case n.rescrubbing && !n.unreadable && !before.Equal(n.scrub.CompletedAt):
 		n.scrub.ReadError = ""
 	}
 	n.unreadable = n.unreadable || n.hasReadError() && !reported.Enabled

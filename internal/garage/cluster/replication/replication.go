@@ -71,15 +71,16 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	m.unhealthy = health.Why(health.Members(snap), "")
 	m.missed = catchup.Missing(rounds.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), m.unhealthy == ""))
 	if m.missed == "" {
-		m.caughtUp(snap)
+		m.caughtUp()
 	}
 	m.checkDisks(ctx, env, snap)
+	m.trustRefilled(snap)
 	if m.acceptance(snap.Cluster).Given() {
 		env.Events.Action(snap.Cluster, nil, "MetadataAccepted", "Accept",
 			"Accepted the metadata database of "+msgfmt.Names(m.names((*member).inDoubt)))
 		for _, n := range m.members {
 			if n.inDoubt() {
-				n.Database, n.UnknownBlock, n.MinBlockReferences, n.lastCount = "", "", 0, 0
+				n.accept()
 			}
 		}
 	}

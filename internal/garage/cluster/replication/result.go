@@ -130,7 +130,7 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	}
 	return gateAccepted.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
 		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(
-		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs"))
+		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs and snapshots"))
 }
 
 // Discount marks the members of the object data whose replicas the statuses do not vouch for. If it cannot tell which

@@ -25,6 +25,7 @@ import (
 type member struct {
 	v1beta1.NodeReplication
 	reading
+	scrubWatch
 
 	node   observe.Node
 	scrub  v1beta1.NodeScrub
@@ -161,16 +162,31 @@ func (m *Memory) canRefill(snap observe.Snapshot) bool {
 }
 
 // caughtUp records that the members have pushed their tables to each other.
-func (m *Memory) caughtUp(snap observe.Snapshot) {
-	refilled := m.canRefill(snap)
+func (m *Memory) caughtUp() {
 	for _, n := range m.members {
 		if n.isCatchingUp() {
 			n.State = v1beta1.ReplicationResyncing
 		}
-		if refilled {
-			n.Database, n.UnknownBlock = "", ""
+	}
+}
+
+// trustRefilled ends the doubts that a catch-up has resolved.
+func (m *Memory) trustRefilled(snap observe.Snapshot) {
+	refilled := m.missed == "" && m.canRefill(snap)
+	for _, n := range m.members {
+		if refilled && !n.sample.pending && n.UnknownBlock == "" {
+			n.Database = ""
 		}
 	}
+}
+
+// accept ends the doubt with the user's consent. Even an only replica then loses its unknown files, or they would
+// raise the doubt again after each restart.
+func (n *member) accept() {
+	if n.UnknownBlock != "" {
+		n.NeedsBlockRepair = new(true)
+	}
+	n.Database, n.UnknownBlock, n.MinBlockReferences, n.lastCount, n.sample = "", "", 0, 0, sample{}
 }
 
 // acceptance returns the consent to trust the databases that are in doubt. It names their current processes.

@@ -90,8 +90,9 @@ func (f *fixture) restart(names string, rows int64) {
 
 // checkDisks looks up a sample of one block on each node that is in doubt. An empty database refers to nothing.
 func (f *fixture) checkDisks(hash string) {
+	canRefill := f.canRefill(f.snap)
 	for _, n := range f.members {
-		if n.sample.hashes = []string{hash}; n.inDoubt() {
+		if n.sample.hashes = []string{hash}; n.needsSample(f.snap, canRefill) {
 			n.lookUpSample(func(hash string) (bool, error) {
 				return f.rows[n.node.Name()] != 0 && (hash != "newest" || !strings.Contains(f.forgotten, n.node.Name())), nil
 			})
@@ -128,7 +129,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 		"all Pods replaced":            {3, (*fixture).replacePods, ""},
 		"all rolled back by one row":   {3, func(f *fixture) { f.rollBack("abc", 99) }, unconfirmed},
 		"all rolled back to more rows": {3, func(f *fixture) { f.rollBack("abc", 150) }, unconfirmed},
-		"a write quorum rolled back":   {3, func(f *fixture) { f.restart("c", 100); f.rollBack("ab", 100) }, unconfirmed},
+		"only one has the newer files": {3, func(f *fixture) { f.restart("bc", 100); f.rollBack("a", 100) }, unconfirmed},
 		"rolled back unobserved":       {3, func(f *fixture) { f.newLeader(); f.rollBack("abc", 99) }, unconfirmed},
 		"recreated from snapshots":     {3, func(f *fixture) { f.recreate(50, 99); f.forgotten = "abc" }, unconfirmed},
 		"taken over empty":             {3, func(f *fixture) { f.recreate(0, 0) }, unconfirmed},
@@ -171,7 +172,12 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			f.newLeader()
 			f.observe()
 			f.checkDisks("newest")
-			f.caughtUp(f.snap)
+			if c.want == "" { // the peers refill it
+				f.rows["a"] = 100
+				f.checkDisks("newest")
+			}
+			f.caughtUp()
+			f.trustRefilled(f.snap)
 			node := f.snap.Nodes[0]
 			node.GarageNode.Status.Replication = f.members[0].NodeReplication
 			node.GarageNode.Status.Replication.Process = "pod/0"
@@ -191,7 +197,8 @@ func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
 	g, f := gomega.NewWithT(t), newFixture(1)
 	f.rollBack("a", 100)
 	f.observe()
-	f.caughtUp(f.snap)
+	f.caughtUp()
+	f.trustRefilled(f.snap)
 	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
 	f.members[0].sample.hashes = []string{"newest"}
 	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
@@ -202,12 +209,23 @@ func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
 	f.newLeader()
 	f.restart("a", 200)
 	f.observe()
-	f.caughtUp(f.snap)
+	f.caughtUp()
+	f.trustRefilled(f.snap)
 	f.checkDisks("written since")
 	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
 	f.forgotten = ""
 	f.checkDisks("written since")
 	g.Expect(f.obstacle(f.snap)).To(gomega.BeZero())
+}
+
+func TestNodeIsSampledIfItsPeersStayDown(t *testing.T) {
+	for uptime, want := range map[time.Duration]bool{0: false, time.Hour: true} {
+		f := newFixture(3)
+		f.restart("a", 100)
+		f.edit("a", func(p *observe.Process) { p.Status.Nodes, p.Started = p.Status.Nodes[:1], time.Now().Add(-uptime) })
+		f.observe()
+		gomega.NewWithT(t).Expect(f.members[0].needsSample(f.snap, f.canRefill(f.snap))).To(gomega.Equal(want))
+	}
 }
 
 func TestOnlyAWholeNewScrubClearsAReadError(t *testing.T) {
@@ -224,7 +242,11 @@ func TestOnlyAWholeNewScrubClearsAReadError(t *testing.T) {
 	}
 	failure := &adminapi.WorkerError{Message: "IO error"}
 	expect(adminapi.Scrub{Enabled: true, ReadError: failure}, false, v1beta2.ReasonBlockErrors, "a")
+	n.rescrubbing = true // and another error has replaced that one
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(9, 0)}, false, v1beta2.ReasonBlockErrors, "a")
+	n.scrubWatch = scrubWatch{}
 	expect(adminapi.Scrub{}, false, v1beta2.ReasonBlockErrors, "a")
+	n.scrubWatch = scrubWatch{}
 	expect(adminapi.Scrub{Enabled: true, Running: true}, false, v1beta2.ReasonRestoringReplicas, "a") // resumed
 	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(1, 0)}, true, v1beta2.ReasonRestoringReplicas, "a")
 	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(1, 0)}, true, v1beta2.ReasonRestoringReplicas, "a")

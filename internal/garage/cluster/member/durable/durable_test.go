@@ -26,6 +26,7 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		{node: "status: {dataPartition: {total: 100, available: 10}}", want: true},
 		{node: "status: {dataPartition: {total: 100, available: 9}}"},
 		{node: "status: {replication: {database: Incomplete}}"},
+		{node: "status: {replication: {database: Unconfirmed, unknownBlock: ab}}"},
 		{node: "status: {repair: {step: CatchingUp}}"},
 		{node: "spec: {gateway: true}"},
 		{cluster: `status: {factorMigration: {startedAt: "2026-01-01T00:00:00Z"}}`},

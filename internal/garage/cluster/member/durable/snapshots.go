@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -73,8 +74,8 @@ func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.Garage
 func isDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
 	status := node.GarageNode.Status
 	process, responds := snap.Processes.Verified(node).Get()
-	keepsOlder := snap.Cluster.Status.FactorMigration.Running() || node.Repairing() ||
-		status.Replication.Database == v1beta1.DatabaseIncomplete
+	keepsOlder := cmp.Or(snap.Cluster.Status.FactorMigration.Running(), node.Repairing(),
+		status.Replication.Database == v1beta1.DatabaseIncomplete, status.Replication.UnknownBlock != "")
 	return responds && !keepsOlder && node.Suspended() == "" && render.OperatorSnapshots(snap.Cluster, node.GarageNode) &&
 		!process.Started.IsZero() && now.Sub(process.Started) >= minUptime && !snap.LacksSnapshotRoom(node, status) &&
 		now.Sub(ptr.Deref(status.LastSnapshotAt, metav1.Time{}).Time) >= interval

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -110,7 +109,6 @@ func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes)
 // mayServeUnchecked reports whether Garage cannot list keys, and nothing suggests a rollback.
 func mayServeUnchecked(node observe.Node, process observe.Process, now time.Time) bool {
 	record := node.GarageNode.Status.Replication
-	suspect := record.Database == v1beta1.DatabaseIncomplete || record.UnknownBlock != ""
-	trusted := node.Gateway() || record.Process == process.Incarnation() && !suspect
+	trusted := node.Gateway() || record.Process == process.Incarnation() && record.Database == ""
 	return trusted && !process.CanListKeys() && now.Sub(process.Started) >= connectTime
 }
