@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -93,8 +94,11 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 		}
 	}
 	failed.Node = n.id() // a reply must not choose the key under which it is remembered
+	retrying := adminapi.AwaitsRetry(workers, len(failed.Value))
+	// Every deletion fails while a peer is down, but the node lacks nothing. The verification waits for handovers.
+	failed.Value = slices.DeleteFunc(failed.Value, func(block adminapi.BlockError) bool { return block.References == 0 })
 	count := len(failed.Value) - dangling.Count(ctx, api, failed, resync.IgnoreParts)
-	if count > 0 || !adminapi.AwaitsRetry(workers, len(failed.Value)) {
+	if count > 0 || !retrying {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}
 	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
