@@ -38,13 +38,19 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 	if why := repair.Unsupported(node); why != "" {
 		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
 	}
-	suspects := slices.DeleteFunc(slices.Clone(r.Cluster.Members), func(m status.Member) bool {
-		return m.Name != object.Name && (m.Ready || m.Role == v1beta2.TierGateway)
-	})
-	if quorum := repair.ReadQuorum(r.Cluster.Object.(*v1beta2.GarageCluster)); quorum > 0 && len(suspects) >= quorum {
+	if causesStaleReads(r.Cluster, object.Name) {
 		request, r.Danger = repair.AllowStaleReads(request), repair.StaleReadsWarning
 	}
 	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
 		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
 	return r.annotating(object, fields{request.Key: request.Token}), nil
+}
+
+// causesStaleReads assumes that every storage node that is not ready is damaged too.
+func causesStaleReads(cluster *status.Cluster, repaired string) bool {
+	suspects := slices.DeleteFunc(slices.Clone(cluster.Members), func(m status.Member) bool {
+		return m.Name != repaired && (m.Ready || m.Role == v1beta2.TierGateway)
+	})
+	quorum := repair.ReadQuorum(cluster.Object.(*v1beta2.GarageCluster))
+	return quorum > 0 && len(suspects) >= quorum
 }

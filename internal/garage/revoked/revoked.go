@@ -83,7 +83,7 @@ func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cl
 	return err
 }
 
-// surplus returns the patch for a full record. It removes the oldest tenth of the namespace that uses the most space, so
+// surplus returns the patch for a full record. It removes the oldest tenth of the namespace with the most bytes, so
 // that a tenant displaces only its own.
 func surplus(data map[string]string) map[string]any {
 	size := 0
