@@ -287,8 +287,8 @@ func TestUnreadableBlockIsNoReplica(t *testing.T) {
 	hash, err := l.putBlock(l.server(0), "unreadable")
 	l.Must(err)
 	file := l.blockFiles(0, hash)[0]
-	// The scrub lists the regular file, and then reads the link, which fails with EIO.
-	l.Must(errors.Join(os.Rename(file, file+".old"), os.Symlink("/proc/self/mem", file)))
+	// The scrub lists the regular file, and then fails to read the directory.
+	l.Must(errors.Join(os.Rename(file, file+".old"), os.Mkdir(file, 0o755)))
 	l.Must(l.mergePatch(l.cluster, `{metadata: {annotations: {`+v1beta2.AnnotationScrubCommand+`: start}}}`))
 	l.awaitReplication(v1beta2.ReasonBlockErrors)
 	l.Eventually(l.behind).Should(gomega.ConsistOf(firstNode))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -112,10 +113,11 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 // trackScrub reports whether a scrub must start. A restart forgets a read error, and a resumed scrub skips that block,
 // so only a whole new scrub clears the error.
 func (n *member) trackScrub(reported adminapi.Scrub) bool {
+	failed := reported.ReadError != nil && !strings.HasSuffix(reported.ReadError.Message, "acquire timeout") // only busy
 	before := n.scrub.CompletedAt
-	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), n.unreadable || reported.ReadError != nil
+	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), n.unreadable || failed
 	switch {
-	case reported.ReadError != nil:
+	case failed:
 		n.scrub.ReadError = msgfmt.Truncate(cmp.Or(n.scrub.ReadError, reported.ReadError.Message), maxReadError)
 	case n.rescrubbing && !n.unreadable && !before.Equal(n.scrub.CompletedAt):
 		n.scrub.ReadError = ""

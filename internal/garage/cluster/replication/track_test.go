@@ -240,6 +240,8 @@ func TestOnlyAWholeNewScrubClearsAReadError(t *testing.T) {
 		Discount(f.snap, &data)
 		g.Expect(data.Down()).To(gomega.Equal(down))
 	}
+	busy := &adminapi.WorkerError{Message: "read block: read_semaphore acquire timeout"}
+	expect(adminapi.Scrub{Enabled: true, ReadError: busy}, false, v1beta2.ReasonReplicasVerified)
 	failure := &adminapi.WorkerError{Message: "IO error"}
 	expect(adminapi.Scrub{Enabled: true, ReadError: failure}, false, v1beta2.ReasonBlockErrors, "a")
 	n.rescrubbing = true // and another error has replaced that one
