@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package guest runs a test in a QEMU virtual machine with Debian's x86-64 kernel, for features that the host's kernel
-// may lack. The guest uses cgroup v2 and has no network. Software emulation works on any host, but is slow.
+// may lack. The guest uses cgroup v2. Software emulation works on any host, but is slow.
 package guest
 
 import (
@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,6 +37,9 @@ type Config struct {
 	Files map[string]string
 	// Disks are the serial numbers of blank 8 GiB disks.
 	Disks []string
+	// Tap, if set, backs the network interface eth0, which has the address MAC.
+	Tap *os.File
+	MAC string
 }
 
 // Inside reports whether the test is running in the guest.
@@ -43,6 +47,26 @@ func Inside() bool { return os.Getenv(variable) != "" }
 
 // Run boots a guest and runs the calling top-level test again in it. It fails the test if that run fails.
 func Run(t *testing.T, box *toolbox.Box, config Config) {
+	t.Helper()
+	var console bytes.Buffer
+	must(t, command(t, box, config, io.MultiWriter(&console, t.Output())).Run())
+	if out := console.String(); !strings.Contains(out, "--- PASS: "+t.Name()) ||
+		!strings.Contains(out, "guest exit code 0") {
+		t.Fatal("the test failed in the guest")
+	}
+}
+
+// Start is like Run, but returns at once and ignores the result. The guest ends with the test.
+func Start(t *testing.T, box *toolbox.Box, config Config) {
+	t.Helper()
+	qemu := command(t, box, config, t.Output())
+	// The kernel kills QEMU when the thread that started it exits, which Cluster.Dial does to any free thread.
+	runtime.LockOSThread()
+	must(t, qemu.Start())
+	t.Cleanup(func() { _ = qemu.Wait() })
+}
+
+func command(t *testing.T, box *toolbox.Box, config Config, console io.Writer) *exec.Cmd {
 	t.Helper()
 	must(t, toolbox.EnsureNeeds(t.Context(), t.Output(), toolbox.Need{Command: "mkfs.ext4", Package: "e2fsprogs"}))
 	vm, err := box.Debian(t.Context(), Suite, "extract", "qemu-system-x86", "linux-image-cloud-amd64", "busybox-static")
@@ -60,21 +84,20 @@ func Run(t *testing.T, box *toolbox.Box, config Config) {
 		// Without address randomization, QEMU can reuse translated code across processes. The TSC is the only clock
 		// that is cheap to emulate.
 		"-append", "console=ttyS0 quiet panic=-1 mitigations=off norandmaps tsc=reliable clocksource=tsc "+
-			"init_on_alloc=0 "+variable+"="+t.Name())
+			"init_on_alloc=0 net.ifnames=0 "+variable+"="+t.Name())
 	for _, serial := range append([]string{"root"}, config.Disks...) {
 		file := filepath.Join(dir, serial)
 		sh(t, "truncate --size=8G %q", file)
 		qemu.Args = append(qemu.Args, "-drive", fmt.Sprintf("if=none,id=%s,format=raw,cache=unsafe,file=%s", serial, file),
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=%[1]s,serial=%[1]s", serial))
 	}
-	var console bytes.Buffer
-	qemu.Stdout = io.MultiWriter(&console, t.Output())
-	qemu.Stderr, qemu.SysProcAttr = qemu.Stdout, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, qemu.Run())
-	if out := console.String(); !strings.Contains(out, "--- PASS: "+t.Name()) ||
-		!strings.Contains(out, "guest exit code 0") {
-		t.Fatal("the test failed in the guest")
+	if config.Tap != nil {
+		qemu.ExtraFiles = []*os.File{config.Tap}
+		qemu.Args = append(qemu.Args, "-netdev", "tap,id=net,fd=3",
+			"-device", "virtio-net-pci,netdev=net,romfile=,mac="+config.MAC)
 	}
+	qemu.Stdout, qemu.Stderr, qemu.SysProcAttr = console, console, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return qemu
 }
 
 // writeRootDisk writes an ext4 image with the root file system, the files, the kernel modules and the test binary.

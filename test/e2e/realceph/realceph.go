@@ -30,5 +30,8 @@ func RootFS(ctx context.Context, box *toolbox.Box, suite string) (string, error)
 // Files maps paths in the root file system to the files of this package.
 func Files(box *toolbox.Box) map[string]string {
 	dir := filepath.Join(box.Root, "test", "e2e", "realceph")
-	return map[string]string{Bootstrap: dir + "/bootstrap.sh", Load: dir + "/load.py", Config: dir + "/ceph.conf"}
+	return map[string]string{
+		Bootstrap: dir + "/bootstrap.sh", Load: dir + "/load.py", Config: dir + "/ceph.conf",
+		"/usr/local/bin/cryptsetup": dir + "/cryptsetup",
+	}
 }

@@ -3,6 +3,8 @@
 package rook_test
 
 import (
+	"context"
+	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -19,11 +21,16 @@ func startRookWithOwnFlow(t *testing.T) fixture {
 	t.Helper()
 	tier.FullOnly(t)
 	tier.Needs(t, rookenv.HasOwnFlow(), "a Rook in ROOK_DIR that replaces OSDs itself")
+	return startRook(t, rookenv.Up)
+}
+
+func startRook(t *testing.T, up func(context.Context, string, io.Writer) (*rookenv.Env, error)) fixture {
+	t.Helper()
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(stop)
 	f := fixture{T: t, ctx: ctx}
 	t.Cleanup(func() { f.must(framework.Down(clusterName)) })
-	env, err := rookenv.Up(ctx, clusterName, t.Output())
+	env, err := up(ctx, clusterName, t.Output())
 	f.must(err)
 	f.env = env
 	t.Cleanup(func() {

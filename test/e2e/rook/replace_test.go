@@ -1,6 +1,6 @@
 //go:build linux && e2e
 
-// Package rook_test replaces raw OSDs of a real Ceph cluster. It needs root and HOLDFAST_FULL=1.
+// Package rook_test replaces OSDs of a real Ceph cluster. It needs root and HOLDFAST_FULL=1.
 package rook_test
 
 import (
@@ -127,10 +127,8 @@ func (f fixture) reconcileRook() {
 func (f fixture) expectReserved(id int) {
 	osdMap, err := f.env.Ceph().OSDMap(f.ctx)
 	f.must(err)
-	d, err := f.env.Deployment(f.ctx, id)
-	f.must(err)
-	osd := rookapi.Describe(d)
-	if !osdMap.Slots[id].Destroyed || len(osdMap.Slots) != rookenv.OSDs || !osd.ReadyForSwap || osd.Replicas != 0 {
+	osd, count := f.describe(id), rookenv.OSDs+f.env.ExtraOSDs
+	if !osdMap.Slots[id].Destroyed || len(osdMap.Slots) != count || !osd.ReadyForSwap || osd.Replicas != 0 {
 		f.Fatalf("osd.%d is not waiting for a disk: %+v, %+v", id, osdMap.Slots, osd)
 	}
 }
@@ -148,17 +146,25 @@ func (f fixture) expectReplaced(replacement *rookenv.Replacement, id int, before
 // controller cannot run Ceph commands.
 func (f fixture) expectIdle(id int) {
 	f.must(f.env.WaitHealthy(f.ctx))
-	f.must(framework.Until(f.ctx, time.Minute, "the cleanup", func(context.Context) (bool, string) {
+	f.must(framework.Until(f.ctx, 3*time.Minute, "the cleanup", func(context.Context) (bool, string) {
 		left := f.kubectl("get jobs,pods,configmaps -o=name -l "+jobs.LabelComponent) +
-			f.kubectl("get nodes -o=jsonpath={.items[*].spec.taints}")
+			f.kubectl(`get nodes -o=jsonpath={.items[*].spec.taints[?(@.key!="emulated")]}`)
 		return left == "", left
 	}))
-	d, err := f.env.Deployment(f.ctx, id)
-	f.must(err)
 	want := rookapi.OSD{Exists: true, Replicas: 1, UUID: f.state(id).UUID, Mode: "raw", Rewritable: true}
-	if got := rookapi.Describe(d); got != want {
+	got := f.describe(id)
+	if id >= rookenv.OSDs {
+		want.Mode, want.Encrypted = "lvm", got.Encrypted // the test checks the volumes, not Rook's label
+	}
+	if got != want {
 		f.Errorf("the Deployment is %+v, want %+v", got, want)
 	}
+}
+
+func (f fixture) describe(id int) rookapi.OSD {
+	d, err := f.env.Deployment(f.ctx, id)
+	f.must(err)
+	return rookapi.Describe(d)
 }
 
 // siblings returns the container IDs of the other OSDs.

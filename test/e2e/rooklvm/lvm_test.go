@@ -92,10 +92,6 @@ func startCeph(t *testing.T) {
 		mkdir %[1]s %[2]s; /test install
 		cp /etc/ceph/ceph.client.admin.keyring %[2]s/keyring; cp %[3]s %[2]s/config; echo v2:127.0.0.1:3300 >%[2]s/mon_host
 		vgcreate meta /dev/disk/by-id/virtio-meta`, agent.Dir, agent.ConfigDir, realceph.Config)
-	// The default key derivation is designed to be slow.
-	must(t, os.WriteFile("/usr/local/bin/cryptsetup", []byte(`#!/bin/bash
-		[[ $* == *luksFormat* ]] && set -- --pbkdf=pbkdf2 --pbkdf-force-iterations=1000 "$@"
-		exec /usr/sbin/cryptsetup "$@"`), 0o755))
 	for id, osd := range osds {
 		flags := ""
 		if osd.sharedDB {

@@ -25,6 +25,7 @@ import (
 const (
 	HubName         = "holdfast-hub"
 	NodeName        = "holdfast-node"
+	MachineName     = "holdfast-machine"
 	ProvisionerName = "holdfast-provisioner"
 )
 
@@ -40,7 +41,7 @@ const (
 // Main runs the role named by argv[0] and exits. It returns immediately if argv[0] names no role.
 func Main() {
 	run := map[string]func(args []string) error{
-		HubName: runHub, NodeName: runNode, ProvisionerName: runProvisioner,
+		HubName: runHub, NodeName: runNode, MachineName: runMachine, ProvisionerName: runProvisioner,
 	}[os.Args[0]]
 	if run == nil {
 		return

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/cgroups"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/components"
+	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
 const (
@@ -46,6 +47,11 @@ func runNode(args []string) error {
 	if err := nodeMounts(c, n); err != nil {
 		return err
 	}
+	return serveNode(c, n)
+}
+
+// serveNode runs the services of a node until SIGTERM.
+func serveNode(c *layout.Cluster, n layout.Node) error {
 	if err := nodeNetwork(c, n); err != nil {
 		return err
 	}

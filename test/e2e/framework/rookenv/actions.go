@@ -112,7 +112,7 @@ func (e *Env) Replace(ctx context.Context, id int, logf func(string, ...any)) (*
 // WaitFor waits for the Deployment's next event with the reason.
 func (r *Replacement) WaitFor(ctx context.Context, reason string) error {
 	last := "no event"
-	return framework.Until(ctx, 10*time.Minute, reason, func(ctx context.Context) (bool, string) {
+	return framework.Until(ctx, 10*time.Minute+r.env.slack, reason, func(ctx context.Context) (bool, string) {
 		var events corev1.EventList
 		about := client.MatchingFields{"involvedObject.name": rookapi.DeploymentName(r.id)}
 		if err := r.env.Client.List(ctx, &events, client.InNamespace(Namespace), about); err != nil {

@@ -35,7 +35,7 @@ func HasOwnFlow() bool {
 // addRookFiles makes the Ceph image usable as Rook's image too, with the user IDs that Rook assumes.
 func (e *Env) addRookFiles(files map[string]string) {
 	files[rookBinary] = filepath.Join(e.RookDir, "rook")
-	for _, path := range []string{"/etc/passwd", "/etc/group", "/usr/local/sbin/dmsetup"} {
+	for _, path := range []string{"/etc/passwd", "/etc/group", "/usr/local/sbin/dmsetup", "/etc/lvm/lvmlocal.conf"} {
 		files[path] = filepath.Join(e.Box.Root, "test/e2e/framework/rookenv/image", filepath.Base(path))
 	}
 }
@@ -78,7 +78,7 @@ func (e *Env) cephCluster(ctx context.Context) (*unstructured.Unstructured, erro
 }
 
 func (e *Env) waitForRook(ctx context.Context) error {
-	return framework.Until(ctx, 10*time.Minute, "Rook to reconcile", func(ctx context.Context) (bool, string) {
+	return framework.Until(ctx, 10*time.Minute+e.slack, "Rook to reconcile", func(ctx context.Context) (bool, string) {
 		object, err := e.cephCluster(ctx)
 		observed, _, _ := unstructured.NestedInt64(object.Object, "status", "observedGeneration")
 		return err == nil && observed == object.GetGeneration(), fmt.Sprint(object.Object["status"], err)

@@ -33,6 +33,7 @@ import (
 const (
 	Namespace = "rook-ceph"
 	Node      = "node-0"
+	SpareNode = "node-1"
 	OSDs      = 3
 )
 
@@ -46,17 +47,38 @@ type Env struct {
 	RookDir string
 	// Disks holds the disk in each bay.
 	Disks [OSDs]*cluster.Disk
+	// ExtraOSDs is the number of OSDs that the test has added.
+	ExtraOSDs int
 
 	image string
+	// slack extends the timeouts for an emulated node.
+	slack time.Duration
 }
 
 // Up starts a cluster and waits until Ceph is healthy. The caller must call framework.Down, even after an error.
 func Up(ctx context.Context, name string, progress io.Writer) (*Env, error) {
-	base, err := framework.Up(ctx, cluster.Config{Name: name, Nodes: 1, PrivateDevices: true, Progress: progress})
+	return up(ctx, cluster.Config{Name: name, Nodes: 1, PrivateDevices: true, Progress: progress})
+}
+
+// UpWithSpareNode is like Up, and adds SpareNode, which has the images but no Pods. It can move to a virtual machine.
+func UpWithSpareNode(ctx context.Context, name string, progress io.Writer) (*Env, error) {
+	return up(ctx, cluster.Config{
+		Name: name, Nodes: 2, PrivateDevices: true, Progress: progress, NodeMonitorGrace: 10 * time.Minute,
+	})
+}
+
+func up(ctx context.Context, config cluster.Config) (*Env, error) {
+	base, err := framework.Up(ctx, config)
 	if err != nil {
 		return nil, err
 	}
 	e := &Env{Env: base, RookDir: os.Getenv("ROOK_DIR")}
+	if config.Nodes > 1 {
+		e.slack = 25 * time.Minute
+		if err := e.Run(ctx, "taint", "node", SpareNode, "emulated:PreferNoSchedule"); err != nil {
+			return nil, err
+		}
+	}
 	startCeph := e.startWithoutRook
 	if e.RookDir != "" {
 		startCeph = e.startWithRook
@@ -172,10 +194,11 @@ func (e *Env) createPool(ctx context.Context) error {
 
 // WaitHealthy waits until exactly the original OSD IDs exist, all are up and in, and all placement groups are clean.
 func (e *Env) WaitHealthy(ctx context.Context) error {
-	return framework.Until(ctx, 3*time.Minute, "Ceph to be healthy", func(ctx context.Context) (bool, string) {
+	count := OSDs + e.ExtraOSDs
+	return framework.Until(ctx, 3*time.Minute+e.slack, "Ceph to be healthy", func(ctx context.Context) (bool, string) {
 		osdMap, err := e.Ceph().OSDMap(ctx)
-		for id := range OSDs {
-			if slot := osdMap.Slots[id]; !slot.Up || !slot.In || len(osdMap.Slots) != OSDs {
+		for id := range count {
+			if slot := osdMap.Slots[id]; !slot.Up || !slot.In || len(osdMap.Slots) != count {
 				return false, fmt.Sprintf("%+v, %v", osdMap.Slots, err)
 			}
 		}
