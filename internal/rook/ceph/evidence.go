@@ -66,38 +66,36 @@ type ScrubHistory struct {
 	ScrubAfter string `json:"scrubAfter,omitempty"`
 }
 
-func scrubsKey(uuid string) string { return "holdfast/scrub-errors/" + uuid }
+// scrubsKey is the config-key of the history. Errors belong to a PG, so the requests for all OSDs share it.
+const scrubsKey = "holdfast/scrub-errors"
 
-// KeepScrubs stores a history that is not empty in Ceph, for a later request for the OSD with that UUID.
-func (c Client) KeepScrubs(ctx context.Context, uuid string, history ScrubHistory) error {
-	encoded, err := json.Marshal(history)
-	if err != nil || string(encoded) == "{}" {
-		return err
-	}
-	return c.command(ctx, "config-key", "set", scrubsKey(uuid), string(encoded))
+// Doubts reports whether the PG has scrub errors, or may have some.
+func (h ScrubHistory) Doubts(pg PG) bool {
+	_, recorded := h.Scrubs[pg.ID]
+	return recorded || pg.Is("inconsistent") || pg.DeepScrubbed < h.ScrubAfter
 }
 
-// RecallScrubs adds what KeepScrubs has stored to the history. The PGs of an OSD that is down or out have another
-// primary, which does not know their errors. For such an OSD, it therefore also reads the cluster log.
-func (c Client) RecallScrubs(ctx context.Context, uuid string, osd OSD, history *ScrubHistory) error {
+// KeepScrubs stores the history in Ceph.
+func (c Client) KeepScrubs(ctx context.Context, history ScrubHistory) error {
+	encoded, _ := json.Marshal(history) // the type has no value that fails
+	return c.command(ctx, "config-key", "set", scrubsKey, string(encoded))
+}
+
+// KeptScrubs returns what KeepScrubs has stored.
+func (c Client) KeptScrubs(ctx context.Context) (history ScrubHistory, err error) {
 	var kept map[string]string
-	if err := c.query(ctx, &kept, "config-key", "dump", scrubsKey(uuid)); err != nil {
-		return err
+	if err := c.query(ctx, &kept, "config-key", "dump", scrubsKey); err != nil {
+		return history, err
 	}
-	if err := json.Unmarshal([]byte(cmp.Or(kept[scrubsKey(uuid)], "{}")), history); err != nil {
-		return fmt.Errorf("parsing the config-key %s: %w", scrubsKey(uuid), err)
+	if err := json.Unmarshal([]byte(cmp.Or(kept[scrubsKey], "{}")), &history); err != nil {
+		return history, fmt.Errorf("parsing the config-key %s: %w", scrubsKey, err)
 	}
-	if osd.Up && osd.In {
-		return nil
-	}
-	stamp, err := c.lastScrubError(ctx)
-	history.ScrubAfter = max(history.ScrubAfter, stamp)
-	return err
+	return history, nil
 }
 
-// lastScrubError returns the time at which the health check for scrub errors last changed, or "" if the monitors'
+// LastScrubError returns the time at which the health check for scrub errors last changed, or "" if the monitors'
 // copy of the cluster log does not show that. They keep 10,000 entries by default, which covers some hours.
-func (c Client) lastScrubError(ctx context.Context) (stamp string, err error) {
+func (c Client) LastScrubError(ctx context.Context) (stamp string, err error) {
 	var entries []struct{ Stamp, Message string }
 	err = c.query(ctx, &entries, "log", "last", "10000", "info", "cluster")
 	for _, entry := range entries {
@@ -109,8 +107,11 @@ func (c Client) lastScrubError(ctx context.Context) (stamp string, err error) {
 }
 
 // Scrubs returns the scrub errors of the pools by PG ID. When a PG peers, Ceph discards their location, and can even
-// drop the state "inconsistent". A known result therefore stays until the next deep scrub or repair.
-func (c Client) Scrubs(ctx context.Context, pools []Pool, known map[string]Scrub) (_ map[string]Scrub, err error) {
+// drop the state "inconsistent". A known result therefore stays until the next deep scrub or repair. Unless all
+// OSDs answer, new errors are not located, because that query could hang.
+func (c Client) Scrubs(
+	ctx context.Context, pools []Pool, known map[string]Scrub, allAnswer bool,
+) (_ map[string]Scrub, err error) {
 	found := map[string]Scrub{}
 	maps.Copy(found, known) // a PG can be missing from one listing
 	for _, pool := range pools {
@@ -121,7 +122,7 @@ func (c Client) Scrubs(ctx context.Context, pools []Pool, known map[string]Scrub
 				delete(found, pg.ID)
 			}
 			if isCurrent := scrub.Located && scrub.Stamp >= pg.Scrubbed; pg.Is("inconsistent") && !isCurrent {
-				found[pg.ID], err = c.locate(ctx, pg, scrub.OSDs)
+				found[pg.ID], err = c.locate(ctx, pg, scrub.OSDs, allAnswer)
 			}
 			if err != nil {
 				return nil, err
@@ -161,10 +162,10 @@ func (o inconsistentObject) damaged() (osds []int, located bool) {
 	return osds, agree && len(osds) > 0
 }
 
-func (c Client) locate(ctx context.Context, pg PG, damaged []int) (Scrub, error) {
+func (c Client) locate(ctx context.Context, pg PG, damaged []int, allAnswer bool) (Scrub, error) {
 	scrub := Scrub{Stamp: pg.Scrubbed, OSDs: slices.Clone(damaged)}
-	if !pg.Is("clean") || pg.Is("stale") || pg.Is("scrubbing") {
-		return scrub, nil // the result is gone, or partial
+	if !allAnswer || !pg.Is("clean") || pg.Is("stale") || pg.Is("scrubbing") {
+		return scrub, nil // the result is out of reach, gone or partial
 	}
 	var list struct{ Inconsistents []inconsistentObject }
 	err := c.query(ctx, &list, Rados, "list-inconsistent-obj", pg.ID, osdTimeout)

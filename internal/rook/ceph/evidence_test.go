@@ -41,6 +41,7 @@ func TestScrubs(t *testing.T) {
 		"the others differ":  {bad, threeWay, nil, one("2", false)},
 		"discarded":          {bad, "", nil, scrubs{"1.0": {Stamp: "2"}}},
 		"partial":            {bad + "+scrubbing", onOne, nil, scrubs{"1.0": {Stamp: "2"}}},
+		"silent OSD":         {bad, onOne, nil, scrubs{"1.0": {Stamp: "2"}}},
 		"remembered":         {bad, "", one("2", true), one("2", true)},
 		"state was dropped":  {"active+degraded", "", one("2", true), one("2", true)},
 		"no report":          {"unknown", "", one("1", true), one("1", true)},
@@ -59,11 +60,11 @@ func TestScrubs(t *testing.T) {
 		if strings.HasPrefix(name, "shallow") {
 			pools[0].PGs[0].DeepScrubbed = "1"
 		}
-		gomega.NewWithT(t).Expect(c.Scrubs(t.Context(), pools, tc.known)).To(gomega.Equal(tc.want), name)
+		gomega.NewWithT(t).Expect(c.Scrubs(t.Context(), pools, tc.known, name != "silent OSD")).To(gomega.Equal(tc.want), name)
 	}
 }
 
 func TestScrubErrorsOutliveAnIncompleteListing(t *testing.T) {
 	known := map[string]Scrub{"1.0": {Stamp: "1", OSDs: []int{2}, Located: true}}
-	gomega.NewWithT(t).Expect(Client(nil).Scrubs(t.Context(), []Pool{{}}, known)).To(gomega.Equal(known))
+	gomega.NewWithT(t).Expect(Client(nil).Scrubs(t.Context(), []Pool{{}}, known, true)).To(gomega.Equal(known))
 }

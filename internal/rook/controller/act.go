@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
-	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -40,9 +39,10 @@ func (o *operation) act(ctx context.Context, plan replace.Plan) error {
 
 // run performs the part of an action that is not an edit of the Deployment.
 func (o *operation) run(ctx context.Context, plan replace.Plan) error {
+	if plan.DropsKey {
+		return o.ceph().DropKeptKey(ctx, plan.Record.UUID)
+	}
 	switch record := plan.Record; plan.Action {
-	case replace.Forget:
-		return finish(ctx, o.ceph(), plan)
 	case replace.MarkOut:
 		return o.ceph().MarkOut(ctx, o.id)
 	case replace.MarkIn:
@@ -69,17 +69,6 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	default:
 		return nil
 	}
-}
-
-// finish keeps what a later request needs from the record, and deletes the key that is no longer needed.
-func finish(ctx context.Context, c ceph.Client, plan replace.Plan) (err error) {
-	if plan.Notice.Reason == replace.ReasonCancelled {
-		err = c.KeepScrubs(ctx, plan.Record.UUID, plan.Record.ScrubHistory)
-	}
-	if err == nil && plan.DropsKey() {
-		err = c.DropKeptKey(ctx, plan.Record.UUID)
-	}
-	return err
 }
 
 func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
@@ -31,7 +32,7 @@ func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err er
 	case err != nil:
 		return err
 	case in.NeedsPlacement():
-		return observeReplicas(ctx, o.ceph(), in)
+		return observeReplicas(ctx, o.ceph(), in, o.ceph().KeepScrubs)
 	case in.ReportsRedundancy():
 		if in.Placement, err = o.ceph().Placement(ctx); err != nil { // a manager that is down must not delay the new disk
 			in.Placement = ceph.Placement{}
@@ -41,29 +42,45 @@ func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err er
 	return nil
 }
 
-// observeReplicas reads the placement and, for a degraded replacement, queries the OSDs themselves.
-func observeReplicas(ctx context.Context, c ceph.Client, in *replace.Input) (err error) {
-	if in.Placement, err = c.Placement(ctx); err != nil {
+// observeReplicas reads the placement and, if the OSD cannot be drained, the evidence for a degraded replacement. It
+// passes a changed scrub history to keep, even before the consent, because Rook may mark the OSD out meanwhile.
+func observeReplicas(
+	ctx context.Context, c ceph.Client, in *replace.Input, keep func(context.Context, ceph.ScrubHistory) error,
+) (err error) {
+	if in.Placement, err = c.Placement(ctx); err != nil || !in.CannotDrain() {
 		return err
 	}
-	rule := in.Rule()
-	if !in.Record.Recalled && rule.Room.Problem() != "" {
-		if err := c.RecallScrubs(ctx, in.Record.UUID, rule.OSDs[rule.OSD], &in.Record.ScrubHistory); err != nil {
+	kept, err := c.KeptScrubs(ctx)
+	if err != nil {
+		return err
+	}
+	in.Record.ScrubHistory = kept
+	if err := observeScrubs(ctx, c, in); err != nil || equality.Semantic.DeepEqual(kept, in.Record.ScrubHistory) {
+		return err
+	}
+	return keep(ctx, in.Record.ScrubHistory)
+}
+
+// observeScrubs queries the OSDs and updates the record's history. The PGs of an OSD that is down or out have another
+// primary, which does not know their errors. Unless the rule allowed that step, the cluster log has to tell.
+func observeScrubs(ctx context.Context, c ceph.Client, in *replace.Input) (err error) {
+	rule, record := in.Rule(), &in.Record
+	hasLeft := !rule.OSDs[rule.OSD].Up || !rule.OSDs[rule.OSD].In
+	if wasChecked := record.Degraded && !record.Assisted; hasLeft && !record.Recalled && !wasChecked {
+		stamp, err := c.LastScrubError(ctx)
+		if err != nil {
 			return err
 		}
-		in.Record.Recalled = true
+		record.ScrubAfter = max(record.ScrubAfter, stamp)
 	}
-	// Scrub errors are recorded before the consent too, because Rook may mark the OSD out meanwhile.
-	hasErrors := rule.Room.Problem() != "" && slices.ContainsFunc(rule.Judged(), func(pool ceph.Pool) bool {
-		return slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return pg.Is("inconsistent") })
-	})
-	if !in.NeedsEvidence() && !hasErrors {
+	record.Recalled = hasLeft
+	if !in.NeedsEvidence() && len(rule.Suspects()) == 0 {
 		return nil
 	}
-	in.Answered, err = c.Answering(ctx, rule.Survivors())
-	if err == nil && slices.Equal(in.Answered, rule.Survivors()) { // otherwise the query could hang, and the rule refuses
-		in.Record.Scrubs, err = c.Scrubs(ctx, rule.Judged(), in.Record.Scrubs)
+	if in.Answered, err = c.Answering(ctx, rule.Survivors()); err != nil {
+		return err
 	}
+	record.Scrubs, err = c.Scrubs(ctx, rule.Judged(), record.Scrubs, slices.Equal(in.Answered, rule.Survivors()))
 	return err
 }
 

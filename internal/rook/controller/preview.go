@@ -35,7 +35,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	record, rejection, err := o.validate(ctx)
 	if err == nil && rejection == "" {
 		in.Record = record
-		err = observeReplicas(ctx, o.ceph(), &in)
+		err = observeReplicas(ctx, o.ceph(), &in, func(context.Context, ceph.ScrubHistory) error { return nil })
 	}
 	switch {
 	case err != nil:

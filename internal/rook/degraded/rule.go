@@ -71,6 +71,8 @@ type Verdict struct {
 	Refusal, Pending string
 	// Remedy is set if the refusal has a specific one.
 	Remedy wait.Remedy
+	// NeedsRepair is true if the remedy is a repair, which Ceph does not run while the OSD is down.
+	NeedsRepair bool
 }
 
 // required returns the number of replicas or shards that each PG of the pool must keep.
@@ -90,6 +92,16 @@ func (r Request) Judged() []ceph.Pool {
 		canUse := slices.ContainsFunc(r.Room.Pools, func(p room.Pool) bool { return p.Name == pool.Name })
 		return !canUse && !slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return slices.Contains(pg.Acting, r.OSD) })
 	})
+}
+
+// Suspects returns the names of the Judged pools that have scrub errors, or may have some.
+func (r Request) Suspects() (names []string) {
+	for _, pool := range r.Judged() {
+		if slices.ContainsFunc(pool.PGs, r.Doubts) {
+			names = append(names, pool.Name)
+		}
+	}
+	return names
 }
 
 // Survivors returns the other OSDs that serve the Judged pools and are listed as up, in order.
@@ -218,10 +230,8 @@ func (r Request) checkPG(pool ceph.Pool, pg ceph.PG) Verdict {
 }
 
 func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
-	scrub, recorded := r.Scrubs[pg.ID]
-	hasErrors := recorded || pg.Is("inconsistent")
-	mayHaveErrors := hasErrors || pg.DeepScrubbed < r.ScrubAfter
-	if mayHaveErrors && !scrub.Located && !r.acceptsUnlocatedErrors() {
+	scrub := r.Scrubs[pg.ID]
+	if r.Doubts(pg) && !scrub.Located && !r.acceptsUnlocatedErrors() {
 		return r.locateErrors(pool, pg)
 	}
 	good := r.undamaged(pg)
@@ -235,7 +245,8 @@ func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 	verdict.Refusal = fmt.Sprintf("%s would keep %d of %d %ss, and needs %d",
 		nameOf(pool, pg), left, pool.Size, pool.Unit(), r.required(pool))
 	if r.countOthers(scrub.OSDs) > 0 && r.Health != Dead {
-		verdict.Remedy = wait.Do("Repair its scrub errors on the other OSDs", "ceph", "pg", "repair", pg.ID)
+		verdict.NeedsRepair = true
+		verdict.Remedy = wait.Do("With all its OSDs up, repair its scrub errors", "ceph", "pg", "repair", pg.ID)
 	}
 	return verdict
 }

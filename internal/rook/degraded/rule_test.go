@@ -257,6 +257,25 @@ func TestRuleJudgesWhatTheReplacementRemoves(t *testing.T) {
 	}
 }
 
+func TestSuspectsAndDamaged(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change            change
+		suspects, damaged int
+		needsRepair       bool
+	}{
+		"no errors":      {nil, 0, 0, false},
+		"unlocated":      {errorsOn(), 1, 0, false},
+		"one survivor":   {errorsOn(2), 1, 0, true},
+		"both survivors": {errorsOn(0, 2), 1, 1, true},
+		"both behind":    {lastPG(func(pg *ceph.PG) { pg.Complete = nil }), 0, 0, false},
+	} {
+		r := request(t, cephfake.Dead, tc.change)
+		if len(r.Suspects()) != tc.suspects || len(r.Damaged()) != tc.damaged || r.Check().NeedsRepair != tc.needsRepair {
+			t.Errorf("%s: got %v, %v and %+v", name, r.Suspects(), r.Damaged(), r.Check())
+		}
+	}
+}
+
 func TestUnfilled(t *testing.T) {
 	complete := func(osds ...int) change { return lastPG(func(pg *ceph.PG) { pg.Complete = osds }) }
 	twoUp := osd(2, func(o *ceph.OSD) { o.Up = false })

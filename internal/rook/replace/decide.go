@@ -139,6 +139,8 @@ type Plan struct {
 	// Retract also removes the ready-for-swap annotation, because the disk holds data that may be needed. "kubectl
 	// rollout undo" or an old manifest can restore the annotation at any time.
 	Retract bool
+	// DropsKey is true if Forget also deletes the copy of the old disk's dm-crypt key.
+	DropsKey bool
 	// Loss is what TestAndDestroy discards.
 	Loss loss.Loss
 

@@ -59,8 +59,11 @@ func (in Input) cannotDrain(rule degraded.Request) bool {
 	return rule.Room.Problem() != "" || in.isCommitted()
 }
 
+// CannotDrain reports whether only a degraded replacement is possible. Set Placement first.
+func (in Input) CannotDrain() bool { return in.cannotDrain(in.Rule()) }
+
 // NeedsEvidence reports whether Decide applies the rule, given that it NeedsPlacement. Set Placement first.
-func (in Input) NeedsEvidence() bool { return in.OSD.AllowDegraded && in.cannotDrain(in.Rule()) }
+func (in Input) NeedsEvidence() bool { return in.OSD.AllowDegraded && in.CannotDrain() }
 
 // Rule returns what the rule for a degraded replacement judges.
 func (in Input) Rule() degraded.Request {
@@ -99,10 +102,10 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 	if verdict.Remedy.Text == "" {
 		w = w.With(checkCeph)
 	}
-	w = w.With(in.repeatAsDead(rule))
+	w = w.With(in.repeatAsDead(rule, verdict))
 	if rule.NoSpare = true; !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
 		text := "Or continue without a spare, so that one more fault loses data"
-		if len(rule.Scrubs) > 0 || rule.ScrubAfter != "" {
+		if len(rule.Suspects()) > 0 {
 			text += ". The old disk may also have the only good copy of the objects with scrub errors"
 		}
 		allow := in.allow(text, rookapi.AnnotationAllowNoSpare)
@@ -112,13 +115,16 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 }
 
 // repeatAsDead returns a remedy if the rule could accept a dead disk. The new request inherits the scrub errors.
-func (in Input) repeatAsDead(rule degraded.Request) wait.Remedy {
+func (in Input) repeatAsDead(rule degraded.Request, verdict degraded.Verdict) wait.Remedy {
 	switch rule.Health, rule.NoSpare = degraded.Dead, true; {
 	case rule.OSDs[rule.OSD].Up || in.Record.Offered || in.Record.Health == degraded.Dead || rule.Check().Refusal != "":
 		return wait.Remedy{}
 	case in.Record.Uninspected:
 		return wait.Do("The scan of the node timed out. If the kernel log shows that the OSD's disk is dead, pull it " +
 			"and keep it. Then cancel and repeat the request")
+	case in.Record.Health == degraded.Down && verdict.NeedsRepair:
+		return wait.Do("If the OSD cannot start again, pull its disk and keep it. Then cancel and repeat the request. " +
+			"The disk then counts as dead, and one good replica is enough").Discarding(lostReplicas(rule))
 	}
 	return wait.Do("If the disk has died since the request, cancel and repeat the request")
 }

@@ -274,6 +274,7 @@ func TestDegradedAdvice(t *testing.T) {
 	erasure := func(in *Input) { in.Placement.Pools[0].K = 2 }
 	notOffered := func(in *Input) { in.Record.Offered = false }
 	unscanned := func(in *Input) { in.Record.Uninspected = true }
+	after := func(stamp string) func(*Input) { return func(in *Input) { in.Record.ScrubAfter = stamp } }
 	noDB := func(in *Input) { in.DBMissing = true }
 	leftover := func(in *Input) { in.Match = disks.Match{Stale: &disks.Disk{Leftover: true}} }
 	filled := func(in *Input) {
@@ -297,8 +298,12 @@ func TestDegradedAdvice(t *testing.T) {
 		"unlocated, readable": {all(readable, errorsOn()), noSpare, "wipe"},
 		"unlocated, running":  {errorsOn(), "ceph pg deep-scrub 1.0", noSpare},
 		"completed": {
-			all(dead, errorsOn(), filled, see(cephfake.Healthy)), "errors: 1.0.*deep-scrub.*repair", "by-path",
+			all(dead, errorsOn(), filled, see(cephfake.Healthy)), "errors: test.*deep-scrub.*repair", "by-path",
 		},
+		"completed, presumed": {all(dead, after("2027"), filled, see(cephfake.Healthy)), "deep-scrub.*Keep the", "by-path"},
+		"completed, scrubbed": {all(dead, after("2025"), filled, see(cephfake.Healthy)), "wipe", "scrub"},
+		"cannot be repaired":  {all(notOffered, readable, errorsOn(2)), "OSDs up.*pull its disk.*repeat", "wipe"},
+		"bay is taken":        {func(in *Input) { in.Record.Successor = "osd.7" }, "holds osd.7. Do not wipe.*purge", "swap the"},
 	} {
 		in := stoppedWithData()
 		in.Record.Disk.Links = []string{"/dev/disk/by-path/1"}

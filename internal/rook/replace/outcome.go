@@ -3,9 +3,7 @@ package replace
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -61,7 +59,11 @@ func SelectorWarning(old disks.Disk, selector disks.Selector) Notice {
 func (in Input) End(reason, note string) Plan {
 	notice := Notice{Reason: reason, Note: note, Warning: reason == ReasonAbandoned}
 	plan := Plan{Record: in.Record, Action: Forget, Notice: notice}
-	if in.Record.Degraded && in.Record.Layout.Encrypted && !plan.DropsKey() {
+	if !in.Record.Degraded || !in.Record.Layout.Encrypted {
+		return plan
+	}
+	isFilled := reason == ReasonCompleted && len(in.Rule().Suspects()) == 0
+	if plan.DropsKey = isFilled || reason == ReasonCancelled; !plan.DropsKey {
 		plan.Notice.Note += " Once you no longer need the old disk, delete its key: ceph config-key rm " +
 			ceph.KeptKey(in.Record.UUID)
 	}
@@ -81,9 +83,9 @@ func (in Input) aftermath() []string {
 		data = "has its data. " + cmp.Or(in.redundancy().Summary, "Its pools have all their replicas again.")
 	}
 	notes := []string{"The OSD is up and in" + place + ", and " + data}
-	if pgs := slices.Sorted(maps.Keys(in.Record.Scrubs)); len(pgs) > 0 {
-		notes = append(notes, "These PGs had scrub errors: "+msgfmt.Names(pgs)+". Run ceph pg deep-scrub on each, and "+
-			"ceph pg repair if errors remain. Keep the old disk until then.")
+	if pools := in.Rule().Suspects(); len(pools) > 0 {
+		notes = append(notes, "These pools may have scrub errors: "+msgfmt.Names(pools)+". Run ceph osd pool deep-scrub on "+
+			"each, and ceph pg repair where errors remain. Keep the old disk until then.")
 	}
 	if disk == nil || disk.ID != old.ID {
 		notes = append(notes, "The old disk ("+old.Label()+") was not erased: wipe it before you reuse or dispose of it.")
@@ -116,13 +118,6 @@ func (in Input) reweight() wait.Remedy {
 	weight := fmt.Sprintf("%.5f", weightOf(*cmp.Or(in.Record.NewDisk, &in.Record.Disk)))
 	return wait.Do("Match the CRUSH weight to the size of the disk",
 		"ceph", "osd", "crush", "reweight", ceph.Name(in.Record.OSD), weight)
-}
-
-// DropsKey reports whether the plan ends the need for the old disk's dm-crypt key.
-func (p Plan) DropsKey() bool {
-	isFilled := p.Notice.Reason == ReasonCompleted && len(p.Record.Scrubs) == 0 && p.Record.ScrubAfter == ""
-	isUnneeded := isFilled || p.Notice.Reason == ReasonCancelled
-	return isUnneeded && p.Record.Layout.Encrypted && p.Record.Degraded
 }
 
 func (in Input) cancelled() Plan {

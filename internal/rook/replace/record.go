@@ -56,10 +56,11 @@ type Record struct {
 	Drained bool `json:"drained,omitempty"`
 	// Degraded is true if the OSD is, or is about to be, destroyed without a drain.
 	Degraded bool `json:"degraded,omitempty"`
-	// Health and ScrubHistory are what the rule needs to know from before the stop.
+	// Health and ScrubHistory are what the rule needs to know from before the stop. Ceph stores the original
+	// of the history.
 	Health degraded.Health `json:"health,omitempty"`
 	ceph.ScrubHistory
-	// Recalled is true once ScrubHistory includes the errors from before the request.
+	// Recalled is true while the OSD is down or out, once ScrubHistory includes the errors from before it left.
 	Recalled bool `json:"recalled,omitempty"`
 	// Offered is true while the user may have pulled the disk of an OSD that is not destroyed.
 	Offered bool `json:"offered,omitempty"`

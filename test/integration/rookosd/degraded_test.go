@@ -262,13 +262,23 @@ func TestScrubErrorsOutliveTheMarkOutAndACancellation(t *testing.T) {
 	f.ceph.Log = []cephfake.LogEntry{
 		{Stamp: "2027-01-01T00:00:00.000000+0000", Message: "Health check cleared: OSD_SCRUB_ERRORS (was: 2 scrub errors)"},
 	}
-	for range 2 {
-		f.allowDegraded(1)
-		f.request(1)
-		f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring(scrub))
-		f.cancel(1)
-		f.untilEvent(1, "Cancelled")
+	for _, id := range []int{1, 1, 2} {
+		f.allowDegraded(id)
+		f.request(id)
+		f.Expect(f.untilEvent(id, "Blocked")).To(gomega.ContainSubstring(scrub))
+		f.cancel(id)
+		f.untilEvent(id, "Cancelled")
 		f.expectIdle()
 		f.ceph.OSDs[1].In, f.ceph.Log = true, nil
 	}
+}
+
+func TestScrubErrorsAreNoticedWhenTheOSDLeavesAfterTheRequest(t *testing.T) {
+	f := newThreeHosts(t)
+	f.request(1)
+	f.untilEvent(1, "NoRoom")
+	f.ceph.OSDs[1].In = false
+	f.ceph.Log = []cephfake.LogEntry{{Stamp: "2027", Message: "Health check cleared: OSD_SCRUB_ERRORS"}}
+	f.allowDegraded(1)
+	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("deep-scrub"))
 }
