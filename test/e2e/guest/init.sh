@@ -11,6 +11,9 @@ exec /busybox switch_root /new /bin/bash -c '
   mount -t sysfs sys /sys
   mount -t cgroup2 -o nsdelegate cgroup2 /sys/fs/cgroup
   mount -t tmpfs run /run
+  mount --mkdir -t tmpfs shm /dev/shm
+  ln -s /proc/self/fd /dev/fd
+  ln -s fd/0 /dev/stdin; ln -s fd/1 /dev/stdout; ln -s fd/2 /dev/stderr
   hostname guest
   echo 127.0.0.1 localhost guest >/etc/hosts
   ip link set lo up

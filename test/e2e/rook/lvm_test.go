@@ -48,7 +48,10 @@ func TestReplaceEncryptedLVMOSDBesideRook(t *testing.T) {
 	}
 	tier.Needs(t, os.Getenv("ROOK_DIR") != "" && !rookenv.HasOwnFlow(), "a Rook before 1.21 in ROOK_DIR")
 	f := startRook(t, rookenv.UpWithSpareNode)
-	onNode := f.addLVMNode()
+	f.replaceLVMOSD(f.addLVMNode())
+}
+
+func (f fixture) replaceLVMOSD(onNode func(string) string) {
 	finish := f.env.StartLoad(f.ctx)
 
 	const id = rookenv.OSDs
@@ -58,7 +61,7 @@ func TestReplaceEncryptedLVMOSDBesideRook(t *testing.T) {
 		" | cut -d'(' -f1)"
 	before, siblings, db, oldDisk := f.state(id), f.siblings(id), onNode(dbVolume), onNode(serial)
 	if osd := f.describe(id); db == "" || osd.Mode != "lvm" {
-		t.Fatalf("Rook created %+v with the DB volume %q", osd, db)
+		f.Fatalf("Rook created %+v with the DB volume %q", osd, db)
 	}
 	replacement := f.replace(id, "OSDReplaceReadyForSwap")
 	f.expectReserved(id)
@@ -69,10 +72,10 @@ func TestReplaceEncryptedLVMOSDBesideRook(t *testing.T) {
 	f.reconcileRook()
 	f.restartFromLockedVolumes(id, onNode)
 	if nowDB, disk := onNode(dbVolume), onNode(serial); nowDB != db || disk != "data-new" {
-		t.Errorf("the OSD is on %s with the DB volume %s, want data-new and %s", disk, nowDB, db)
+		f.Errorf("the OSD is on %s with the DB volume %s, want data-new and %s", disk, nowDB, db)
 	}
 	if open := onNode("dmsetup ls --target crypt | wc -l"); open != "4" {
-		t.Errorf("%s volumes are encrypted, want the data and DB of two OSDs", open)
+		f.Errorf("%s volumes are encrypted, want the data and DB of two OSDs", open)
 	}
 	f.expectUndisturbed(id, siblings, finish)
 }
@@ -113,6 +116,7 @@ func (f fixture) addLVMNode() func(string) string {
 		return out
 	}
 	onNode("pull data-new")
+	f.must(f.env.UncordonSpareNode(f.ctx))
 	f.must(f.env.Run(f.ctx, "patch", "cephcluster/test", "--type=json", "--patch", addLVMNode))
 	f.env.ExtraOSDs = 2
 	last := "deployment/" + rookapi.DeploymentName(rookenv.OSDs+1)

@@ -148,15 +148,14 @@ func (f fixture) expectIdle(id int) {
 	f.must(f.env.WaitHealthy(f.ctx))
 	f.must(framework.Until(f.ctx, 3*time.Minute, "the cleanup", func(context.Context) (bool, string) {
 		left := f.kubectl("get jobs,pods,configmaps -o=name -l "+jobs.LabelComponent) +
-			f.kubectl(`get nodes -o=jsonpath={.items[*].spec.taints[?(@.key!="emulated")]}`)
+			f.kubectl("get nodes -o=jsonpath={.items[*].spec.taints}")
 		return left == "", left
 	}))
 	want := rookapi.OSD{Exists: true, Replicas: 1, UUID: f.state(id).UUID, Mode: "raw", Rewritable: true}
-	got := f.describe(id)
 	if id >= rookenv.OSDs {
-		want.Mode, want.Encrypted = "lvm", got.Encrypted // the test checks the volumes, not Rook's label
+		want.Mode, want.Encrypted = "lvm", true
 	}
-	if got != want {
+	if got := f.describe(id); got != want {
 		f.Errorf("the Deployment is %+v, want %+v", got, want)
 	}
 }

@@ -67,6 +67,11 @@ func UpWithSpareNode(ctx context.Context, name string, progress io.Writer) (*Env
 	})
 }
 
+// UncordonSpareNode lets Pods run on SpareNode, but keeps those away that can run elsewhere.
+func (e *Env) UncordonSpareNode(ctx context.Context) error {
+	return errors.Join(e.apply(ctx, "ballast"), e.Run(ctx, "uncordon", SpareNode))
+}
+
 func up(ctx context.Context, config cluster.Config) (*Env, error) {
 	base, err := framework.Up(ctx, config)
 	if err != nil {
@@ -75,7 +80,7 @@ func up(ctx context.Context, config cluster.Config) (*Env, error) {
 	e := &Env{Env: base, RookDir: os.Getenv("ROOK_DIR")}
 	if config.Nodes > 1 {
 		e.slack = 25 * time.Minute
-		if err := e.Run(ctx, "taint", "node", SpareNode, "emulated:PreferNoSchedule"); err != nil {
+		if err := e.Run(ctx, "cordon", SpareNode); err != nil {
 			return nil, err
 		}
 	}
