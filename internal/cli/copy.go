@@ -67,10 +67,7 @@ func (a *app) readCopy(file, namespace string) (*v1alpha1.HoldfastCopy, error) {
 	var parsed v1alpha1.HoldfastCopy
 	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(manifests[0].Object, &parsed, true)
 	return &v1alpha1.HoldfastCopy{Spec: parsed.Spec, ObjectMeta: metav1.ObjectMeta{
-		Namespace: cmp.Or(
-			parsed.Namespace,
-			namespace,
-		),
+		Namespace:    cmp.Or(parsed.Namespace, namespace),
 		GenerateName: cmp.Or(parsed.Name, "copy") + "-",
 		Labels:       parsed.Labels,
 	}}, err

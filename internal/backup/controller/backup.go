@@ -26,7 +26,9 @@ const (
 	// queuePoll is the interval while another backup of the schedule runs.
 	queuePoll = 3 * time.Second
 	// sourcePatience is how long an unavailable source delays the others.
-	sourcePatience       = time.Minute
+	sourcePatience = time.Minute
+	// dataPatience is how long the identities wait for any stream or bucket. Going on costs the run all of its data.
+	dataPatience         = time.Hour
 	defaultSamplePercent = 5
 )
 
@@ -190,7 +192,8 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 			return err
 		}
 	}
-	if len(t.NATS)+len(t.Garage) == 0 && (t.Identities == nil || b.expectsData()) {
+	awaitsData := b.expectsData() && b.Clock.Since(cmp.Or(b.Status.StartedAt, b.now()).Time) < dataPatience
+	if len(t.NATS)+len(t.Garage) == 0 && (t.Identities == nil || awaitsData) {
 		b.Status.Job.WaitingSince = nil // the first source that returns is usually followed by the others
 		return cmp.Or(cmp.Or(problems...), nothingSelected(b.of))
 	}

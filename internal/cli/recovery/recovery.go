@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/operate"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -120,17 +121,33 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 	return nil
 }
 
+// previousOf returns the Kubernetes clusters that this one replaces in a folder, separated by commas. It refuses to
+// restore the backups of a schedule that runs here, as one does after an attempt that has reached the applications.
+func (r *Recovery) previousOf(ctx context.Context, f folder) (string, error) {
+	holder, live := owner.ParseCluster(f.found.HeldBy), &v1alpha1.HoldfastBackupSchedule{}
+	if own, err := owner.ReadCluster(ctx, r.Session); err != nil || holder != own {
+		return string(holder), err
+	}
+	if r.Rehearsal {
+		return "", refuse("this Kubernetes cluster wrote the backups, so rehearse in another")
+	}
+	err := r.Session.Get(ctx, client.ObjectKeyFromObject(f.schedule), live)
+	if err == nil && len(f.found.Items) > 0 {
+		return "", refuse("schedule %[1]s already backs up this Kubernetes cluster, whose data may be in use. To finish "+
+			"an earlier recovery, add --skip %[1]s. To restore its backups, delete the schedule first", nameOf(live))
+	}
+	r.Printer.Field(view.Red, "Warning", "This is the Kubernetes cluster that wrote the backups. Check your context.")
+	return cmp.Or(consent.Value(live, owner.AnnotationPreviousCluster), string(holder)), client.IgnoreNotFound(err)
+}
+
 func (r *Recovery) askConsent(ctx context.Context) error {
 	var holders []string
 	for _, f := range r.folders {
-		if f.found.HeldBy != "" {
-			holders = append(holders, string(owner.ParseCluster(f.found.HeldBy)))
+		clusters, err := r.previousOf(ctx, f)
+		if err != nil {
+			return err
 		}
-	}
-	if own, err := owner.ReadCluster(ctx, r.Session); err != nil || r.Rehearsal && slices.Contains(holders, string(own)) {
-		return cmp.Or(err, refuse("this Kubernetes cluster wrote the backups, so rehearse in another"))
-	} else if slices.Contains(holders, string(own)) {
-		r.Printer.Field(view.Red, "Warning", "This is the Kubernetes cluster that wrote the backups. Check your context.")
+		holders = append(holders, strings.Fields(strings.ReplaceAll(clusters, ",", " "))...)
 	}
 	previous := cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(holders))), ","), r.Previous)
 	if previous == "" {

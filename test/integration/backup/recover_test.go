@@ -110,14 +110,35 @@ func TestRecover(t *testing.T) {
 	f.Expect(value(f.admin.GetBucketByAlias(ctx, "photos"))(f).Website.Enabled).To(gomega.BeFalse())
 	expect(command+" --previous-cluster old", 0, "has done this")
 	f.await(f.home, backup, "once", v1alpha1.ReasonSkipped)
+
+	t.Log("After the schedule's first backup, another attempt neither restores it nor forgets the previous cluster.")
+	expect("backup nightly", 0, "Done")
+	f.Must(f.bucket("photos").Put(ctx, f.garage, "a", []byte("new")))
+	again := command + " --previous-cluster old --overwrite demo/photos"
+	expect(again, cli.ExitNo, "already backs up", "--skip "+f.home+"/nightly")
+	expect(again+" --skip "+f.home+"/nightly", 0, "from Kubernetes cluster old")
+	f.Expect(f.bucket("photos").Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("new"))
 	f.checkChoiceOfIdentities(expect, command)
+	f.checkIdentitiesWithoutData()
+}
+
+func (f *fixture) checkIdentitiesWithoutData() {
+	f.patch(f.home, schedule, "nightly", `{"spec":{"sources":{"nats":[{"connectionRef":{"name":"retired"}}]}}}`)
+	f.await(f.home, schedule, "nightly", v1alpha1.ReasonSourceNotReady)
+	f.create(f.home, backup, "alone", "scheduleName: nightly")
+	f.await(f.home, backup, "alone", v1alpha1.ReasonSourceNotReady)
+	f.clock.skew.Add(int64(time.Hour))
+	f.Eventually(func() any { return f.backup(f.home, "alone").Job.WaitingSince }).ShouldNot(gomega.BeNil())
+	f.clock.skew.Add(int64(time.Minute))
+	f.await(f.home, backup, "alone", v1alpha1.ReasonSourceFailed)
+	f.Expect(names(f.backup(f.home, "alone").Items)).To(gomega.ConsistOf("identities"))
 }
 
 func (f *fixture) checkChoiceOfIdentities(expect func(string, int, ...string), command string) {
 	f.patch(f.home, "Secret", "spare-account-identity", `{"stringData":{"seed":"other"}}`)
 	f.patch(f.home, schedule, "nightly", `{"spec":{"sources":{"garage":null,"nats":[{"connectionRef":{"name":"app"}}]}}}`)
 	expect("backup nightly", cli.ExitNo, v1alpha1.ReasonNothingSelected)
-	f.Eventually(func() any { return f.schedule().Runs }).Should(gomega.HaveLen(2))
+	f.Eventually(func() any { return f.schedule().Runs }).Should(gomega.HaveLen(3))
 	first := f.home + "/nightly=" + f.schedule().Runs[0].Name
 	expect(command+" --copies Newest --run "+first, cli.ExitNo, "replaced in spare-account-identity")
 	expect(command+" --identities "+first, cli.ExitNo, "has another seed than the backup")
