@@ -46,7 +46,7 @@ func storeIdentities(ctx context.Context, draft *repository.Draft, item reposito
 		}
 	}
 	digest, err := draft.PutBytes(ctx, item.Path(draft.Run, secretsFile), item.Settings)
-	item.Settings, item.Bytes, item.Files = nil, digest.Size, map[string]repository.Digest{secretsFile: digest}
+	item.Settings, item.Bytes, item.Files = nil, digest.Size, map[string]task.Digest{secretsFile: digest}
 	return &item, err
 }
 

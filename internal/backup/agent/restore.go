@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/buckets"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/streams"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -76,14 +77,7 @@ func namesOf(steps []*step) (names []task.Item) {
 }
 
 func (a *agent) accepts(conflict task.Item) bool {
-	return conflict.Effect != "" && lists(a.Accepted, conflict)
-}
-
-// lists no longer finds an expiry once less than half of the messages that it left would remain.
-func lists(conflicts []task.Item, conflict task.Item) bool {
-	return slices.ContainsFunc(conflicts, func(c task.Item) bool {
-		return c.Covers(conflict) && c.Effect == conflict.Effect && 2*conflict.Entries >= c.Entries
-	})
+	return conflict.Effect != "" && overwrite.Lists(a.Accepted, conflict)
 }
 
 // unpin leaves the pin in place for the next attempt, if the restore was interrupted or awaits an acknowledgement.
@@ -281,7 +275,7 @@ func (a *agent) addConflicts(conflicts ...task.Item) {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
 	for _, conflict := range conflicts {
-		if !a.accepts(conflict) && !lists(a.result.Conflicts, conflict) {
+		if !a.accepts(conflict) && !overwrite.Lists(a.result.Conflicts, conflict) {
 			a.result.Conflicts = append(a.result.Conflicts, conflict)
 		}
 	}

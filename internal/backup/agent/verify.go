@@ -149,7 +149,7 @@ func (v verifier) checkBucket(
 	verification := buckets.Verification{
 		Repository: v.repo, Slots: v.slots, Entry: c, Item: item, Corrupt: map[string]string{},
 	}
-	verification.Skips = func(o repository.Object) bool {
+	verification.Skips = func(o task.Object) bool {
 		isNotDue := !o.Unchecked && v.exists(item.ObjectPath(o), o.Size) && rotation.Skips(o.Key)
 		skips := isNotDue || o.Key <= checked
 		hasSkipped = hasSkipped || skips
@@ -181,7 +181,7 @@ func (v verifier) markSharing(ctx context.Context, item repository.Item, files m
 }
 
 func (v verifier) findAllDamage(ctx context.Context, verification buckets.Verification, known []string) error {
-	verification.Skips = func(repository.Object) bool { return false }
+	verification.Skips = func(task.Object) bool { return false }
 	damaged, _ := verification.Run(ctx) // the first error is the one to report
 	if damaged == nil || len(damaged) > 0 {
 		damaged = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, damaged))))

@@ -21,7 +21,7 @@ import (
 const lookahead = 1024
 
 // A pending delivers one entry of the index. It is closed without one if the object was deleted or is unreadable.
-type pending chan repository.Object
+type pending chan task.Object
 
 type backup struct {
 	client *Client
@@ -30,7 +30,7 @@ type backup struct {
 	item   repository.Item
 	entry  *repository.Copy
 	// unnoted has the stored objects that the entry does not list yet.
-	unnoted []repository.Object
+	unnoted []task.Object
 	// parents has the earlier keys that are prefixes of the current one.
 	parents []string
 	// unreadable counts the objects that the source does not deliver.
@@ -136,13 +136,13 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 }
 
 // isUnchanged includes the time, because a change of metadata alone keeps the ETag.
-func isUnchanged(earlier *repository.Object, listed repository.Object) bool {
+func isUnchanged(earlier *task.Object, listed task.Object) bool {
 	return earlier != nil && earlier.Size == listed.Size && earlier.ETag == listed.ETag &&
 		earlier.Modified.Equal(listed.Modified)
 }
 
 // findStored returns the newest stored version of an object, or nil.
-func findStored(cursors []*cursor, listed repository.Object) (*repository.Object, error) {
+func findStored(cursors []*cursor, listed task.Object) (*task.Object, error) {
 	for _, c := range cursors {
 		if earlier, found, err := c.find(listed.Key); found || err != nil {
 			return &earlier, err
@@ -152,50 +152,44 @@ func findStored(cursors []*cursor, listed repository.Object) (*repository.Object
 }
 
 // inheritable yields the objects of the base that are not known to be damaged.
-func (b *backup) inheritable(ctx context.Context, base *repository.Copy) iter.Seq2[repository.Object, error] {
-	return func(yield func(repository.Object, error) bool) {
-		index, damaged, checked, err := b.openBase(ctx, base)
-		if index == nil {
-			yield(repository.Object{}, repository.IgnoreDamage(err))
+func (b *backup) inheritable(ctx context.Context, base *repository.Copy) iter.Seq2[task.Object, error] {
+	return func(yield func(task.Object, error) bool) {
+		record, damaged, checked, err := b.readBase(ctx, base)
+		if err != nil || record.Run == "" || base.IsDamaged() && len(damaged) == 0 {
+			yield(task.Object{}, err)
 			return
 		}
-		defer index.Close()
 		isVerified := base.IsVerified()
-		for object, err := range index.Objects() {
+		for object, err := range b.draft.Objects(ctx, record) {
 			object.Unchecked = object.Unchecked && !isVerified && object.Key > checked
-			if _, skip := slices.BinarySearch(damaged, object.Key); !skip && !yield(object, err) {
+			if _, skip := slices.BinarySearch(damaged, object.Key); !skip && !yield(object, repository.IgnoreDamage(err)) {
 				return
 			}
 		}
 	}
 }
 
-// openBase returns no index if nothing can be inherited.
-func (b *backup) openBase(
+// readBase returns the record of the base, if any, with the notes of its verification.
+func (b *backup) readBase(
 	ctx context.Context, base *repository.Copy,
-) (index *repository.Index, damaged []string, checked string, _ error) {
-	record, err := b.draft.Base(ctx, base)
-	if record.Run == "" {
-		return nil, nil, "", err
+) (record repository.Item, damaged []string, checked string, err error) {
+	if record, err = b.draft.Base(ctx, base); record.Run == "" {
+		return record, nil, "", err
 	}
 	if base.IsDamaged() {
-		if err = b.draft.ReadNote(ctx, base, &damaged, base.Notes(repository.Damaged)...); len(damaged) == 0 {
-			return nil, nil, "", err
-		}
+		err = b.draft.ReadNote(ctx, base, &damaged, base.Notes(repository.Damaged)...)
 	}
-	if err = b.draft.ReadNote(ctx, base, &checked, base.Notes(repository.Checked)...); err == nil {
-		index, err = b.draft.Index(ctx, record)
-	}
-	return index, damaged, checked, err
+	err = cmp.Or(err, b.draft.ReadNote(ctx, base, &checked, base.Notes(repository.Checked)...))
+	return record, damaged, checked, err
 }
 
 // storedBy yields the objects that an unfinished attempt has noted.
-func (b *backup) storedBy(ctx context.Context, attempt *repository.Copy) iter.Seq2[repository.Object, error] {
-	return func(yield func(repository.Object, error) bool) {
+func (b *backup) storedBy(ctx context.Context, attempt *repository.Copy) iter.Seq2[task.Object, error] {
+	return func(yield func(task.Object, error) bool) {
 		for _, name := range attempt.Notes(repository.Stored) {
-			var objects []repository.Object
+			var objects []task.Object
 			if err := b.draft.ReadNote(ctx, attempt, &objects, name); err != nil {
-				yield(repository.Object{}, err)
+				yield(task.Object{}, err)
 				return
 			}
 			for _, object := range objects {
@@ -210,7 +204,7 @@ func (b *backup) storedBy(ctx context.Context, attempt *repository.Copy) iter.Se
 // store extends the lock of the earlier file, or copies the object. If a working source cannot deliver it, the copy
 // keeps the last version that could be read.
 func (b *backup) store(
-	ctx context.Context, listed repository.Object, earlier *repository.Object, isBelowFile bool, result pending,
+	ctx context.Context, listed task.Object, earlier *task.Object, isBelowFile bool, result pending,
 ) error {
 	inherit := func() (bool, error) {
 		exists, err := b.draft.Extend(ctx, &earlier.Upkeep, b.item.ObjectPath(*earlier))
@@ -224,14 +218,7 @@ func (b *backup) store(
 			return err
 		}
 	}
-	var err error
-	_ = failure.Retry(ctx, func() error {
-		err = b.transfer(ctx, listed, isBelowFile, result)
-		if failure.Reason(err) == task.SourceFailed && b.unreadable.areMany() {
-			return nil // retrying each would leave no time for the rest
-		}
-		return err
-	})
+	err := b.unreadable.retry(ctx, func() error { return b.transfer(ctx, listed, isBelowFile, result) })
 	if failure.Reason(err) != task.SourceFailed {
 		return err
 	}
@@ -256,7 +243,7 @@ func (b *backup) isBelowFile(key string) bool {
 	return below
 }
 
-func (b *backup) transfer(ctx context.Context, listed repository.Object, isBelowFile bool, result pending) error {
+func (b *backup) transfer(ctx context.Context, listed task.Object, isBelowFile bool, result pending) error {
 	object, body, err := b.client.get(ctx, b.item.Name, listed.Key)
 	if body == nil {
 		return err

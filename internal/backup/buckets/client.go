@@ -1,10 +1,11 @@
 // Package buckets backs up, verifies, restores and copies the objects of S3 buckets.
 //
 // It uses the AWS SDK for the buckets themselves. rclone hides multipart ETags, skips keys that end in a slash and adds
-// metadata, so it could neither notice every change nor restore a bucket exactly.
+// metadata, so it could neither notice every change nor restore or copy a bucket exactly.
 package buckets
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
@@ -35,8 +37,8 @@ func NewClient(ctx context.Context, config task.S3) *Client {
 }
 
 // list is like listUnordered, but fails unless the keys ascend.
-func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[repository.Object, error] {
-	return func(yield func(repository.Object, error) bool) {
+func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[task.Object, error] {
+	return func(yield func(task.Object, error) bool) {
 		previous := ""
 		for object, err := range c.listUnordered(ctx, bucket) {
 			if err == nil && object.Key <= previous {
@@ -50,14 +52,14 @@ func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[repository.O
 }
 
 // listUnordered yields the key, size, ETag and modification time of each object. Not every S3 service sorts them.
-func (c *Client) listUnordered(ctx context.Context, bucket string) iter.Seq2[repository.Object, error] {
-	return func(yield func(repository.Object, error) bool) {
+func (c *Client) listUnordered(ctx context.Context, bucket string) iter.Seq2[task.Object, error] {
+	return func(yield func(task.Object, error) bool) {
 		pages := s3.NewListObjectsV2Paginator(c.s3,
 			&s3.ListObjectsV2Input{Bucket: &bucket, EncodingType: types.EncodingTypeUrl})
 		for pages.HasMorePages() {
 			objects, err := nextPage(ctx, pages)
 			if err != nil {
-				yield(repository.Object{}, failure.New(task.SourceFailed, "listing the bucket: %w", err))
+				yield(task.Object{}, failure.New(task.SourceFailed, "listing the bucket: %w", err))
 				return
 			}
 			for _, object := range objects {
@@ -69,7 +71,7 @@ func (c *Client) listUnordered(ctx context.Context, bucket string) iter.Seq2[rep
 	}
 }
 
-func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]repository.Object, error) {
+func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]task.Object, error) {
 	var page *s3.ListObjectsV2Output
 	err := failure.Retry(ctx, func() (err error) {
 		page, err = pages.NextPage(ctx)
@@ -78,7 +80,7 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]reposito
 	if err != nil {
 		return nil, err
 	}
-	objects := make([]repository.Object, len(page.Contents))
+	objects := make([]task.Object, len(page.Contents))
 	for i, listed := range page.Contents {
 		key := aws.ToString(listed.Key)
 		if page.EncodingType == types.EncodingTypeUrl {
@@ -86,8 +88,8 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]reposito
 				return nil, err
 			}
 		}
-		objects[i] = repository.Object{
-			Key: key, Digest: repository.Digest{Size: aws.ToInt64(listed.Size)}, ETag: aws.ToString(listed.ETag),
+		objects[i] = task.Object{
+			Key: key, Digest: task.Digest{Size: aws.ToInt64(listed.Size)}, ETag: aws.ToString(listed.ETag),
 			Modified: aws.ToTime(listed.LastModified),
 		}
 	}
@@ -95,19 +97,19 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]reposito
 }
 
 // get opens an object, and returns its size, ETag and headers. The body is nil if the object does not exist.
-func (c *Client) get(ctx context.Context, bucket, key string) (repository.Object, io.ReadCloser, error) {
+func (c *Client) get(ctx context.Context, bucket, key string) (task.Object, io.ReadCloser, error) {
 	out, err := c.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 	if _, deleted := errors.AsType[*types.NoSuchKey](err); deleted {
-		return repository.Object{}, nil, nil
+		return task.Object{}, nil, nil
 	}
 	if err != nil {
-		return repository.Object{}, nil, failure.Wrap(task.SourceFailed, err)
+		return task.Object{}, nil, failure.Wrap(task.SourceFailed, err)
 	}
 	return objectOf(key, out.ContentLength, out.Metadata, out.ResultMetadata), out.Body, nil
 }
 
 // head is like get. It returns nil if the object does not exist.
-func (c *Client) head(ctx context.Context, bucket, key string) (*repository.Object, error) {
+func (c *Client) head(ctx context.Context, bucket, key string) (*task.Object, error) {
 	out, err := c.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
 	if failure.Status(err) == http.StatusNotFound {
 		return nil, nil
@@ -122,9 +124,9 @@ var keptHeaders = []string{
 	"x-amz-website-redirect-location",
 }
 
-func objectOf(key string, size *int64, metadata map[string]string, result middleware.Metadata) repository.Object {
+func objectOf(key string, size *int64, metadata map[string]string, result middleware.Metadata) task.Object {
 	header := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response).Header
-	object := repository.Object{Key: key, ETag: header.Get("ETag"), Headers: map[string]string{}, Metadata: metadata}
+	object := task.Object{Key: key, ETag: header.Get("ETag"), Headers: map[string]string{}, Metadata: metadata}
 	object.Size = aws.ToInt64(size)
 	object.Modified, _ = http.ParseTime(header.Get("Last-Modified")) // Garage always sends it
 	for _, name := range keptHeaders {
@@ -136,7 +138,7 @@ func objectOf(key string, size *int64, metadata map[string]string, result middle
 }
 
 // digest reads an object, and returns it with its hash. It is zero if the object does not exist.
-func (c *Client) digest(ctx context.Context, bucket, key string) (repository.Object, error) {
+func (c *Client) digest(ctx context.Context, bucket, key string) (task.Object, error) {
 	object, body, err := c.get(ctx, bucket, key)
 	if body == nil {
 		return object, err
@@ -150,17 +152,17 @@ func (c *Client) digest(ctx context.Context, bucket, key string) (repository.Obj
 
 // A cursor looks up ascending keys in a sorted sequence of objects.
 type cursor struct {
-	next    func() (repository.Object, error, bool)
+	next    func() (task.Object, error, bool)
 	stop    func()
-	current repository.Object
+	current task.Object
 }
 
-func newCursor(objects iter.Seq2[repository.Object, error]) *cursor {
+func newCursor(objects iter.Seq2[task.Object, error]) *cursor {
 	next, stop := iter.Pull2(objects)
 	return &cursor{next: next, stop: stop}
 }
 
-func (c *cursor) find(key string) (object repository.Object, found bool, err error) {
+func (c *cursor) find(key string) (object task.Object, found bool, err error) {
 	for c.current.Key < key {
 		object, err, more := c.next()
 		if err != nil || !more {
@@ -192,4 +194,84 @@ func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, tra
 		return nil
 	})
 	return nil
+}
+
+const (
+	partSize = 8 << 20
+	maxParts = 10_000
+)
+
+// put writes an object. It calls check after it has read the body, just before the object becomes visible.
+func (c *Client) put(
+	ctx context.Context, bucket string, object task.Object, body io.Reader, check func() error,
+) (err error) {
+	if object.Size > partSize {
+		return failure.Wrap(task.SourceFailed, c.putParts(ctx, &bucket, object, body, check))
+	}
+	content := bytes.NewBuffer(make([]byte, 0, object.Size+bytes.MinRead))
+	if _, err := content.ReadFrom(body); err != nil {
+		return err
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	_, err = c.s3.PutObject(ctx, &s3.PutObjectInput{
+		Bucket: &bucket, Key: &object.Key, Body: bytes.NewReader(content.Bytes()), Metadata: object.Metadata,
+	}, withHeaders(object))
+	return failure.Wrap(task.SourceFailed, err)
+}
+
+func (c *Client) putParts(
+	ctx context.Context, bucket *string, object task.Object, body io.Reader, check func() error,
+) (err error) {
+	client, key := c.s3, &object.Key
+	upload, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
+		Bucket: bucket, Key: key, Metadata: object.Metadata,
+	}, withHeaders(object))
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+			defer cancel()
+			_, _ = client.AbortMultipartUpload(ctx, // the first error is the one to report
+				&s3.AbortMultipartUploadInput{Bucket: bucket, Key: key, UploadId: upload.UploadId})
+		}
+	}()
+	var parts []types.CompletedPart
+	size := max(partSize, object.Size/maxParts+1)
+	content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	for number := int32(1); ; number++ {
+		content.Reset()
+		if _, err := io.CopyN(content, body, size); err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if content.Len() == 0 {
+			break
+		}
+		part, err := client.UploadPart(ctx, &s3.UploadPartInput{
+			Bucket: bucket, Key: key, UploadId: upload.UploadId, PartNumber: &number, Body: bytes.NewReader(content.Bytes()),
+		})
+		if err != nil {
+			return err
+		}
+		parts = append(parts, types.CompletedPart{ETag: part.ETag, PartNumber: new(number)})
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	_, err = client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
+		Bucket: bucket, Key: key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+	})
+	return err
+}
+
+// withHeaders sends the object's headers as they were received. The SDK's fields would parse some of them.
+func withHeaders(object task.Object) func(*s3.Options) {
+	return func(options *s3.Options) {
+		for name, value := range object.Headers {
+			options.APIOptions = append(options.APIOptions, smithyhttp.SetHeaderValue(name, value))
+		}
+	}
 }

@@ -29,21 +29,16 @@ type Verification struct {
 	Entry      *repository.Copy
 	Item       repository.Item
 	// Skips reports whether an object need not be read.
-	Skips func(repository.Object) bool
+	Skips func(task.Object) bool
 	// Corrupt receives the run of each key whose file is damaged.
 	Corrupt map[string]string
 }
 
 // Run returns, with an error, what the next run must copy again in the form of repository.Damaged, or nil.
 func (v Verification) Run(ctx context.Context) (damaged []string, err error) {
-	index, err := v.Repository.Index(ctx, v.Item)
-	if err != nil {
-		return nil, err
-	}
-	defer index.Close()
 	found := findings{files: v.Corrupt}
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.Go(func() error { return v.scan(groupCtx, group, index, &found) })
+	group.Go(func() error { return v.scan(groupCtx, group, &found) })
 	err = group.Wait()
 	if example := cmp.Or(found.corrupt, found.unreadable); example != nil {
 		err = fmt.Errorf("%d damaged or unreadable objects, such as %w", len(found.keys), example)
@@ -57,10 +52,10 @@ func (v Verification) Run(ctx context.Context) (damaged []string, err error) {
 	return nil, v.Repository.CheckList(ctx, v.Item)
 }
 
-func (v Verification) scan(ctx context.Context, group *errgroup.Group, index *repository.Index, found *findings) error {
+func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *findings) error {
 	var reading sync.WaitGroup
 	var cost int64
-	for object, err := range index.Objects() {
+	for object, err := range v.Repository.Objects(ctx, v.Item) {
 		if err == nil && !v.Skips(object) {
 			reading.Add(1)
 			cost += object.Size + objectCost
@@ -83,7 +78,7 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, index *re
 	return nil
 }
 
-func readBack(ctx context.Context, repo *repository.Repository, item repository.Item, object repository.Object) error {
+func readBack(ctx context.Context, repo *repository.Repository, item repository.Item, object task.Object) error {
 	body, err := repo.Open(ctx, item.ObjectPath(object), object.Digest)
 	if err != nil {
 		return err
@@ -106,7 +101,7 @@ type findings struct {
 
 // add records the result for one object, and returns an error if verification should stop. An unreadable object counts
 // as damaged too, because some S3 services report a lost block by breaking the connection.
-func (f *findings) add(ctx context.Context, object repository.Object, err error) error {
+func (f *findings) add(ctx context.Context, object task.Object, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
@@ -250,7 +251,7 @@ func (r *restore) block(conflicts []task.Item) {
 
 func (r *restore) awaitConsent() error {
 	var names, causes []string
-	overwrite := r.consent()
+	asked := r.consent()
 	for _, item := range r.object.Status.Conflicts {
 		if item.Problem != "" {
 			causes = append(causes, item.Kind+" "+item.Name+": "+item.Problem)
@@ -263,17 +264,17 @@ func (r *restore) awaitConsent() error {
 		if item.Kind == string(task.Bucket) {
 			what = "the objects with restored keys in bucket"
 		}
-		overwrite.Loss = append(overwrite.Loss, loss.Whole(what, item.Name))
+		asked.Loss = append(asked.Loss, loss.Whole(what, item.Name))
 	}
 	if len(names) > 0 {
 		causes = slices.Insert(causes, 0, "The restore would overwrite data in "+msgfmt.Names(names))
 	}
-	if r.object.Status.OverwriteToken = overwrite.Token; !overwrite.Given() {
+	if r.object.Status.OverwriteToken = asked.Token; !asked.Given() {
 		return resource.Blocked(gateOverwrite.Closed(msgfmt.Clauses(causes)).With(
 			r.Deletion("To keep the data, delete this restore and restore under another name"),
-			overwrite.Remedy("Otherwise, acknowledge status.conflicts")))
+			asked.Remedy("Otherwise, acknowledge status.conflicts")))
 	}
-	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", overwrite.Loss)
+	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", asked.Loss)
 	r.Status.Phase = v1alpha1.PhaseRunning
 	return nil
 }
@@ -281,22 +282,17 @@ func (r *restore) awaitConsent() error {
 // addTargets completes the task. Only acknowledged conflicts may be overwritten.
 func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
 	t.Run, t.RestoreID, t.Resume = r.Status.Run, string(r.object.UID), r.Status.Job.Interruptions > 0
-	var overwritten []task.Item
-	isAcknowledged := r.consent().Given()
-	for _, c := range r.object.Status.Conflicts {
-		item := task.Item{
-			Kind: task.Kind(c.Kind), Source: c.Source, Name: c.Name, Effect: task.Effect(c.Effect), Entries: c.Entries,
-		}
-		if isAcknowledged && c.Effect == "" {
-			overwritten = append(overwritten, item)
-		} else if isAcknowledged {
-			t.Accepted = append(t.Accepted, item)
+	if r.consent().Given() {
+		for _, c := range r.object.Status.Conflicts {
+			t.Accepted = append(t.Accepted, task.Item{
+				Kind: task.Kind(c.Kind), Source: c.Source, Name: c.Name, Effect: task.Effect(c.Effect), Entries: c.Entries,
+			})
 		}
 	}
 	for _, route := range routes {
 		for i, target := range route.targets {
 			item := task.Item{Kind: route.kind, Source: route.source, Name: target.As}
-			route.targets[i].Overwrite = slices.ContainsFunc(overwritten, item.Covers)
+			route.targets[i].Overwrite = overwrite.IsAcknowledged(t.Accepted, item)
 		}
 	}
 	return r.issueCredentials(ctx, t, routes)

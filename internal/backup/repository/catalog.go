@@ -51,26 +51,18 @@ type Item struct {
 	Summary
 	Finished time.Time `json:"finished"`
 	// Files has the files in the item's folder. A bucket's objects are in its index instead.
-	Files map[string]Digest `json:"files"`
+	Files map[string]task.Digest `json:"files"`
 
 	// Seeds has the hashes of the NATS identity seeds that each Secret has had, in the order of their appearance.
 	Seeds map[string][]string `json:"seeds,omitempty"`
 
 	// The other fields are those of a stream. Fingerprint changes with its configuration, messages and consumers.
-	Upkeep
+	task.Upkeep
 	Fingerprint  string `json:"fingerprint,omitempty"`
 	LastSequence uint64 `json:"lastSequence,omitempty"`
 	// Lost has some sequences that a server has lost. LostBy is its name if other replicas may have them.
 	Lost   []uint64 `json:"lost,omitempty"`
 	LostBy string   `json:"lostBy,omitempty"`
-}
-
-// Upkeep is the state of a file that later runs can inherit.
-type Upkeep struct {
-	// Unchecked is true if no verification of an earlier run has read the file.
-	Unchecked bool `json:"unchecked,omitempty"`
-	// Locked is a time until which Object Lock retains the file.
-	Locked time.Time `json:"locked,omitzero"`
 }
 
 // Folder returns the item's folder within any run. It identifies the item.

@@ -32,12 +32,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// A Digest identifies the content of a file before encryption.
-type Digest struct {
-	Size   int64  `json:"size"`
-	SHA256 string `json:"sha256"`
-}
-
 // A Digester computes the Digest of what is read through it.
 type Digester struct {
 	from io.Reader
@@ -62,15 +56,15 @@ func (d *Digester) Read(p []byte) (int, error) {
 }
 
 // Digest returns the digest of the bytes read so far.
-func (d *Digester) Digest() Digest {
-	return Digest{Size: d.size, SHA256: hex.EncodeToString(d.hash.Sum(nil))}
+func (d *Digester) Digest() task.Digest {
+	return task.Digest{Size: d.size, SHA256: hex.EncodeToString(d.hash.Sum(nil))}
 }
 
 // unknownSize is a size for Put. Only a volume supports it.
 const unknownSize = -1
 
 // Put writes size bytes to a file, in one attempt. An error of the reader is reported as task.SourceFailed.
-func (r *Repository) Put(ctx context.Context, name string, size int64, from io.Reader) (Digest, error) {
+func (r *Repository) Put(ctx context.Context, name string, size int64, from io.Reader) (task.Digest, error) {
 	digester := NewDigester(from)
 	body, storedSize, err := io.Reader(digester), size, error(nil)
 	if r.cipher != nil {
@@ -85,11 +79,11 @@ func (r *Repository) Put(ctx context.Context, name string, size int64, from io.R
 	}
 	switch sourceErr := digester.err.Load(); {
 	case sourceErr != nil:
-		return Digest{}, failure.Wrap(task.SourceFailed, *sourceErr)
+		return task.Digest{}, failure.Wrap(task.SourceFailed, *sourceErr)
 	case err != nil:
-		return Digest{}, destinationError("writing", name, err)
+		return task.Digest{}, destinationError("writing", name, err)
 	case digester.size != size && size != unknownSize:
-		return Digest{}, failure.Wrap(task.SourceFailed, io.ErrUnexpectedEOF)
+		return task.Digest{}, failure.Wrap(task.SourceFailed, io.ErrUnexpectedEOF)
 	}
 	r.transferred.Add(digester.size)
 	return digester.Digest(), nil
@@ -134,7 +128,7 @@ var errAborted = errors.New("the content is incomplete")
 
 // Write creates a file on a volume from what produce writes, in one attempt. It hashes and stores the content while
 // produce runs, and leaves no file after an error.
-func (r *Repository) Write(ctx context.Context, name string, produce func(io.Writer) error) (Digest, error) {
+func (r *Repository) Write(ctx context.Context, name string, produce func(io.Writer) error) (task.Digest, error) {
 	content, pipe := io.Pipe()
 	produced := make(chan error, 1)
 	go func() {
@@ -148,7 +142,7 @@ func (r *Repository) Write(ctx context.Context, name string, produce func(io.Wri
 	digest, err := r.Put(ctx, name, unknownSize, bufio.NewReaderSize(content, 256<<10))
 	content.Close()
 	if cause := <-produced; errors.Is(err, errAborted) {
-		return Digest{}, cause
+		return task.Digest{}, cause
 	}
 	return digest, err
 }
@@ -161,20 +155,25 @@ func destinationError(action, name string, err error) error {
 }
 
 // PutFile uploads a local file, with retries.
-func (r *Repository) PutFile(ctx context.Context, name string, file *os.File) (Digest, error) {
+func (r *Repository) PutFile(ctx context.Context, name string, file *os.File) (task.Digest, error) {
 	info, err := file.Stat()
 	if err != nil {
-		return Digest{}, err
+		return task.Digest{}, err
 	}
 	return r.putAll(ctx, name, file, info.Size())
 }
 
 // PutBytes writes a small file, with retries.
-func (r *Repository) PutBytes(ctx context.Context, name string, data []byte) (Digest, error) {
+func (r *Repository) PutBytes(ctx context.Context, name string, data []byte) (task.Digest, error) {
 	return r.putAll(ctx, name, bytes.NewReader(data), int64(len(data)))
 }
 
-func (r *Repository) putAll(ctx context.Context, name string, from io.ReaderAt, size int64) (digest Digest, err error) {
+func (r *Repository) putAll(
+	ctx context.Context,
+	name string,
+	from io.ReaderAt,
+	size int64,
+) (digest task.Digest, err error) {
 	err = failure.Retry(ctx, func() error {
 		digest, err = r.Put(ctx, name, size, io.NewSectionReader(from, 0, size))
 		return err
@@ -276,7 +275,7 @@ func isNotFound(err error) bool {
 
 // Open opens a file, in one attempt. If its content is not as expected, the reader fails with task.Corrupt instead of
 // returning io.EOF.
-func (r *Repository) Open(ctx context.Context, name string, expected Digest) (io.ReadCloser, error) {
+func (r *Repository) Open(ctx context.Context, name string, expected task.Digest) (io.ReadCloser, error) {
 	body, err := r.open(ctx, name)
 	if err != nil {
 		return nil, err
@@ -289,7 +288,7 @@ type checkedFile struct {
 	digester   *Digester
 	repository *Repository
 	name       string
-	expected   Digest
+	expected   task.Digest
 }
 
 func (f *checkedFile) Read(p []byte) (int, error) {
@@ -310,7 +309,7 @@ func (f *checkedFile) Read(p []byte) (int, error) {
 }
 
 // Fetch downloads a file into a TempFile and checks it, with retries. The result is positioned at its start.
-func (r *Repository) Fetch(ctx context.Context, name string, expected Digest) (*os.File, error) {
+func (r *Repository) Fetch(ctx context.Context, name string, expected task.Digest) (*os.File, error) {
 	file, err := r.TempFile()
 	if err != nil {
 		return nil, err

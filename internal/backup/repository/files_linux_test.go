@@ -37,6 +37,6 @@ func TestWriteReportsTheSideThatFailed(t *testing.T) {
 		g.Expect(failure.Reason(err)).To(gomega.Equal(task.DestinationFailed))
 
 		g.Expect(r.Write(ctx, "whole", produce(nil))).
-			To(gomega.Equal(Digest{Size: 1 << 20, SHA256: hashOf(make([]byte, 1<<20))}))
+			To(gomega.Equal(task.Digest{Size: 1 << 20, SHA256: hashOf(make([]byte, 1<<20))}))
 	}
 }

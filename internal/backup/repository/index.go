@@ -10,7 +10,8 @@ import (
 	"io"
 	"iter"
 	"os"
-	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
 const (
@@ -18,56 +19,30 @@ const (
 	listFile  = "files.txt"
 )
 
-// An Object is one line of a bucket's index, which is sorted by key.
-type Object struct {
-	Key string `json:"key"`
-	Digest
-	// ETag and Modified are those at the source.
-	ETag     string    `json:"etag"`
-	Modified time.Time `json:"modified,omitzero"`
-	// Headers has the content type and similar headers, and Metadata has the user's x-amz-meta headers.
-	Headers  map[string]string `json:"headers,omitempty"`
-	Metadata map[string]string `json:"metadata,omitempty"`
-	// Run is the run that has the object's file.
-	Run string `json:"run"`
-	// Hashed is true if the file is named by the hash of the key.
-	Hashed bool `json:"hashed,omitempty"`
-	Upkeep
-}
-
 // ObjectPath returns the path of an object's file.
-func (i Item) ObjectPath(object Object) string {
+func (i Item) ObjectPath(object task.Object) string {
 	if object.Hashed {
 		return i.Path(object.Run, "hashed/"+hashOf([]byte(object.Key)))
 	}
 	return i.Path(object.Run, "objects/"+object.Key)
 }
 
-// An Index is a checked local copy of a bucket's index.
-type Index struct{ file *os.File }
-
-// Index downloads the index of a bucket's copy.
-func (r *Repository) Index(ctx context.Context, item Item) (*Index, error) {
-	file, err := r.Fetch(ctx, item.Path(item.Run, indexFile), item.Files[indexFile])
-	if err != nil {
-		return nil, err
-	}
-	return &Index{file}, nil
-}
-
-// Close removes the local copy.
-func (i *Index) Close() error { return i.file.Close() }
-
-// Objects yields the objects in the order of their keys. It stops after an error.
-func (i *Index) Objects() iter.Seq2[Object, error] {
-	return func(yield func(Object, error) bool) {
-		lines, err := gzip.NewReader(io.NewSectionReader(i.file, 0, 1<<62))
+// Objects downloads and checks the index of a bucket's copy, and yields its objects in the order of their keys. It
+// stops after an error.
+func (r *Repository) Objects(ctx context.Context, item Item) iter.Seq2[task.Object, error] {
+	return func(yield func(task.Object, error) bool) {
+		var lines io.Reader
+		file, err := r.Fetch(ctx, item.Path(item.Run, indexFile), item.Files[indexFile])
+		if err == nil {
+			defer file.Close()
+			lines, err = gzip.NewReader(file)
+		}
 		if err != nil {
-			yield(Object{}, err)
+			yield(task.Object{}, err)
 			return
 		}
 		for decoder := json.NewDecoder(lines); ; {
-			var object Object
+			var object task.Object
 			if err := decoder.Decode(&object); errors.Is(err, io.EOF) || !yield(object, err) || err != nil {
 				return
 			}
@@ -98,7 +73,7 @@ func (d *Draft) NewIndex(item Item) (*IndexWriter, error) {
 }
 
 // Add appends an object.
-func (w *IndexWriter) Add(object Object) error {
+func (w *IndexWriter) Add(object task.Object) error {
 	w.item.Entries++
 	w.item.Bytes += object.Size
 	if !object.Hashed {
@@ -110,7 +85,7 @@ func (w *IndexWriter) Add(object Object) error {
 // Upload writes both files to the run, and returns the item with its totals.
 func (w *IndexWriter) Upload(ctx context.Context) (Item, error) {
 	err := errors.Join(w.compressor.Close(), w.lines.Flush())
-	w.item.Files = map[string]Digest{}
+	w.item.Files = map[string]task.Digest{}
 	for name, file := range map[string]*os.File{indexFile: w.index, listFile: w.list} {
 		if err == nil {
 			w.item.Files[name], err = w.draft.PutFile(ctx, w.item.Path(w.draft.Run, name), file)
@@ -140,12 +115,7 @@ func (r *Repository) Shares(ctx context.Context, c *Copy, files map[string]strin
 	if err != nil {
 		return false, err
 	}
-	index, err := r.Index(ctx, record)
-	if err != nil {
-		return false, err
-	}
-	defer index.Close()
-	for object, err := range index.Objects() {
+	for object, err := range r.Objects(ctx, record) {
 		if err != nil || files[object.Key] == object.Run {
 			return err == nil, err
 		}

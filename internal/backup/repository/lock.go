@@ -71,14 +71,14 @@ func isGone(err error) bool {
 }
 
 // Fresh returns the upkeep of a file that this run writes.
-func (d *Draft) Fresh() Upkeep { return Upkeep{Unchecked: true, Locked: d.lock.until} }
+func (d *Draft) Fresh() task.Upkeep { return task.Upkeep{Unchecked: true, Locked: d.lock.until} }
 
 // MustExtend reports whether an inherited file would be unlocked before this run is.
-func (d *Draft) MustExtend(upkeep Upkeep) bool { return upkeep.Locked.Before(d.lock.until) }
+func (d *Draft) MustExtend(upkeep task.Upkeep) bool { return upkeep.Locked.Before(d.lock.until) }
 
 // Extend locks inherited files for half as long again as this run, so that most runs need no request for them. It
 // returns false if one no longer exists.
-func (d *Draft) Extend(ctx context.Context, upkeep *Upkeep, names ...string) (exist bool, _ error) {
+func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string) (exist bool, _ error) {
 	if !d.MustExtend(*upkeep) {
 		return true, nil
 	}

@@ -266,12 +266,7 @@ func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name stri
 	if err := r.load(ctx, c.file(recordFile), &record); err != nil || record.Kind == task.Secrets {
 		return err
 	}
-	index, err := r.Index(ctx, record)
-	if err != nil {
-		return err
-	}
-	defer index.Close()
-	for object, err := range index.Objects() {
+	for object, err := range r.Objects(ctx, record) {
 		if err != nil {
 			return err
 		}

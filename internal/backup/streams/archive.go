@@ -32,7 +32,7 @@ type archive struct {
 	description
 	// file is nil if the snapshot went straight to the destination, where it has the digest stored.
 	file   *os.File
-	stored repository.Digest
+	stored task.Digest
 	// legacy is true for the format of servers before 2.15, a tar file of the stream's directory.
 	legacy bool
 	// messages and tombstones are counted when a snapshot is taken, unless it is legacy.

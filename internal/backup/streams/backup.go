@@ -55,7 +55,7 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 }
 
 func (a *archive) store(ctx context.Context, draft *repository.Draft, item *repository.Item) error {
-	item.StoredIn, item.Files, item.Upkeep = draft.Run, map[string]repository.Digest{}, draft.Fresh()
+	item.StoredIn, item.Files, item.Upkeep = draft.Run, map[string]task.Digest{}, draft.Fresh()
 	meta, err := json.MarshalIndent(a.description, "", "  ")
 	if err == nil {
 		item.Files[jsm.SnapshotMetaFile], err = draft.PutBytes(ctx, item.Path(draft.Run, jsm.SnapshotMetaFile), meta)

@@ -202,7 +202,7 @@ func (r *Restore) predict(ctx context.Context) (effects []task.Item, _ error) {
 	for _, link := range linksOf(config) {
 		if why, err := r.checkLink(ctx, link, found); err != nil {
 			return nil, err
-		} else if why != "" && !isUnused(&r.archived) {
+		} else if why != "" && !r.facts(&r.archived).IsUnused() {
 			effects = append(effects, r.effect(task.Replication, r.Target.As,
 				"it can repeat or skip messages of %s, because %s", link.text("name"), why))
 		}
@@ -267,11 +267,11 @@ func (r *Restore) checkFollower(live *description) (effects []task.Item) {
 	for _, link := range linksOf(live.Config) {
 		origin, name := r.peer(link), live.Config.text("name")
 		switch {
-		case origin == nil || r.hasMark(live, restoredKey):
+		case origin == nil || r.facts(live).Restored:
 		case r.Peers[name] != nil && drains(origin.archived.Config):
 			effects = append(effects, r.effect(task.Replication, name,
 				"it can consume restored messages of %s before it is replaced. Delete it first", origin.Target.As))
-		case r.Peers[name] != nil || isUnused(live):
+		case r.Peers[name] != nil || r.facts(live).IsUnused():
 		case live.Config["mirror"] == nil:
 			effects = append(effects, r.effect(task.Replication, name,
 				"it can take the messages of %s a second time. Restore both together", origin.Target.As))

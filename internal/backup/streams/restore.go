@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/jsm.go/backup"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/overwrite"
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
@@ -56,6 +57,24 @@ type Restore struct {
 
 func (r *Restore) isRenamed() bool { return r.Target.As != r.Item.Name }
 
+// facts describes a stream, which may be nil, for the decisions about it.
+func (r *Restore) facts(d *description) overwrite.Stream {
+	if d == nil {
+		return overwrite.Stream{}
+	}
+	metadata := d.Config.child("metadata")
+	s := overwrite.Stream{
+		Messages: d.State.Msgs, FirstSequence: uint64(d.Config.number("first_seq")), LastSequence: d.State.LastSeq,
+		LastWrite: d.State.LastTime, Copied: r.Item.Finished, Leaderless: d.isLeaderless(),
+		Partial: metadata[restoringKey] == r.ID, Restored: metadata[restoredKey] == r.ID,
+		WasUnused: r.wasUnused, HasSubjects: d.Config["subjects"] != nil, Holder: metadata.text(clusterKey),
+	}
+	for _, link := range linksOf(d.Config) {
+		s.Origins = append(s.Origins, r.peer(link) != nil)
+	}
+	return s
+}
+
 // Conflicts returns the effects of the restore on this stream, and the target with its current size if that has data
 // and no acknowledgement. Call it before any other method.
 func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
@@ -64,10 +83,10 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 			"under another name. Restore into 2.15 or later", r.Client.conn.ConnectedServerVersion())
 	}
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if err = cmp.Or(err, r.checkHolder(current)); err == nil {
+	if err = cmp.Or(err, r.facts(current).CheckHolder(r.Clusters)); err == nil {
 		r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
 	}
-	if err != nil || r.hasMark(current, restoredKey) {
+	if err != nil || r.facts(current).Restored {
 		return nil, err
 	}
 	conflicts, err := r.predict(ctx)
@@ -77,10 +96,10 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	}
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
 	if current != nil {
-		isUnloaded, r.wasUnused = false, r.wasUnused || isUnused(current)
+		isUnloaded, r.wasUnused = false, r.wasUnused || r.facts(current).IsUnused()
 		target.Entries, target.Bytes = int64(current.State.Msgs), int64(current.State.Bytes)
 	}
-	if isUnloaded || !r.mayReplace(current) {
+	if isUnloaded || !r.facts(current).MayReplace(r.Target.Overwrite) {
 		conflicts = append(conflicts, target)
 	}
 	return conflicts, err
@@ -89,7 +108,7 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 // Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
 func (r *Restore) Apply(ctx context.Context) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if err != nil || r.hasMark(current, restoredKey) {
+	if err != nil || r.facts(current).Restored {
 		return err
 	}
 	a, err := r.open(ctx)
@@ -116,7 +135,7 @@ func (r *Restore) Apply(ctx context.Context) error {
 func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config object, current *description) error {
 	var previous *archive
 	var err error
-	if current != nil && !r.hasMark(current, restoringKey) {
+	if current != nil && !r.facts(current).Partial {
 		if previous, err = r.Client.snapshot(ctx, r.Repository, r.Target.As); err != nil {
 			slog.Warn("The existing stream cannot be put back if the restore fails", "stream", r.Target.As, "error", err)
 		} else {
@@ -137,8 +156,8 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 // putBack restores the target's snapshot, and returns the cause with the outcome.
 func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if err == nil && current != nil && !r.hasMark(current, restoringKey) && !isUnused(current) {
-		return cause // it was not deleted, or a client uses its successor
+	if err == nil && !r.facts(current).MayPutBack() {
+		return cause
 	}
 	if err = failure.Retry(ctx, func() error {
 		if err := r.deleteTarget(ctx); err != nil {
@@ -241,7 +260,7 @@ func (r *Restore) deleteTarget(ctx context.Context) error {
 	if _, begun := r.Client.begun.Load(r.Target.As); err != nil || current == nil && !begun && !r.Target.Overwrite {
 		return err
 	}
-	if !r.mayReplace(current) {
+	if !r.facts(current).MayReplace(r.Target.Overwrite) {
 		return failure.New(task.WouldOverwrite, "%s has received messages or lost its leader during the restore",
 			r.Target.As)
 	}

@@ -25,7 +25,7 @@ func TestEmptyAnswerCountsOnlyFromALeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := Restore{ID: "id", Target: task.Target{Overwrite: c.overwrite}}
-		if got := r.mayReplace(&current); got != c.want {
+		if got := r.facts(&current).MayReplace(r.Target.Overwrite); got != c.want {
 			t.Errorf("%s: mayReplace is %t, want %t", name, got, c.want)
 		}
 	}
@@ -69,7 +69,7 @@ func TestOnlyAStreamWithoutClientWritesIsReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := Restore{ID: "id", wasUnused: c.wasUnused, Peers: map[string]*Restore{"ORIGIN": {}}}
-		if got := r.mayReplace(&current); got != c.want {
+		if got := r.facts(&current).MayReplace(r.Target.Overwrite); got != c.want {
 			t.Errorf("%s: mayReplace is %t", name, got)
 		}
 	}
@@ -82,7 +82,7 @@ func TestStreamOfAnotherKubernetesClusterIsRefused(t *testing.T) {
 		isRefused    bool
 	}{{"other", "", true}, {"previous", "", false}, {}, {"other", restoringKey, false}, {"other", restoredKey, false}} {
 		current := &description{Config: object{"metadata": map[string]any{clusterKey: c.holder, c.mark: r.ID}}}
-		if err := r.checkHolder(current); (err != nil) != c.isRefused || new(Restore).checkHolder(current) != nil {
+		if err := r.facts(current).CheckHolder(r.Clusters); (err != nil) != c.isRefused {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

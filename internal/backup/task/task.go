@@ -91,7 +91,7 @@ type Task struct {
 	// Resume is true if an earlier attempt may have written objects. A bucket that is not empty is then a conflict only
 	// if the restore would replace an object with other content. Verify skips the copies that are verified.
 	Resume bool `json:"resume,omitempty"`
-	// Accepted has the acknowledged conflicts that have an Effect.
+	// Accepted has the acknowledged conflicts. The agent needs those that have an Effect.
 	Accepted []Item `json:"accepted,omitempty"`
 }
 

@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -34,23 +36,28 @@ func (b *bucket) putMultipart(key string, content []byte) {
 	}))
 }
 
-func TestEveryKeyAndHeaderIsRestored(t *testing.T) {
-	t.Parallel()
-	g := startGarage(t)
-	source := g.bucket("source")
+// putUnusual writes valid objects whose keys or headers do not suit a file system.
+func (b *bucket) putUnusual() {
 	for _, key := range []string{
 		"a", "a-b", "a/b", "a/b/c", "folder/", "/leading", "two//slashes", "../../../escape", "dot/./dot", "new\nline",
 		"plus+ space%20?#&", " é／␀‛ ", `back\slash`, strings.Repeat("long", 70), strings.Repeat("d/", 200) + "eep",
 		"x-v2001-02-03-040506-123.txt", "link.rclonelink",
 	} {
-		source.put(key, "content of "+key)
+		b.put(key, "content of "+key)
 	}
-	source.put("empty", "")
-	source.putWith(s3.PutObjectInput{
+	b.put("empty", "")
+	b.putWith(s3.PutObjectInput{
 		Key: new("page"), Body: strings.NewReader("not really gzip"), ContentType: new("text/html"),
 		ContentEncoding: new("gzip"), CacheControl: new("max-age=60"), Metadata: map[string]string{"mtime": "1", "a": "b"},
 	})
-	source.putMultipart("large", random(tier.Scale(100_000, 9<<20))) // the latter is restored in parts
+	b.putMultipart("large", random(tier.Scale(100_000, 9<<20))) // the latter is restored in parts
+}
+
+func TestEveryKeyAndHeaderIsRestored(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	source.putUnusual()
 	want := source.contents()
 	destinations := map[string]task.Destination{
 		"volume": directory(t, ""), "encrypted-bucket": g.bucket("encrypted").asDestination("secret"),
@@ -156,4 +163,97 @@ func TestObjectWrittenDuringARestoreIsKept(t *testing.T) {
 		equal(t, "the next Job resumes", result.Begun, true)
 	})
 	equal(t, "content", string(target.get("key")), "new")
+}
+
+// killAtWrite runs a task, and kills it before (crash is even) or after the request crash/2 of those that write. It
+// returns false if the task has succeeded with fewer.
+func (g *garage) killAtWrite(t *testing.T, work task.Task, crash int) (killed bool) {
+	t.Helper()
+	var mutex sync.Mutex
+	cmd, writes := command(t, work), 0
+	g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
+		if r.Method == http.MethodGet || r.Method == http.MethodHead {
+			forward()
+			return
+		}
+		body, _ := io.ReadAll(r.Body) // it fails only after the kill
+		mutex.Lock()
+		defer mutex.Unlock()
+		if writes++; writes == crash/2+1 {
+			check(cmd.Process.Kill())
+		}
+		if writes <= (crash+1)/2 { // the request outlives its client
+			*r = *r.WithContext(t.Context())
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			forward()
+		}
+	}, func() {
+		mutex.Lock()
+		check(cmd.Start())
+		mutex.Unlock()
+		err := cmd.Wait()
+		mutex.Lock()
+		defer mutex.Unlock()
+		killed = writes > crash/2
+		equal(t, fmt.Sprint("failed with ", err), err != nil, killed)
+	})
+	return killed
+}
+
+func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("missing", "source")
+	source.put("changed", "source")
+	source.put("parts", strings.Repeat("s", 8<<20+1))
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	for operation, writes := range map[task.Operation]int{task.Restore: 6, task.Copy: 7} {
+		want := source.contents()
+		for crash := range 2*writes + 1 {
+			target.remove("missing")
+			for _, key := range []string{"changed", "parts", "extra"} {
+				target.put(key, "target")
+			}
+			work, before := copyTask(source, target), target.contents()
+			if work.Copy.DeleteExtra = true; operation == task.Copy {
+				work = acknowledged(t, work, "deletes 1")
+			} else {
+				work, want["extra"] = s.restoreBucket(1, target), before["extra"]
+				work.Garage[0].Buckets[0].Overwrite = true
+			}
+			equal(t, "killed", g.killAtWrite(t, work, crash), crash < 2*writes)
+			left := target.contents()
+			for key := range want {
+				if left[key] != before[key] && left[key] != want[key] {
+					t.Fatalf("crash %d of the %s left %s as %v", crash, operation, key, left[key])
+				}
+			}
+			work.Resume = true
+			succeed(t, work)
+			equal(t, fmt.Sprint("objects after crash ", crash, " of the ", operation), target.contents(), want)
+		}
+	}
+}
+
+func TestAcknowledgedRestoreReplacesAnUnreadableObject(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source, target := g.bucket("source"), g.bucket("target")
+	source.put("key", "good")
+	target.put("key", "lost")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	restore := s.restoreBucket(1, target)
+	restore.Garage[0].Buckets[0].Overwrite = true
+	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
+		if r.Method == http.MethodGet && r.URL.Path == "/target/key" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		} else {
+			forward()
+		}
+	}, func() { succeed(t, restore) })
+	equal(t, "objects", target.contents(), source.contents())
 }

@@ -144,3 +144,31 @@ func TestKilledCopyContinues(t *testing.T) {
 	equal(t, "only the rest was copied", 0 < downloads && downloads <= left && left < objects, true)
 	equal(t, "objects", target.contents(), source.contents())
 }
+
+// If rclone ever passes this comparison, the agent can use it for buckets as well as for destinations.
+func TestCopyKeepsWhatRcloneLoses(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g := startGarage(t)
+	source, ours, theirs := g.bucket("source"), g.bucket("ours"), g.bucket("theirs")
+	source.putUnusual()
+	source.put("marker/", "")
+	want := source.contents()
+	succeed(t, copyTask(source, ours))
+	equal(t, "objects", ours.contents(), want)
+
+	t.Log(shell(t, "rclone copy from:source to:theirs --metadata --fast-list --s3-no-check-bucket --retries=1 "+
+		"--low-level-retries=1 --s3-list-url-encode=true || echo failed",
+		append(source.asRemote("FROM"), theirs.asRemote("TO")...)...))
+	got := theirs.contents()
+	for key, object := range want {
+		if got[key] != object {
+			t.Logf("rclone has %.40q as %v", key, got[key])
+		}
+	}
+	equal(t, "a plain key", got["a-b"].Content, want["a-b"].Content)
+	equal(t, "its metadata is unchanged", got["a-b"] == want["a-b"], false)
+	for _, key := range []string{"folder/", "two//slashes"} {
+		equal(t, key, got[key], object{})
+	}
+}

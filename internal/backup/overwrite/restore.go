@@ -1,0 +1,99 @@
+// Package overwrite decides what a restore or a copy may replace or delete. It does no I/O.
+package overwrite
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/failure"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+)
+
+// A Stream is the target of a restore. The zero value is one that does not exist.
+type Stream struct {
+	// FirstSequence is the configured one.
+	Messages, FirstSequence, LastSequence uint64
+	// LastWrite is the time of the last message, and Copied is when the backup ended.
+	LastWrite, Copied time.Time
+	// Leaderless means that the state is that of one member, which may be behind or have an empty disk.
+	Leaderless bool
+	// Partial and Restored mean that this restore has begun or finished writing the stream.
+	Partial, Restored bool
+	// WasUnused is true if the stream had no message before any stream was restored.
+	WasUnused, HasSubjects bool
+	// Origins is true for each source or mirror whose origin is restored too.
+	Origins []bool
+	// Holder is the Kubernetes cluster in the stream's ownership marker.
+	Holder string
+}
+
+// IsUnused reports whether the stream has never had a message. Being empty is not enough: a busy work queue often is.
+func (s Stream) IsUnused() bool {
+	return !s.Leaderless && s.Messages == 0 && s.LastSequence < max(s.FirstSequence, 1)
+}
+
+// MayReplace allows an acknowledged target, an unused one, and one to which no client has written: a partial restore,
+// or a stream without subjects that has only just taken messages from restored origins.
+func (s Stream) MayReplace(isAcknowledged bool) bool {
+	isUnwritten := s.Partial && !s.Leaderless && (s.Messages == 0 || !s.LastWrite.After(s.Copied))
+	isDerived := s.WasUnused && !s.HasSubjects && len(s.Origins) > 0 && !slices.Contains(s.Origins, false)
+	return isAcknowledged || s.IsUnused() || isUnwritten || isDerived
+}
+
+// MayPutBack reports whether a failed restore may bring back the earlier stream. It must not if that was not deleted,
+// or if a client uses its successor.
+func (s Stream) MayPutBack() bool { return s.Partial || s.IsUnused() }
+
+// CheckHolder refuses a stream whose resource is in none of the Kubernetes clusters. Nil admits all.
+func (s Stream) CheckHolder(clusters []string) error {
+	if clusters == nil || s.Partial || s.Restored || s.Holder == "" || slices.Contains(clusters, s.Holder) {
+		return nil
+	}
+	return failure.New(task.HeldByOtherCluster, "Kubernetes cluster %.8q holds it. If this cluster replaces that one, "+
+		"name it in the NatsConnection's annotation holdfast.dev/previous-cluster", s.Holder)
+}
+
+// NeedsUpload reports whether the target lacks an object, and fails if the upload would overwrite without permission.
+// read returns the existing object with its headers and hash, because an ETag also depends on how it was uploaded.
+func NeedsUpload(
+	object task.Object, existing *task.Object, isAcknowledged bool, read func() (task.Object, error),
+) (bool, error) {
+	if existing == nil {
+		return true, nil
+	}
+	if existing.Size == object.Size {
+		if existing.ETag == object.ETag && !isAcknowledged {
+			return false, nil
+		}
+		current, err := read()
+		isSame := err == nil && current.Digest == object.Digest
+		if isAcknowledged { // an unreadable object may be the reason for the restore
+			return !isSame || !HasSameHeaders(current, object), nil
+		} else if isSame || err != nil {
+			return false, err
+		}
+	}
+	if !isAcknowledged {
+		return false, failure.New(task.WouldOverwrite, "it exists with other content")
+	}
+	return true, nil
+}
+
+// HasSameHeaders compares the size, the headers and the user metadata.
+func HasSameHeaders(a, b task.Object) bool {
+	return a.Size == b.Size && maps.Equal(a.Headers, b.Headers) && maps.Equal(a.Metadata, b.Metadata)
+}
+
+// Lists reports whether the conflicts include another. An expiry is a new conflict once less than half of the messages
+// that it left would remain.
+func Lists(conflicts []task.Item, conflict task.Item) bool {
+	return slices.ContainsFunc(conflicts, func(c task.Item) bool {
+		return c.Covers(conflict) && c.Effect == conflict.Effect && 2*conflict.Entries >= c.Entries
+	})
+}
+
+// IsAcknowledged reports whether the user has agreed to overwrite a target. Accepting an effect on it is not enough.
+func IsAcknowledged(accepted []task.Item, target task.Item) bool {
+	return slices.ContainsFunc(accepted, func(c task.Item) bool { return c.Effect == "" && target.Covers(c) })
+}
