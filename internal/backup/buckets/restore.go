@@ -66,13 +66,24 @@ func (r Restore) Apply(ctx context.Context) error {
 			if needed, err := r.needsUpload(ctx, object, existing); err != nil || !needed {
 				return err
 			}
-			return r.upload(ctx, object)
+			if err := r.upload(ctx, object); err != nil || existing == nil {
+				return err
+			}
+			return r.checkReplaced(ctx, object)
 		}))
 	})
 	if err != nil || lost.count == 0 {
 		return err
 	}
 	return lost.describe("are not restored")
+}
+
+// checkReplaced reads an object that has replaced another. Garage keeps a block that it has, even a damaged one.
+func (r Restore) checkReplaced(ctx context.Context, object task.Object) error {
+	if _, err := r.Client.digest(ctx, r.Target.As, object.Key); err != nil {
+		return failure.New(task.Differs, "the target cannot read it. Scrub the cluster, and restore again: %w", err)
+	}
+	return nil
 }
 
 // ReadBack counts the objects of the copy that the target lists with the right size.
@@ -105,7 +116,7 @@ type losses struct {
 // add records the result for one object, and returns an error if the restore should stop.
 func (l *losses) add(ctx context.Context, key string, err error) error {
 	reason := failure.Reason(err)
-	if ctx.Err() != nil || reason != task.Corrupt && reason != task.DestinationFailed {
+	if ctx.Err() != nil || !slices.Contains([]task.Reason{task.Corrupt, task.DestinationFailed, task.Differs}, reason) {
 		return err
 	}
 	if reason == task.DestinationFailed && l.unreadable.Add(1) >= maxUnreadable {

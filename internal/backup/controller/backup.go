@@ -26,9 +26,7 @@ const (
 	// queuePoll is the interval while another backup of the schedule runs.
 	queuePoll = 3 * time.Second
 	// sourcePatience is how long an unavailable source delays the others.
-	sourcePatience = time.Minute
-	// dataPatience is how long the identities wait for any stream or bucket. Going on costs the run all of its data.
-	dataPatience         = time.Hour
+	sourcePatience       = time.Minute
 	defaultSamplePercent = 5
 )
 
@@ -192,7 +190,8 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 			return err
 		}
 	}
-	awaitsData := b.expectsData() && b.Clock.Since(cmp.Or(b.Status.StartedAt, b.now()).Time) < dataPatience
+	// The identities go alone once the next backup is due, which then waits for the data in place of this one.
+	awaitsData := b.expectsData() && !b.of.Status.NextScheduleTime.Before(b.now())
 	if len(t.NATS)+len(t.Garage) == 0 && (t.Identities == nil || awaitsData) {
 		b.Status.Job.WaitingSince = nil // the first source that returns is usually followed by the others
 		return cmp.Or(cmp.Or(problems...), nothingSelected(b.of))

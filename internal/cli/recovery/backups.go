@@ -33,6 +33,8 @@ type folder struct {
 	found      task.Result
 	secrets    corev1.SecretList
 	secretsRun string
+	// previous has the Kubernetes clusters that this one replaces, separated by commas.
+	previous string
 	// excluded has the buckets that are left out, by source.
 	excluded map[string][]string
 }
@@ -82,12 +84,10 @@ func (r *Recovery) read(ctx context.Context, f *folder) (err error) {
 			_ = r.inspect(ctx, f) // only for the holder: the folder may be skipped because it cannot be read
 		}
 		f.found = task.Result{HeldBy: f.found.HeldBy}
-		return nil
+	} else if err = r.readData(ctx, f); err != nil {
+		err = refuse("%v. To recover without this data, add --skip %s", err, name)
 	}
-	if err := r.readData(ctx, f); err != nil {
-		return refuse("%v. To recover without this data, add --skip %s", err, name)
-	}
-	return nil
+	return cmp.Or(r.checkHolder(ctx, f), err)
 }
 
 func (r *Recovery) readIdentities(ctx context.Context, f *folder) error {

@@ -23,6 +23,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -136,7 +137,8 @@ func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
 				err = r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
 			}
 			if err == nil && !r.Rehearsal && slices.Contains(consenting, live.GetKind()) {
-				patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, r.Previous)
+				previous := union(r.Previous, consent.Value(live, owner.AnnotationPreviousCluster))
+				patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, previous)
 				err = r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch), lasting)
 			}
 			if err != nil {

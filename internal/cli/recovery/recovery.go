@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -121,35 +122,38 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 	return nil
 }
 
-// previousOf returns the Kubernetes clusters that this one replaces in a folder, separated by commas. It refuses to
-// restore the backups of a schedule that runs here, as one does after an attempt that has reached the applications.
-func (r *Recovery) previousOf(ctx context.Context, f folder) (string, error) {
-	holder, live := owner.ParseCluster(f.found.HeldBy), &v1alpha1.HoldfastBackupSchedule{}
-	if own, err := owner.ReadCluster(ctx, r.Session); err != nil || holder != own {
-		return string(holder), err
+// checkHolder refuses to restore the backups of a schedule that runs in this Kubernetes cluster, as one does after an
+// attempt that has reached the applications. The previous clusters are then those that the schedule names.
+func (r *Recovery) checkHolder(ctx context.Context, f *folder) error {
+	f.previous = string(owner.ParseCluster(f.found.HeldBy))
+	if own, err := owner.ReadCluster(ctx, r.Session); err != nil || f.previous != string(own) {
+		return err
 	}
 	if r.Rehearsal {
-		return "", refuse("this Kubernetes cluster wrote the backups, so rehearse in another")
+		return refuse("this Kubernetes cluster wrote the backups, so rehearse in another")
 	}
+	live := &v1alpha1.HoldfastBackupSchedule{}
 	err := r.Session.Get(ctx, client.ObjectKeyFromObject(f.schedule), live)
 	if err == nil && len(f.found.Items) > 0 {
-		return "", refuse("schedule %[1]s already backs up this Kubernetes cluster, whose data may be in use. To finish "+
-			"an earlier recovery, add --skip %[1]s. To restore its backups, delete the schedule first", nameOf(live))
+		return refuse("schedule %[1]s already backs up this Kubernetes cluster, whose data may be in use. To finish an "+
+			"earlier recovery, add --skip %[1]s. To bring back data, use the restore command", nameOf(live))
 	}
 	r.Printer.Field(view.Red, "Warning", "This is the Kubernetes cluster that wrote the backups. Check your context.")
-	return cmp.Or(consent.Value(live, owner.AnnotationPreviousCluster), string(holder)), client.IgnoreNotFound(err)
+	f.previous = cmp.Or(consent.Value(live, owner.AnnotationPreviousCluster), f.previous)
+	return client.IgnoreNotFound(err)
 }
 
-func (r *Recovery) askConsent(ctx context.Context) error {
-	var holders []string
+// union merges two comma-separated lists.
+func union(a, b string) string {
+	return strings.Join(sets.List(sets.New(strings.Fields(strings.ReplaceAll(a+","+b, ",", " "))...)), ",")
+}
+
+func (r *Recovery) askConsent(context.Context) error {
+	var holders string
 	for _, f := range r.folders {
-		clusters, err := r.previousOf(ctx, f)
-		if err != nil {
-			return err
-		}
-		holders = append(holders, strings.Fields(strings.ReplaceAll(clusters, ",", " "))...)
+		holders = union(holders, f.previous)
 	}
-	previous := cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(holders))), ","), r.Previous)
+	previous := cmp.Or(holders, r.Previous)
 	if previous == "" {
 		return refuse("no backup was found. To go on, add --previous-cluster with the ID of the lost cluster")
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -240,20 +242,26 @@ func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
 
 func TestAcknowledgedRestoreReplacesAnUnreadableObject(t *testing.T) {
 	t.Parallel()
-	g := startGarage(t)
-	source, target := g.bucket("source"), g.bucket("target")
-	source.put("key", "good")
-	target.put("key", "lost")
-	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	blocks := t.TempDir()
+	g := startGarageWith(t, map[string]any{"data_dir": blocks})
+	source := g.bucket("source")
+	source.put("key", string(random(2<<20)))
+	s, want := schedule{Destination: directory(t, ""), garage: source.asSource()}, source.contents()
 	succeed(t, s.task(task.Backup, 1))
-	restore := s.restoreBucket(1, target)
+	files := must(filepath.Glob(blocks + "/*/*/*"))
+	equal(t, "blocks", len(files), 2)
+	for _, file := range files {
+		check(os.WriteFile(file, flip(must(os.ReadFile(file))), 0o600))
+	}
+	restore := s.restoreBucket(1, source)
 	restore.Garage[0].Buckets[0].Overwrite = true
+	succeed(t, restore)
+	equal(t, "objects", source.contents(), want)
 	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
-		if r.Method == http.MethodGet && r.URL.Path == "/target/key" {
-			w.WriteHeader(http.StatusServiceUnavailable)
+		if r.Method == http.MethodGet && r.URL.Path == "/source/key" {
+			w.WriteHeader(http.StatusForbidden)
 		} else {
 			forward()
 		}
-	}, func() { succeed(t, restore) })
-	equal(t, "objects", target.contents(), source.contents())
+	}, func() { fail(t, restore, task.Differs, "cannot read it") })
 }

@@ -128,10 +128,12 @@ func (f *fixture) checkIdentitiesWithoutData() {
 	f.create(f.home, backup, "alone", "scheduleName: nightly")
 	f.await(f.home, backup, "alone", v1alpha1.ReasonSourceNotReady)
 	f.clock.skew.Add(int64(time.Hour))
+	f.patch(f.home, schedule, "nightly", `{"spec":{"schedule":"0 * * * *"}}`)
 	f.Eventually(func() any { return f.backup(f.home, "alone").Job.WaitingSince }).ShouldNot(gomega.BeNil())
 	f.clock.skew.Add(int64(time.Minute))
 	f.await(f.home, backup, "alone", v1alpha1.ReasonSourceFailed)
 	f.Expect(names(f.backup(f.home, "alone").Items)).To(gomega.ConsistOf("identities"))
+	f.Eventually(f.scheduled).Should(gomega.HaveLen(1))
 }
 
 func (f *fixture) checkChoiceOfIdentities(expect func(string, int, ...string), command string) {
@@ -141,7 +143,7 @@ func (f *fixture) checkChoiceOfIdentities(expect func(string, int, ...string), c
 	f.Eventually(func() any { return f.schedule().Runs }).Should(gomega.HaveLen(3))
 	first := f.home + "/nightly=" + f.schedule().Runs[0].Name
 	expect(command+" --copies Newest --run "+first, cli.ExitNo, "replaced in spare-account-identity")
-	expect(command+" --identities "+first, cli.ExitNo, "has another seed than the backup")
+	expect(command+" --skip "+f.home+"/nightly --identities "+first, cli.ExitNo, "has another seed than the backup")
 }
 
 func (f *fixture) checkCopy() {
