@@ -1,6 +1,6 @@
 // Package buckets backs up, verifies, restores and copies the objects of S3 buckets.
 //
-// It uses the AWS SDK for the buckets themselves. rclone hides multipart ETags, skips keys that end in a slash and adds
+// It uses the AWS SDK for the buckets themselves. rclone hides multipart ETags, skips folder markers and adds
 // metadata, so it could neither notice every change nor restore or copy a bucket exactly.
 package buckets
 

@@ -205,7 +205,7 @@ func (g *garage) killAtWrite(t *testing.T, work task.Task, crash int) (killed bo
 func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	g := startGarage(t)
+	g := startGarageWith(t, map[string]any{"block_size": 1 << 20})
 	source, target := g.bucket("source"), g.bucket("target")
 	source.put("missing", "source")
 	source.put("changed", "source")
@@ -242,13 +242,12 @@ func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
 
 func TestAcknowledgedRestoreReplacesAnUnreadableObject(t *testing.T) {
 	t.Parallel()
-	blocks := t.TempDir()
-	g := startGarageWith(t, map[string]any{"data_dir": blocks})
+	g := startGarage(t)
 	source := g.bucket("source")
-	source.put("key", string(random(2<<20)))
+	source.put("key", string(random(128<<10)))
 	s, want := schedule{Destination: directory(t, ""), garage: source.asSource()}, source.contents()
 	succeed(t, s.task(task.Backup, 1))
-	files := must(filepath.Glob(blocks + "/*/*/*"))
+	files := must(filepath.Glob(g.DataDir + "/*/*/*"))
 	equal(t, "blocks", len(files), 2)
 	for _, file := range files {
 		check(os.WriteFile(file, flip(must(os.ReadFile(file))), 0o600))

@@ -158,17 +158,15 @@ func TestCopyKeepsWhatRcloneLoses(t *testing.T) {
 	equal(t, "objects", ours.contents(), want)
 
 	t.Log(shell(t, "rclone copy from:source to:theirs --metadata --fast-list --s3-no-check-bucket --retries=1 "+
-		"--low-level-retries=1 --s3-list-url-encode=true || echo failed",
+		"--low-level-retries=1 --s3-list-url-encode=true --s3-encoding=None || echo failed",
 		append(source.asRemote("FROM"), theirs.asRemote("TO")...)...))
 	got := theirs.contents()
 	for key, object := range want {
-		if got[key] != object {
-			t.Logf("rclone has %.40q as %v", key, got[key])
+		if got[key].Content != object.Content {
+			t.Logf("rclone has also lost %q", key)
 		}
 	}
 	equal(t, "a plain key", got["a-b"].Content, want["a-b"].Content)
 	equal(t, "its metadata is unchanged", got["a-b"] == want["a-b"], false)
-	for _, key := range []string{"folder/", "two//slashes"} {
-		equal(t, key, got[key], object{})
-	}
+	equal(t, "an empty key that ends in a slash", got["marker/"], object{})
 }

@@ -301,6 +301,7 @@ func (b *bucket) contents() map[string]object {
 	all := map[string]object{}
 	for _, key := range b.keys() {
 		out := must(b.client.GetObject(context.Background(), &s3.GetObjectInput{Bucket: &b.name, Key: &key}))
+		delete(out.Metadata, "holdfast-source-etag") // a copy adds it to an object in parts
 		all[key] = object{abridge(must(io.ReadAll(out.Body))), fmt.Sprint(
 			aws.ToString(out.ContentType), aws.ToString(out.ContentEncoding), aws.ToString(out.CacheControl), out.Metadata)}
 		out.Body.Close()
