@@ -189,8 +189,12 @@ func (f *fixture) checkCredentials() {
 
 func (f *fixture) gauge(name string) float64 {
 	for _, family := range value(f.registry.Gather())(f) {
-		if family.GetName() == name {
-			return family.GetMetric()[0].GetGauge().GetValue()
+		for _, metric := range family.GetMetric() {
+			for _, label := range metric.GetLabel() { // the controller also sees the schedules of earlier tests
+				if family.GetName() == name && label.GetValue() == f.home {
+					return metric.GetGauge().GetValue()
+				}
+			}
 		}
 	}
 	return 0
