@@ -231,8 +231,7 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 		return err
 	}
 	s.fillStatus()
-	return resource.Stalled(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty (objects: %d, size: %s).",
-		s.observed.Objects, s.bucket.Status.Size).After(s.RetryPeriod).With(
+	return resource.Stalled(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty.").After(s.RetryPeriod).With(
 		wait.EditSpec("To keep it, set spec.deletionPolicy to Retain"), undelete.Remedy,
 		wait.Do("Delete its contents").Discarding(loss.Whole("the objects of bucket", s.alias())))
 }

@@ -285,7 +285,12 @@ func TestStalledDrainNamesTheCause(t *testing.T) {
 	in.Drain = Drain{Stored: 5}
 	g.Expect(message(Decide(in))).To(gomega.ContainSubstring("too few OSDs"))
 	in.Drain.Unclean = 2
-	g.Expect(message(Decide(in))).To(gomega.HavePrefix("5 PGs remain on the OSD, and some PGs"))
+	g.Expect(message(Decide(in))).To(gomega.HavePrefix("PGs remain on the OSD, and some PGs"))
+	before := message(Decide(in))
+	in.Drain = Drain{Stored: 4, Unclean: 1}
+	g.Expect(message(Decide(in))).To(gomega.Equal(before), "a change of the counts must cause no write")
+	in.Drain.Stored = 0
+	g.Expect(message(Decide(in))).To(gomega.HavePrefix("No PG remains"))
 }
 
 func TestDeletingTheDeploymentCancels(t *testing.T) {

@@ -271,12 +271,11 @@ func (in Input) backfill() Plan {
 	if in.Placement.OSDs == nil {
 		return in.report(None, gateBackfillMoving, "The OSD is up and in, but Ceph reports no PGs.").with(checkCeph)
 	}
-	short := degraded.Unfilled(room.Check(in.Placement, in.Record.OSD), in.Record.OSD)
-	if short == 0 {
+	if degraded.Unfilled(room.Check(in.Placement, in.Record.OSD), in.Record.OSD) == 0 {
 		return in.completed()
 	}
-	return in.moving(gateBackfilled, gateBackfillMoving, "The OSD is up and in, and %d PGs still lack a replica. "+
-		"Keep the old disk, and do not stop another OSD yet.", short).with(checkCeph)
+	return in.moving(gateBackfilled, gateBackfillMoving, "The OSD is up and in, and some PGs still lack a replica. "+
+		"Keep the old disk, and do not stop another OSD yet.").with(checkCeph)
 }
 
 // withDegraded adds to any plan what a degraded replacement needs throughout: the removal of its noout flag, and the

@@ -170,13 +170,15 @@ func (in Input) moving(unlimited, finite wait.Gate, format string, args ...any) 
 }
 
 func (in Input) waitForDrain() Plan {
-	progress, remedy := "and some PGs in the cluster are not clean.", checkCeph
-	if in.Drain.Stored > 0 && in.Drain.Unclean == 0 {
+	state, remedy := "PGs remain on the OSD, and some PGs in the cluster are not clean.", checkCeph
+	if in.Drain.Stored == 0 {
+		state = "No PG remains on the OSD, but some PGs in the cluster are not clean."
+	} else if in.Drain.Unclean == 0 {
 		// A PG for which CRUSH finds no other OSD stays active+clean+remapped.
-		progress, remedy = "but none is moving.", wait.Do("If too few OSDs are in, add one, or replace one OSD at a time")
+		state = "PGs remain on the OSD, but none is moving."
+		remedy = wait.Do("If too few OSDs are in, add one, or replace one OSD at a time")
 	}
-	return in.moving(gateDrained, gateDrainMoving, "%d PGs remain on the OSD, %s%s",
-		in.Drain.Stored, progress, in.obstacles()).with(remedy, in.withdraw())
+	return in.moving(gateDrained, gateDrainMoving, "%s%s", state, in.obstacles()).with(remedy, in.withdraw())
 }
 
 // obstacles returns sentences, each with a leading space, about what would delay the steps after the drain.

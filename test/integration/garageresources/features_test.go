@@ -161,7 +161,7 @@ func TestBucketAdoptionAndDeletion(t *testing.T) {
 
 	f.Delete(bucketKind, "twin")
 	f.Eventually(f.await).WithArguments(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty).
-		Should(gomega.ContainSubstring("objects: 1,"))
+		Should(gomega.ContainSubstring("The bucket is not empty. "))
 	f.Expect(manual.Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
 	f.Must(manual.Delete(ctx, f.server, "object"))
 	f.AwaitGone(bucketKind, "twin")

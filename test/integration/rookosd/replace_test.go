@@ -135,7 +135,7 @@ func TestEachStepWaitsForItsPrecondition(t *testing.T) {
 	f.untilEvent(1, "Draining")
 	f.clock.Step(1000 * time.Hour)
 	f.expectNoChange()
-	f.Expect(f.status(1)).To(gomega.MatchRegexp("^Draining: 7 PGs remain.* Job hung is running"))
+	f.Expect(f.status(1)).To(gomega.MatchRegexp("^Draining: PGs remain.* Job hung is running"))
 
 	f.stallDrain = false
 	f.until("fenced", f.isFenced)
