@@ -4,6 +4,8 @@ package consent
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -95,21 +97,30 @@ func (c Consent) Withdraw(text string) wait.Remedy {
 	return wait.Do(text, wait.Kubectl("annotate", c.On, c.Key+"-")...)
 }
 
-// Spend removes a one-time annotation, and emits a Discarding event for the loss. It returns a conflict if the object
-// has changed since it was read. It updates only the annotations and the resourceVersion of c.On.
+// Spend removes the annotation, if it is present, and emits a Discarding event for the loss.
 func (c Consent) Spend(ctx context.Context, api client.Writer, recorder events.Recorder) error {
-	next := c.On.DeepCopyObject().(client.Object)
+	_, present := c.On.GetAnnotations()[c.Key]
+	err := Spend(ctx, api, c.On, c.Key)
+	if present && err == nil {
+		recorder.Discard(c.On, nil, "the annotation "+c.Key+" permits it", c.Loss)
+	}
+	return err
+}
+
+// Spend removes one-time annotations in one write, for an operation that reports its loss at another step. It returns a
+// conflict if the object has changed since it was read, and updates only its annotations and its resourceVersion.
+func Spend(ctx context.Context, api client.Writer, object client.Object, keys ...string) error {
+	next := object.DeepCopyObject().(client.Object)
 	annotations := next.GetAnnotations()
-	if _, found := annotations[c.Key]; !found {
+	maps.DeleteFunc(annotations, func(key, _ string) bool { return slices.Contains(keys, key) })
+	if len(annotations) == len(object.GetAnnotations()) {
 		return nil
 	}
-	delete(annotations, c.Key)
 	next.SetAnnotations(annotations)
-	if err := api.Patch(ctx, next, client.MergeFromWithOptions(c.On, client.MergeFromWithOptimisticLock{})); err != nil {
-		return err
+	if err := api.Patch(ctx, next, client.MergeFromWithOptions(object, client.MergeFromWithOptimisticLock{})); err != nil {
+		return fmt.Errorf("removing annotation %s: %w", strings.Join(keys, " and "), err)
 	}
-	c.On.SetAnnotations(next.GetAnnotations())
-	c.On.SetResourceVersion(next.GetResourceVersion())
-	recorder.Discard(c.On, nil, "the annotation "+c.Key+" permits it", c.Loss)
+	object.SetAnnotations(next.GetAnnotations())
+	object.SetResourceVersion(next.GetResourceVersion())
 	return nil
 }

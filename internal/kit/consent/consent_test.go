@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientevents "k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -49,4 +50,21 @@ func TestConsentIsSpentOnce(t *testing.T) {
 	g.Expect(stale.Spend(t.Context(), api, events.Recorder{Events: sent})).To(gomega.Satisfy(apierrors.IsConflict))
 	g.Expect(sent.Events).To(gomega.HaveLen(1))
 	g.Expect(<-sent.Events).To(gomega.ContainSubstring("Discarding PVC a"))
+}
+
+func TestSpendRemovesSeveralAnnotationsInOneWrite(t *testing.T) {
+	g, pod := gomega.NewWithT(t), &corev1.Pod{}
+	pod.Name, pod.Annotations = "pod", map[string]string{"a": "1", "b": "2", "c": "3"}
+	api := fake.NewClientBuilder().Build()
+	g.Expect(api.Create(t.Context(), pod)).To(gomega.Succeed())
+	stale, stored := pod.DeepCopy(), &corev1.Pod{}
+	g.Expect(Spend(t.Context(), api, pod, "a", "c", "absent")).To(gomega.Succeed())
+	g.Expect(Spend(t.Context(), api, pod, "a")).To(gomega.Succeed())
+	g.Expect(Spend(t.Context(), api, stale, "b")).To(gomega.Satisfy(apierrors.IsConflict))
+	g.Expect(stale.Annotations).To(gomega.HaveLen(3))
+	g.Expect(api.Get(t.Context(), client.ObjectKeyFromObject(pod), stored)).To(gomega.Succeed())
+	for _, one := range []*corev1.Pod{pod, stored} {
+		g.Expect(one.Annotations).To(gomega.Equal(map[string]string{"b": "2"}))
+		g.Expect(one.ResourceVersion).To(gomega.Equal("2"))
+	}
 }

@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
 // Act executes the request on all members concurrently and returns their joined errors. The caller must first record
@@ -83,17 +78,4 @@ func launch(ctx context.Context, api API, repair adminapi.Repair) error {
 	}
 	_, err := api.LaunchRepairOperation(ctx, repair)
 	return err
-}
-
-// RemoveAnnotations removes the request's annotations. It returns a conflict error if cluster is out of date.
-func RemoveAnnotations(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, request Request) error {
-	err := apply.Edit(ctx, c, cluster, func(cluster *v1beta2.GarageCluster) {
-		for _, annotation := range request.Annotations {
-			delete(cluster.Annotations, annotation)
-		}
-	})
-	if err != nil {
-		return fmt.Errorf("removing annotation %s: %w", strings.Join(request.Annotations, " and "), err)
-	}
-	return nil
 }

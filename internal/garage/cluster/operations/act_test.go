@@ -8,14 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	clocktesting "k8s.io/utils/clock/testing"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/test/support/garagefake"
 )
@@ -134,43 +128,4 @@ func TestLongSnapshot(t *testing.T) {
 			t.Error(err)
 		}
 	})
-}
-
-func TestRemoveAnnotations(t *testing.T) {
-	scheme := runtime.NewScheme()
-	if err := v1beta2.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	object := &v1beta2.GarageCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "ns", Name: "g", Annotations: map[string]string{"a": "1", "b": "2", "c": "3"},
-		},
-	}
-	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(object).Build()
-	read := func() *v1beta2.GarageCluster {
-		var live v1beta2.GarageCluster
-		if err := c.Get(t.Context(), client.ObjectKeyFromObject(object), &live); err != nil {
-			t.Fatal(err)
-		}
-		return &live
-	}
-	mine := read()
-	theirs := read()
-	theirs.Labels = map[string]string{"x": "y"}
-	if err := c.Update(t.Context(), theirs); err != nil {
-		t.Fatal(err)
-	}
-	request := Request{Annotations: []string{"a", "c"}}
-	if err := RemoveAnnotations(t.Context(), c, mine, request); !apierrors.IsConflict(err) ||
-		len(read().Annotations) != 3 {
-		t.Errorf("stale object: got %v, want a conflict and no change", err)
-	}
-	mine = read()
-	if err := RemoveAnnotations(t.Context(), c, mine, request); err != nil {
-		t.Fatal(err)
-	}
-	if live := read(); len(live.Annotations) != 1 || live.Annotations["b"] != "2" ||
-		mine.ResourceVersion != live.ResourceVersion || len(mine.Annotations) != 1 {
-		t.Errorf("stored annotations = %v, local annotations = %v", live.Annotations, mine.Annotations)
-	}
 }

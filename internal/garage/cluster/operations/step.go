@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -51,7 +52,7 @@ func Run(
 			return last, step.Abort(err)
 		}
 	}
-	if err := RemoveAnnotations(ctx, env.Client, snap.Cluster, plan.Request); err != nil {
+	if err := consent.Spend(ctx, env.Client, snap.Cluster, plan.Request.Annotations...); err != nil {
 		return last, step.Abort(err)
 	}
 	emitResult(env.Events, snap.Cluster, last)
@@ -72,8 +73,8 @@ func Preview(annotations map[string]string, in layout.Input) (steps preview.Step
 			steps.Note(preview.Blocked, kind.annotation+": "+why)
 			continue
 		}
-		lost, consent := layout.Discards(in)
-		steps.Discard(consent, lost)
+		lost, cause := layout.Discards(in)
+		steps.Discard(cause, lost)
 	}
 	return steps
 }

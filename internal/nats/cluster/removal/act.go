@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -74,11 +75,7 @@ func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (
 	if err := a.Journal(ctx, plan); err != nil || a.DryRun {
 		return plan, err
 	}
-	if err := apply.Edit(ctx, a.Client, in.Cluster, func(cluster *v1beta1.NatsCluster) {
-		for _, annotation := range requests.Consumed {
-			delete(cluster.Annotations, annotation)
-		}
-	}); err != nil {
+	if err := consent.Spend(ctx, a.Client, in.Cluster, requests.Consumed...); err != nil {
 		return plan, err
 	}
 	for reason, note := range requests.Ignored {

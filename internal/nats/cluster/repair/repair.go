@@ -27,6 +27,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
@@ -128,10 +129,7 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 		return err
 	}
 	a.announce(cluster, name)
-	return apply.Edit(ctx, a.Client, cluster, func(cluster *v1beta1.NatsCluster) {
-		delete(cluster.Annotations, v1beta1.AnnotationRepairServer)
-		delete(cluster.Annotations, v1beta1.AnnotationKeepReplica)
-	})
+	return consent.Spend(ctx, a.Client, cluster, v1beta1.AnnotationRepairServer, v1beta1.AnnotationKeepReplica)
 }
 
 // Refusal explains why a request starts no repair.

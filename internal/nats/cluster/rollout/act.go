@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -131,11 +132,9 @@ func ConsumeForceStep(ctx context.Context, env step.Env, cluster *v1beta1.NatsCl
 	if !requested {
 		return outcome.Continue()
 	}
-	without, err := apply.Patch(ctx, env.Client, cluster, func(cluster *v1beta1.NatsCluster) {
-		delete(cluster.Annotations, v1beta1.AnnotationForceStep)
-	})
-	if err != nil {
-		return outcome.Failed(fmt.Errorf("removing %s from %s: %w", v1beta1.AnnotationForceStep, cluster.Name, err))
+	without := cluster.DeepCopy() // the step that follows decides again, and must still see the request
+	if err := consent.Spend(ctx, env.Client, without, v1beta1.AnnotationForceStep); err != nil {
+		return outcome.Failed(err)
 	}
 	cluster.ResourceVersion = without.ResourceVersion
 	if !used {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -155,13 +156,11 @@ func confirmAndAct(
 
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, node observe.Node) (err error) {
 	var note string
-	lost, consent := discards(kind, node)
+	lost, cause := discards(kind, node)
 	switch kind {
 	case ClearRefusal:
 		note = "The declaration of a loss was withdrawn"
-		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
-			delete(node.Annotations, v1beta2.AnnotationLostSourceRefused)
-		})
+		err = consent.Spend(ctx, env.Client, node.GarageNode, v1beta2.AnnotationLostSourceRefused)
 	case AcceptRole: // has no GarageNode, so the caller reports it
 	case Accept:
 		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
@@ -173,16 +172,14 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 		note, err = "Started a Pod that prepares the empty data volume", startReset(ctx, env, snap, node)
 	case Finish:
 		note = "Restored the blocks of the lost data volume"
-		err = apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
-			delete(node.Annotations, v1beta2.AnnotationAcknowledgeLostData)
-			delete(node.Annotations, v1beta2.AnnotationAllowMissingData)
-		})
+		err = consent.Spend(ctx, env.Client, node.GarageNode,
+			v1beta2.AnnotationAcknowledgeLostData, v1beta2.AnnotationAllowMissingData)
 	}
 	if err != nil {
 		return fmt.Errorf("recovery action %s on %s: %w", kind, node.Name(), err)
 	}
 	env.Events.Action(node.GarageNode, nil, eventReason, string(kind), note)
-	env.Events.Discard(node.GarageNode, nil, consent, lost)
+	env.Events.Discard(node.GarageNode, nil, cause, lost)
 	return nil
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair/decision"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
@@ -117,10 +118,8 @@ func (s *subject) record(ctx context.Context, env step.Env, next decision.Next) 
 		journal.Step = v1beta1.RepairCatchingUp
 	default:
 		journal = v1beta1.MetadataRepair{}
-		if err := apply.Edit(ctx, env.Client, object, func(node *v1beta1.GarageNode) {
-			delete(node.Annotations, v1beta2.AnnotationRepairMetadata)
-			delete(node.Annotations, v1beta2.AnnotationRestoreSnapshot)
-		}); err != nil {
+		err := consent.Spend(ctx, env.Client, object, v1beta2.AnnotationRepairMetadata, v1beta2.AnnotationRestoreSnapshot)
+		if err != nil {
 			return err
 		}
 	}
