@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 
 	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a server may have a public certificate
 	batchv1 "k8s.io/api/batch/v1"
@@ -41,11 +40,9 @@ func run(ctx context.Context, args []string) error {
 	options.BindOwnerID(flags)
 	image := flags.String("agent-image", "", "image of backup-agent, which the Jobs run (required)")
 	pullPolicy := flags.String("agent-pull-policy", string(corev1.PullIfNotPresent), "pull policy of that image")
-	switch err := flags.Parse(args); {
+	switch err := manager.Parse(flags, args); {
 	case err != nil:
 		return err
-	case flags.NArg() > 0:
-		return fmt.Errorf("unknown argument %q", flags.Arg(0))
 	case *image == "":
 		return errors.New("--agent-image is required")
 	}

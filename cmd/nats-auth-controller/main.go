@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -60,11 +59,8 @@ func parse(args []string) (options manager.Options, auth controller.Options, err
 			}
 			return nil
 		})
-	if err := flags.Parse(args); err != nil {
+	if err := manager.Parse(flags, args); err != nil {
 		return options, auth, err
-	}
-	if flags.NArg() > 0 {
-		return options, auth, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	}
 	if auth.OrphanGrace <= 0 {
 		return options, auth, errors.New("--orphan-grace must be positive")

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -26,7 +25,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -44,65 +42,37 @@ func run(ctx context.Context, args []string) error {
 	if len(args) == 2 && args[0] == storecheck.Command {
 		return storecheck.Check(ctx, "/", args[1])
 	}
-	options, own, err := parse(args)
-	if err != nil {
+	options := manager.Options{
+		Scheme: runtime.NewScheme(), FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(),
+	}
+	reconciler := &clustercontroller.Reconciler{
+		Monitor: &monitorapi.Client{}, Clock: clock.RealClock{}, Namespace: os.Getenv("POD_NAMESPACE"),
+	}
+	flags := flag.NewFlagSet("nats-cluster-controller", flag.ContinueOnError)
+	options.Bind(flags, v1beta1.GroupVersion.Group)
+	options.BindOwnerID(flags)
+	flags.StringVar(&reconciler.Exporter.Repository, "exporter-repository", exporterRepository,
+		"repository of the Prometheus exporter's image")
+	flags.StringVar(&reconciler.Exporter.Tag, "exporter-tag", exporterTag, "tag of the Prometheus exporter's image")
+	flags.StringVar(&reconciler.Exporter.Digest, "exporter-digest", "",
+		"digest of the Prometheus exporter's image (default none)")
+	flags.StringVar(&reconciler.StoreCheckImage, "store-check-image", "",
+		"this program's image, which checks a server's volume before it starts (default: no check)")
+	flags.BoolVar(&reconciler.AllowGatewayWithoutTLS, "allow-gateway-without-tls", false,
+		"accept gateways without TLS, which have no authentication")
+	kinds := runtime.NewSchemeBuilder(clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme)
+	if err := errors.Join(manager.Parse(flags, args), kinds.AddToScheme(options.Scheme)); err != nil {
 		return err
 	}
 	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
 	defer pool.Close()
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
-		reconciler := &clustercontroller.Reconciler{
-			Client:     mgr.GetClient(),
-			Live:       mgr.GetAPIReader(),
-			Monitor:    &monitorapi.Client{},
-			System:     observe.Pooled(pool),
-			Disconnect: pool.Forget,
-			Events:     events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},
-			Metrics:    kitmetrics.New(metrics.Registry, "nats_operator"),
-			Clock:      clock.RealClock{},
-			Namespace:  os.Getenv("POD_NAMESPACE"),
-			Exporter:   own.exporter,
-
-			ResyncPeriod:           options.ResyncPeriod,
-			OwnerID:                options.OwnerID,
-			StoreCheckImage:        own.storeCheckImage,
-			AllowGatewayWithoutTLS: own.allowGatewayWithoutTLS,
-		}
+		reconciler.Client, reconciler.Live = mgr.GetClient(), mgr.GetAPIReader()
+		reconciler.System, reconciler.Disconnect = observe.Pooled(pool), pool.Forget
+		reconciler.Events = events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()}
+		reconciler.Metrics = kitmetrics.New(metrics.Registry, "nats_operator")
+		reconciler.ResyncPeriod, reconciler.OwnerID = options.ResyncPeriod, options.OwnerID
 		records := unrevoked.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsCluster)
 		return errors.Join(metrics.Registry.Register(records), reconciler.Setup(mgr, options.Controller()))
 	})
-}
-
-// settings holds the flags that only this controller has.
-type settings struct {
-	exporter               render.ExporterDefaults
-	storeCheckImage        string
-	allowGatewayWithoutTLS bool
-}
-
-func parse(args []string) (manager.Options, settings, error) {
-	options := manager.Options{
-		Scheme: runtime.NewScheme(), FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(),
-	}
-	var own settings
-	flags := flag.NewFlagSet("nats-cluster-controller", flag.ContinueOnError)
-	options.Bind(flags, v1beta1.GroupVersion.Group)
-	options.BindOwnerID(flags)
-	flags.StringVar(&own.exporter.Repository, "exporter-repository", exporterRepository,
-		"repository of the Prometheus exporter's image")
-	flags.StringVar(&own.exporter.Tag, "exporter-tag", exporterTag, "tag of the Prometheus exporter's image")
-	flags.StringVar(&own.exporter.Digest, "exporter-digest", "",
-		"digest of the Prometheus exporter's image (default none)")
-	flags.StringVar(&own.storeCheckImage, "store-check-image", "",
-		"this program's image, which checks a server's volume before it starts (default: no check)")
-	flags.BoolVar(&own.allowGatewayWithoutTLS, "allow-gateway-without-tls", false,
-		"accept gateways without TLS, which have no authentication")
-	if err := flags.Parse(args); err != nil {
-		return options, own, err
-	}
-	if flags.NArg() > 0 {
-		return options, own, fmt.Errorf("unknown argument %q", flags.Arg(0))
-	}
-	return options, own, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
-		v1beta1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme))
 }

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"runtime/debug"
 
@@ -43,11 +42,8 @@ func run(ctx context.Context, args []string) error {
 	options.Bind(flags, v1beta1.GroupVersion.Group)
 	options.BindOwnerID(flags)
 	leaseNamespace := flags.String("move-lease-namespace", "default", "namespace of the balancers' Leases")
-	if err := flags.Parse(args); err != nil {
+	if err := manager.Parse(flags, args); err != nil {
 		return err
-	}
-	if flags.NArg() > 0 {
-		return fmt.Errorf("unknown argument %q", flags.Arg(0))
 	}
 	options.Scheme = runtime.NewScheme()
 	if err := errors.Join(

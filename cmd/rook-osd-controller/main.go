@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"time"
 
@@ -65,10 +64,8 @@ func parse(args []string) (options manager.Options, image string, err error) {
 	options.ResyncPeriod, resync.DefValue = defaultPollPeriod, defaultPollPeriod.String()
 	resync.Usage = "interval between checks while an OSD is draining or waiting for a disk"
 	flags.StringVar(&image, "agent-image", "", "the controller's own image, which its Jobs also use (required)")
-	switch err = flags.Parse(args); {
+	switch err = manager.Parse(flags, args); {
 	case err != nil:
-	case flags.NArg() > 0:
-		err = fmt.Errorf("unknown argument %q", flags.Arg(0))
 	case image == "":
 		err = errors.New("set --agent-image to the controller's own image")
 	}

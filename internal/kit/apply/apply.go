@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // An Applier writes rendered objects. All fields but OwnerID are required.
@@ -100,11 +101,7 @@ func (a *Applier) relabel(ctx context.Context, owner client.Object, want *render
 	if err := a.admit(ctx, owner, want, live); err != nil {
 		return err
 	}
-	labels := maps.Clone(live.GetLabels())
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	maps.Copy(labels, want.object.GetLabels())
+	labels := podspec.Overlay(live.GetLabels(), want.object.GetLabels())
 	if maps.Equal(labels, live.GetLabels()) {
 		return nil
 	}
@@ -164,12 +161,9 @@ func (a *Applier) ApplyAll(
 }
 
 func (a *Applier) deleteIfControlled(ctx context.Context, owner, object client.Object) error {
-	err := a.Client.Get(ctx, client.ObjectKeyFromObject(object), object)
-	switch {
-	case apierrors.IsNotFound(err):
-		return nil
-	case err != nil:
-		return fmt.Errorf("reading %s: %w", object.GetName(), err)
+	object, err := a.get(ctx, a.Client, object)
+	if object == nil {
+		return err
 	}
 	if controlled, err := a.Reclaim(ctx, owner, object); !controlled || err != nil {
 		return err
@@ -216,10 +210,7 @@ func (a *Applier) empty(like client.Object) (client.Object, error) {
 	} else if made, err = a.Client.Scheme().New(gvk); err != nil {
 		return nil, err
 	}
-	object, ok := made.(client.Object)
-	if !ok {
-		return nil, fmt.Errorf("%s does not implement client.Object", gvk.Kind)
-	}
+	object := made.(client.Object)
 	object.SetNamespace(like.GetNamespace())
 	object.SetName(like.GetName())
 	return object, nil
@@ -247,11 +238,7 @@ func (a *Applier) update(ctx context.Context, owner client.Object, want *rendere
 	if err != nil {
 		return false, err
 	}
-	body, err := json.Marshal(want.at(live.GetUID(), resourceVersion))
-	if err != nil {
-		return false, fmt.Errorf("rendered %s %s: %w", want.kind, want.object.GetName(), err)
-	}
-	_, err = a.patch(ctx, want, want.object.GetLabels(), types.ApplyPatchType, body, client.ForceOwnership)
+	_, err = a.serverSideApply(ctx, want, want.at(live.GetUID(), resourceVersion))
 	return true, err
 }
 
@@ -273,26 +260,39 @@ func (a *Applier) convertToApply(ctx context.Context, want *rendered, live clien
 	if body == nil || err != nil {
 		return live.GetResourceVersion(), err
 	}
-	return a.patch(ctx, want, live.GetLabels(), types.JSONPatchType, body)
+	converted, err := a.patch(ctx, want, live.GetLabels(), types.JSONPatchType, body)
+	if err != nil {
+		return "", err
+	}
+	return converted.GetResourceVersion(), nil
 }
 
-// patch sends one patch and returns the new resourceVersion. It uses the typed object because the client tracks
+// serverSideApply takes ownership of the fields, and returns the resulting object.
+func (a *Applier) serverSideApply(
+	ctx context.Context, want *rendered, fields map[string]any, options ...client.PatchOption,
+) (client.Object, error) {
+	body, _ := json.Marshal(fields) // render has encoded them before
+	options = append(options, client.ForceOwnership)
+	return a.patch(ctx, want, want.object.GetLabels(), types.ApplyPatchType, body, options...)
+}
+
+// patch sends one patch and returns the resulting object. It uses the typed object because the client tracks
 // read-your-writes consistency per Go type. labels must be the labels after the patch: the client uses them to
 // determine whether the write will appear in the cache.
 func (a *Applier) patch(
 	ctx context.Context, want *rendered, labels map[string]string, kind types.PatchType, body []byte,
 	options ...client.PatchOption,
-) (string, error) {
+) (client.Object, error) {
 	response, err := a.empty(want.object)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	response.SetLabels(maps.Clone(labels))
 	options = append(options, client.FieldOwner(a.Owner))
 	if err := a.Client.Patch(ctx, response, client.RawPatch(kind, body), options...); err != nil {
-		return "", fmt.Errorf("writing %s %s: %w", want.kind, want.object.GetName(), err)
+		return nil, fmt.Errorf("writing %s %s: %w", want.kind, want.object.GetName(), err)
 	}
-	return response.GetResourceVersion(), nil
+	return response, nil
 }
 
 func (a *Applier) conflict(want *rendered, why string) error {

@@ -2,10 +2,7 @@ package apply
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -37,11 +34,6 @@ func (a *Applier) Try(ctx context.Context, owner, desired client.Object) error {
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(want.fields)
-	if err != nil {
-		return fmt.Errorf("rendered %s %s: %w", want.kind, want.object.GetName(), err)
-	}
-	_, err = a.patch(ctx, want, nil, types.ApplyPatchType, body, client.ForceOwnership, client.DryRunAll,
-		client.DisableReadYourWritesConsistency)
+	_, err = a.serverSideApply(ctx, want, want.fields, client.DryRunAll, client.DisableReadYourWritesConsistency)
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 	"sigs.k8s.io/structured-merge-diff/v6/value"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Drift is detected through managedFields. A client that changes or removes a field ends our ownership of it, so an
@@ -27,14 +29,7 @@ func owned(live client.Object, owner string) (*fieldpath.Set, error) {
 // Owns reports whether this Applier still owns the field at path, meaning that no other client has changed it. The path
 // consists of field names and map keys.
 func (a *Applier) Owns(live client.Object, path ...string) bool {
-	elements := make([]any, 0, len(path))
-	for _, name := range path {
-		elements = append(elements, name)
-	}
-	at, err := fieldpath.MakePath(elements...)
-	if err != nil {
-		return false
-	}
+	at := lists.Map(path, fieldpath.FieldNameElement)
 	for _, entry := range live.GetManagedFields() {
 		if entry.Manager != a.Owner || entry.Subresource != "" {
 			continue

@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"fmt"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -14,10 +13,7 @@ import (
 func Patch[T client.Object](
 	ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption,
 ) (T, error) {
-	next, is := object.DeepCopyObject().(T)
-	if !is {
-		return object, fmt.Errorf("%s: DeepCopyObject returned a different type", object.GetName())
-	}
+	next := object.DeepCopyObject().(T)
 	change(next)
 	return next, c.Patch(ctx, next, client.MergeFromWithOptions(object, client.MergeFromWithOptimisticLock{}), options...)
 }

@@ -61,10 +61,7 @@ func (a *Applier) own(owner, desired client.Object) (*rendered, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rendered object: %w", err)
 	}
-	object, ok := desired.DeepCopyObject().(client.Object)
-	if !ok {
-		return nil, fmt.Errorf("rendered %s: the copy does not implement client.Object", gvk.Kind)
-	}
+	object := desired.DeepCopyObject().(client.Object)
 	object.GetObjectKind().SetGroupVersionKind(gvk)
 	if err := controllerutil.SetControllerReference(owner, object, scheme); err != nil {
 		return nil, fmt.Errorf("rendered %s %s: %w", gvk.Kind, object.GetName(), err)

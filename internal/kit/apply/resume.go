@@ -2,13 +2,10 @@ package apply
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"reflect"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
@@ -31,24 +28,12 @@ func (a *Applier) Resume(ctx context.Context, resource, desired, live client.Obj
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(want.at(live.GetUID(), live.GetResourceVersion()))
-	if err != nil {
-		return fmt.Errorf("rendered %s %s: %w", want.kind, live.GetName(), err)
-	}
-	send := func(options ...client.PatchOption) (client.Object, error) {
-		response, _ := a.empty(live) // render has resolved the kind
-		response.SetLabels(want.object.GetLabels())
-		options = append(options, client.FieldOwner(a.Owner), client.ForceOwnership)
-		if err := a.Client.Patch(ctx, response, client.RawPatch(types.ApplyPatchType, body), options...); err != nil {
-			return nil, fmt.Errorf("writing %s %s: %w", want.kind, live.GetName(), err)
-		}
-		return response, nil
-	}
-	next, err := send(client.DryRunAll, client.DisableReadYourWritesConsistency)
+	body := want.at(live.GetUID(), live.GetResourceVersion())
+	next, err := a.serverSideApply(ctx, want, body, client.DryRunAll, client.DisableReadYourWritesConsistency)
 	if err != nil || !sameSpec(live, next) {
 		return err
 	}
-	if next, err = send(); err == nil {
+	if next, err = a.serverSideApply(ctx, want, body); err == nil {
 		reflect.ValueOf(live).Elem().Set(reflect.ValueOf(next).Elem())
 	}
 	return err

@@ -25,3 +25,11 @@ func (f Fact[T]) Why() string {
 	}
 	return f.why
 }
+
+// Of returns the result of a read as a Fact, which is unknown if the read failed.
+func Of[T any](v T, err error) Fact[T] {
+	if err != nil {
+		return Unknown[T](err.Error())
+	}
+	return Known(v)
+}

@@ -184,3 +184,11 @@ func redactAttr(_ []string, attr slog.Attr) slog.Attr {
 	}
 	return attr
 }
+
+// Parse reads the command line, which must contain only flags.
+func Parse(flags *flag.FlagSet, args []string) error {
+	if err := flags.Parse(args); err != nil || flags.NArg() == 0 {
+		return err
+	}
+	return fmt.Errorf("unknown argument %q", flags.Arg(0))
+}

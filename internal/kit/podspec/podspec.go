@@ -9,11 +9,14 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Overlay returns a copy of base with the entries of over added or replaced, or nil if both are empty.
@@ -91,4 +94,21 @@ func CheckMetadata(labelsPath, annotationsPath string, labels, annotations map[s
 	// The errors come in map order, so choose one deterministically.
 	first := slices.MinFunc(errs, func(a, b *field.Error) int { return strings.Compare(a.Error(), b.Error()) })
 	return first.Field, first.ErrorBody()
+}
+
+// Container returns the container with the given name, or the zero value.
+func Container(containers []corev1.Container, name string) corev1.Container {
+	return lists.FirstOrZero(containers, func(c corev1.Container) bool { return c.Name == name })
+}
+
+// Volume returns the volume with the given name, or the zero value.
+func Volume(pod corev1.PodSpec, name string) corev1.Volume {
+	return lists.FirstOrZero(pod.Volumes, func(v corev1.Volume) bool { return v.Name == name })
+}
+
+// Resources returns a list of CPU and memory. It panics if a quantity is invalid.
+func Resources(cpu, memory string) corev1.ResourceList {
+	return corev1.ResourceList{
+		corev1.ResourceCPU: resource.MustParse(cpu), corev1.ResourceMemory: resource.MustParse(memory),
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -105,10 +106,7 @@ func ResizeProgress(live *corev1.PersistentVolumeClaim) (stage string, infeasibl
 func condition(
 	live *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType,
 ) *corev1.PersistentVolumeClaimCondition {
-	for i := range live.Status.Conditions {
-		if found := &live.Status.Conditions[i]; found.Type == kind && found.Status == corev1.ConditionTrue {
-			return found
-		}
-	}
-	return nil
+	return lists.Find(live.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
+		return c.Type == kind && c.Status == corev1.ConditionTrue
+	})
 }
