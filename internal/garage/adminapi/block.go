@@ -2,7 +2,6 @@ package adminapi
 
 import (
 	"context"
-	"net/http"
 	"net/url"
 	"strings"
 )
@@ -22,11 +21,10 @@ type BlockReference struct {
 	BucketID, Key string
 }
 
-var getBlockInfo = call{endpoint: "GetBlockInfo", method: http.MethodPost, node: true, timeout: quickTimeout}
-
 // GetBlockInfo returns the references to a block, read with a quorum. It fails unless the node stores one of them.
 func (c *Client) GetBlockInfo(ctx context.Context, hash string) (Answer[[]BlockReference], error) {
-	return invokeNode(ctx, c, getBlockInfo, map[string]string{"blockHash": hash}, func(o *object) []BlockReference {
+	op := postedReadCall("GetBlockInfo")
+	return invokeNode(ctx, c, op, map[string]string{"blockHash": hash}, func(o *object) []BlockReference {
 		return listOf(o, "versions", readBlockReference)
 	})
 }
@@ -53,14 +51,11 @@ func readBlockReference(o *object) BlockReference {
 	return ref
 }
 
-var retryBlockResync = call{
-	endpoint: "RetryBlockResync", method: http.MethodPost, node: true, mutates: true, timeout: quickTimeout,
-}
-
 // RetryBlockResync makes all of the node's failed blocks due at once. Since Garage 2.5 it does not wake the resync
 // workers, so a block repair must follow, and ListBlockErrors omits the blocks until they fail again.
 func (c *Client) RetryBlockResync(ctx context.Context) error {
-	_, err := invokeNode(ctx, c, retryBlockResync, map[string]bool{"all": true}, func(o *object) uint64 {
+	op := writeCall("RetryBlockResync", nil)
+	_, err := invokeNode(ctx, c, op, map[string]bool{"all": true}, func(o *object) uint64 {
 		return required[uint64](o, "count")
 	})
 	return err

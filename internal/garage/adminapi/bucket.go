@@ -3,7 +3,6 @@ package adminapi
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -141,14 +140,6 @@ func (b *Bucket) addMarker(keyID, alias string) {
 	}
 }
 
-func readCall(endpoint string, query url.Values) call {
-	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodGet, timeout: quickTimeout}
-}
-
-func writeCall(endpoint string, query url.Values) call {
-	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodPost, mutates: true, timeout: quickTimeout}
-}
-
 // ListBuckets returns the ID, the global aliases and the markers of every bucket, and its local aliases in Keys.
 func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 	type localAlias struct {
@@ -156,17 +147,15 @@ func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 		Alias string `json:"alias"`
 	}
 	// Garage 2.5 stops at 10,000 by default, without saying so. Older versions always use this limit.
-	return invoke(ctx, c, readCall("ListBuckets", url.Values{"limit": {"1000000"}}), nil, func(o *object) []Bucket {
-		return list(o, o.raw, "the reply", func(o *object) Bucket {
-			bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
-			for _, local := range required[[]localAlias](o, "localAliases") {
-				if bucket.addMarker(local.KeyID, local.Alias); !IsMarkerKey(local.KeyID) {
-					bucket.Keys = append(bucket.Keys, BucketKey{ID: local.KeyID, LocalAliases: []string{local.Alias}})
-				}
+	return invoke(ctx, c, readCall("ListBuckets", url.Values{"limit": {"1000000"}}), nil, readEach(func(o *object) Bucket {
+		bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
+		for _, local := range required[[]localAlias](o, "localAliases") {
+			if bucket.addMarker(local.KeyID, local.Alias); !IsMarkerKey(local.KeyID) {
+				bucket.Keys = append(bucket.Keys, BucketKey{ID: local.KeyID, LocalAliases: []string{local.Alias}})
 			}
-			return bucket
-		})
-	})
+		}
+		return bucket
+	}))
 }
 
 func pageCall(endpoint, from string, limit int) call {
@@ -176,9 +165,7 @@ func pageCall(endpoint, from string, limit int) call {
 // ListBucketsInfo returns up to limit buckets as GetBucket does, in the order of their IDs and starting at the given
 // one. Garage before 2.5 returns ErrInvalidRequest.
 func (c *Client) ListBucketsInfo(ctx context.Context, from string, limit int) ([]Bucket, error) {
-	return invoke(ctx, c, pageCall("ListBucketsInfo", from, limit), nil, func(o *object) []Bucket {
-		return list(o, o.raw, "the reply", readBucket)
-	})
+	return invoke(ctx, c, pageCall("ListBucketsInfo", from, limit), nil, readEach(readBucket))
 }
 
 // ListBucketIDs returns the ID of every bucket.
@@ -217,8 +204,7 @@ func (c *Client) UpdateBucket(ctx context.Context, id string, update BucketUpdat
 
 // DeleteBucket deletes a bucket, or returns ErrBucketNotEmpty. A missing bucket is not an error.
 func (c *Client) DeleteBucket(ctx context.Context, id string) error {
-	err := c.send(ctx, writeCall("DeleteBucket", url.Values{"id": {id}}))
-	return IgnoreNotFound(err)
+	return IgnoreNotFound(c.send(ctx, writeCall("DeleteBucket", url.Values{"id": {id}})))
 }
 
 // AddBucketAlias adds an alias. It is idempotent, and is refused if the alias names another bucket.

@@ -55,6 +55,24 @@ type call struct {
 	secret string
 }
 
+func readCall(endpoint string, query url.Values) call {
+	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodGet, timeout: quickTimeout}
+}
+
+func writeCall(endpoint string, query url.Values) call {
+	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodPost, mutates: true, timeout: quickTimeout}
+}
+
+// postedReadCall changes nothing, although Garage requires a POST.
+func postedReadCall(endpoint string) call {
+	return call{endpoint: endpoint, method: http.MethodPost, timeout: quickTimeout}
+}
+
+func (op call) within(timeout time.Duration) call {
+	op.timeout = timeout
+	return op
+}
+
 // uncertainClass returns the class of a failure that happened after the request arrived.
 func (op call) uncertainClass() Class {
 	if op.mutates {
@@ -229,6 +247,7 @@ type Answer[T any] struct {
 // invokeNode sends a per-node call. The response must have exactly one success or error entry, keyed by node ID. A call
 // without a result succeeds with null, so only the presence of the entry matters.
 func invokeNode[T any](ctx context.Context, c *Client, op call, body any, read func(*object) T) (Answer[T], error) {
+	op.node = true
 	var refusal error
 	answer, err := invoke(ctx, c, op, body, func(o *object) (answer Answer[T]) {
 		success, failed := required[map[string]json.RawMessage](o, "success"), required[map[string]string](o, "error")

@@ -3,9 +3,10 @@ package adminapi
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"sort"
 	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -91,11 +92,9 @@ func readSpace(o *object) Space {
 	return Space{Available: required[uint64](o, "available"), Total: required[uint64](o, "total")}
 }
 
-var getClusterStatus = call{endpoint: "GetClusterStatus", method: http.MethodGet, timeout: quickTimeout}
-
 // GetClusterStatus returns the member's view of all nodes that it knows.
 func (c *Client) GetClusterStatus(ctx context.Context) (ClusterStatus, error) {
-	return invoke(ctx, c, getClusterStatus, nil, func(o *object) ClusterStatus {
+	return invoke(ctx, c, readCall("GetClusterStatus", nil), nil, func(o *object) ClusterStatus {
 		return ClusterStatus{
 			LayoutVersion: required[uint64](o, "layoutVersion"), Nodes: listOf(o, "nodes", readNodeStatus),
 		}
@@ -144,11 +143,9 @@ type ClusterHealth struct {
 	Partitions, PartitionsQuorum, PartitionsAllOK uint64
 }
 
-var getClusterHealth = call{endpoint: "GetClusterHealth", method: http.MethodGet, timeout: quickTimeout}
-
 // GetClusterHealth returns the member's view of cluster health.
 func (c *Client) GetClusterHealth(ctx context.Context) (ClusterHealth, error) {
-	return invoke(ctx, c, getClusterHealth, nil, func(o *object) ClusterHealth {
+	return invoke(ctx, c, readCall("GetClusterHealth", nil), nil, func(o *object) ClusterHealth {
 		up := "storageNodesUp"
 		if _, present := o.fields.get(up); !present {
 			up = "storageNodesOk" // its name in Garage 2.0
@@ -179,20 +176,13 @@ type Connection struct {
 	Problem string
 }
 
-var connectClusterNodes = call{
-	endpoint: "ConnectClusterNodes", method: http.MethodPost, mutates: true, timeout: connectNodesTimeout,
-}
-
 // ConnectClusterNodes makes the member connect to each "<id>@<host>:<RPC port>" and returns the results in order. An
 // existing connection counts as success. This is a single attempt and does not change bootstrap_peers.
 func (c *Client) ConnectClusterNodes(ctx context.Context, nodes ...string) ([]Connection, error) {
-	return invoke(ctx, c, connectClusterNodes, append([]string{}, nodes...), func(o *object) []Connection {
+	op := writeCall("ConnectClusterNodes", nil).within(connectNodesTimeout)
+	return invoke(ctx, c, op, append([]string{}, nodes...), func(o *object) []Connection {
 		connections := list(o, o.raw, "the reply", func(o *object) Connection {
-			connection := Connection{Connected: required[bool](o, "success")}
-			if problem := orNull[string](o, "error"); problem != nil {
-				connection.Problem = *problem
-			}
-			return connection
+			return Connection{Connected: required[bool](o, "success"), Problem: ptr.Deref(orNull[string](o, "error"), "")}
 		})
 		if len(connections) != len(nodes) {
 			o.errorf("requested %d connections but got %d results", len(nodes), len(connections))

@@ -88,8 +88,7 @@ func orNull[T any](o *object, field string) *T {
 	if !present || null(text) {
 		return nil
 	}
-	value := as[T](o, text, field)
-	return &value
+	return new(as[T](o, text, field))
 }
 
 // maybe decodes an optional field. A missing or null field is unknown.
@@ -115,8 +114,7 @@ func nestedOrNull[T any](o *object, field string, read func(*object) T) *T {
 	if text == nil {
 		return nil
 	}
-	value := read(o.inner(*text, field))
-	return &value
+	return new(read(o.inner(*text, field)))
 }
 
 // maybeNested decodes an optional object field.
@@ -163,4 +161,9 @@ func stringList(o *object, field string) []string {
 		values = append(values, *item)
 	}
 	return values
+}
+
+// readEach returns a reader of a reply that is a list.
+func readEach[T any](read func(*object) T) func(*object) []T {
+	return func(o *object) []T { return list(o, o.raw, "the reply", read) }
 }

@@ -74,9 +74,7 @@ const maxKeyPages = 25
 func (c *Client) ListKeys(ctx context.Context) (keys []Key, _ error) {
 	from := ""
 	for range maxKeyPages {
-		page, err := invoke(ctx, c, pageCall("ListKeys", from, keysPerPage), nil, func(o *object) []Key {
-			return list(o, o.raw, "the reply", readListedKey)
-		})
+		page, err := invoke(ctx, c, pageCall("ListKeys", from, keysPerPage), nil, readEach(readListedKey))
 		if err != nil {
 			return nil, err
 		}
@@ -104,9 +102,7 @@ func readListedKey(o *object) Key {
 
 // ListKeysInfo is like ListBucketsInfo, for keys without their secrets. It includes the marker keys.
 func (c *Client) ListKeysInfo(ctx context.Context, from string, limit int) ([]Key, error) {
-	return invoke(ctx, c, pageCall("ListKeysInfo", from, limit), nil, func(o *object) []Key {
-		return list(o, o.raw, "the reply", readKey)
-	})
+	return invoke(ctx, c, pageCall("ListKeysInfo", from, limit), nil, readEach(readKey))
 }
 
 // GetKey returns a key with its secret, or ErrNoSuchKey.
@@ -134,6 +130,5 @@ func (c *Client) UpdateKey(ctx context.Context, id string, update KeyUpdate) (Ke
 
 // DeleteKey deletes a key with its permissions and local aliases. A missing key is not an error.
 func (c *Client) DeleteKey(ctx context.Context, id string) error {
-	err := c.send(ctx, writeCall("DeleteKey", url.Values{"id": {id}}))
-	return IgnoreNotFound(err)
+	return IgnoreNotFound(c.send(ctx, writeCall("DeleteKey", url.Values{"id": {id}})))
 }

@@ -2,7 +2,8 @@ package adminapi
 
 import (
 	"context"
-	"net/http"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -55,11 +56,11 @@ func readLayout(o *object) Layout {
 	}
 }
 
-var getClusterLayout = call{endpoint: "GetClusterLayout", method: http.MethodGet, uniform: true, timeout: quickTimeout}
-
 // GetClusterLayout returns the member's current layout and the staged changes.
 func (c *Client) GetClusterLayout(ctx context.Context) (Layout, error) {
-	return invoke(ctx, c, getClusterLayout, nil, readLayout)
+	op := readCall("GetClusterLayout", nil)
+	op.uniform = true
+	return invoke(ctx, c, op, nil, readLayout)
 }
 
 // LayoutStatus is the lifecycle state of a layout version.
@@ -103,11 +104,9 @@ type Tracker struct {
 	Ack, Sync, SyncAck uint64
 }
 
-var getClusterLayoutHistory = call{endpoint: "GetClusterLayoutHistory", method: http.MethodGet, timeout: quickTimeout}
-
 // GetClusterLayoutHistory returns the member's view of the layout versions and trackers.
 func (c *Client) GetClusterLayoutHistory(ctx context.Context) (LayoutHistory, error) {
-	return invoke(ctx, c, getClusterLayoutHistory, nil, func(o *object) LayoutHistory {
+	return invoke(ctx, c, readCall("GetClusterLayoutHistory", nil), nil, func(o *object) LayoutHistory {
 		history := LayoutHistory{
 			CurrentVersion: required[uint64](o, "currentVersion"),
 			MinAck:         required[uint64](o, "minAck"),
@@ -118,9 +117,7 @@ func (c *Client) GetClusterLayoutHistory(ctx context.Context) (LayoutHistory, er
 				}
 			}),
 		}
-		if trackers := nestedOrNull(o, "updateTrackers", readTrackers); trackers != nil {
-			history.Trackers = *trackers
-		}
+		history.Trackers = ptr.Deref(nestedOrNull(o, "updateTrackers", readTrackers), nil)
 		history.check(o)
 		return history
 	})
@@ -177,29 +174,26 @@ type LayoutChange struct {
 	Redundancy *ZoneRedundancy
 }
 
-var updateClusterLayout = call{
-	endpoint: "UpdateClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout,
-}
-
 // UpdateClusterLayout stages a change and returns the resulting layout. An empty change or an invalid role is Refused
 // without sending a request.
 //
 // Changes staged by other clients are kept and will be applied too. A concurrent apply or revert on another member
 // silently discards staged changes. Use a single writer, and read the staged changes back before applying them.
 func (c *Client) UpdateClusterLayout(ctx context.Context, change LayoutChange) (Layout, error) {
+	op := writeCall("UpdateClusterLayout", nil)
 	if len(change.Roles) == 0 && change.Redundancy == nil {
-		return Layout{}, c.fail(updateClusterLayout, Refused, "the change is empty")
+		return Layout{}, c.fail(op, Refused, "the change is empty")
 	}
 	for _, role := range change.Roles {
 		if err := role.check(); err != nil {
-			return Layout{}, c.fail(updateClusterLayout, Refused, err.Error())
+			return Layout{}, c.fail(op, Refused, err.Error())
 		}
 	}
 	body := map[string]any{"roles": append([]RoleChange{}, change.Roles...)}
 	if change.Redundancy != nil {
 		body["parameters"] = map[string]ZoneRedundancy{"zoneRedundancy": *change.Redundancy}
 	}
-	return invoke(ctx, c, updateClusterLayout, body, readLayout)
+	return invoke(ctx, c, op, body, readLayout)
 }
 
 // Computation is a layout version computed from the staged changes.
@@ -227,50 +221,37 @@ func readComputation(field string) func(*object) Computation {
 	}
 }
 
-var previewClusterLayoutChanges = call{
-	endpoint: "PreviewClusterLayoutChanges", method: http.MethodPost, timeout: slowTimeout,
-}
-
 // PreviewClusterLayoutChanges returns the layout that ApplyClusterLayout would create, without changing anything. The
 // error is Refused if the staged layout is invalid.
 func (c *Client) PreviewClusterLayoutChanges(ctx context.Context) (Computation, error) {
+	op := postedReadCall("PreviewClusterLayoutChanges").within(slowTimeout)
 	var refused *string
-	computed, err := invoke(ctx, c, previewClusterLayoutChanges, nil, func(o *object) Computation {
+	computed, err := invoke(ctx, c, op, nil, func(o *object) Computation {
 		if _, present := o.fields.get("error"); present {
-			text := required[string](o, "error")
-			refused = &text
+			refused = new(required[string](o, "error"))
 			return Computation{}
 		}
 		return readComputation("newLayout")(o)
 	})
 	if err == nil && refused != nil {
-		return Computation{}, c.fail(previewClusterLayoutChanges, Refused, *refused)
+		return Computation{}, c.fail(op, Refused, *refused)
 	}
 	return computed, err
-}
-
-var applyClusterLayout = call{
-	endpoint: "ApplyClusterLayout", method: http.MethodPost, mutates: true, timeout: slowTimeout,
 }
 
 // ApplyClusterLayout commits the member's staged changes as version, which must be the current version plus one. It
 // creates a version even if nothing is staged. Success applies only to this member, so query the others to confirm that
 // they received it. After an error that MayHaveHappened, read the layout version before retrying.
 func (c *Client) ApplyClusterLayout(ctx context.Context, version uint64) (Computation, error) {
-	body := struct {
-		Version uint64 `json:"version"`
-	}{version}
-	return invoke(ctx, c, applyClusterLayout, body, readComputation("layout"))
-}
-
-var revertClusterLayout = call{
-	endpoint: "RevertClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout,
+	op := writeCall("ApplyClusterLayout", nil).within(slowTimeout)
+	body := map[string]uint64{"version": version}
+	return invoke(ctx, c, op, body, readComputation("layout"))
 }
 
 // RevertClusterLayout discards all staged changes in the cluster, including those of other clients, and returns the
 // resulting layout.
 func (c *Client) RevertClusterLayout(ctx context.Context) (Layout, error) {
-	return invoke(ctx, c, revertClusterLayout, nil, readLayout)
+	return invoke(ctx, c, writeCall("RevertClusterLayout", nil), nil, readLayout)
 }
 
 // SkipDeadNodes is a request to treat disconnected nodes as having acknowledged Version.
@@ -283,10 +264,6 @@ type SkipDeadNodes struct {
 
 // SkippedNodes lists the nodes whose Ack and Sync trackers were advanced.
 type SkippedNodes struct{ Ack, Sync []NodeID }
-
-var clusterLayoutSkipDeadNodes = call{
-	endpoint: "ClusterLayoutSkipDeadNodes", method: http.MethodPost, mutates: true, timeout: quickTimeout,
-}
 
 // ClusterLayoutSkipDeadNodes advances the trackers of nodes that are disconnected from the member, so that a layout
 // change stops waiting for their acknowledgement.
@@ -302,7 +279,7 @@ func (c *Client) ClusterLayoutSkipDeadNodes(ctx context.Context, skip SkipDeadNo
 		}
 		return nodes
 	}
-	return invoke(ctx, c, clusterLayoutSkipDeadNodes, skip, func(o *object) SkippedNodes {
+	return invoke(ctx, c, writeCall("ClusterLayoutSkipDeadNodes", nil), skip, func(o *object) SkippedNodes {
 		return SkippedNodes{Ack: ids(o, "ackUpdated"), Sync: ids(o, "syncUpdated")}
 	})
 }

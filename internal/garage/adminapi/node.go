@@ -3,7 +3,6 @@ package adminapi
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
@@ -28,11 +27,9 @@ type NodeInfo struct {
 	Data, Metadata fact.Fact[Space]
 }
 
-var getNodeInfo = call{endpoint: "GetNodeInfo", method: http.MethodGet, node: true, timeout: quickTimeout}
-
 // GetNodeInfo returns the node's ID, version and database engine.
 func (c *Client) GetNodeInfo(ctx context.Context) (Answer[NodeInfo], error) {
-	return invokeNode(ctx, c, getNodeInfo, nil, func(o *object) NodeInfo {
+	return invokeNode(ctx, c, readCall("GetNodeInfo", nil), nil, func(o *object) NodeInfo {
 		if id := nodeID(o, "nodeId"); id != o.node {
 			o.errorf("the result for node %s has nodeId %s", o.node, id)
 		}
@@ -74,12 +71,11 @@ type BlockStatistics struct {
 	ResyncErrors uint64
 }
 
-// On SQLite Garage counts every row for this.
-var getNodeStatistics = call{endpoint: "GetNodeStatistics", method: http.MethodGet, node: true, timeout: slowTimeout}
-
 // GetNodeStatistics returns the node's table and block counts.
 func (c *Client) GetNodeStatistics(ctx context.Context) (Answer[NodeStatistics], error) {
-	return invokeNode(ctx, c, getNodeStatistics, nil, func(o *object) NodeStatistics {
+	// On SQLite Garage counts every row for this.
+	op := readCall("GetNodeStatistics", nil).within(slowTimeout)
+	return invokeNode(ctx, c, op, nil, func(o *object) NodeStatistics {
 		required[string](o, "freeform") // the only field in all versions; rejects unrelated responses
 		statistics := NodeStatistics{Blocks: maybeNested(o, "blockManagerStats", func(o *object) BlockStatistics {
 			return BlockStatistics{
@@ -117,16 +113,13 @@ func readTables(o *object, text json.RawMessage) map[string]TableStatistics {
 	return tables
 }
 
-var createMetadataSnapshot = call{
-	endpoint: "CreateMetadataSnapshot", method: http.MethodPost, node: true, mutates: true, timeout: snapshotTimeout,
-}
-
 // CreateMetadataSnapshot copies the node's metadata database to a new snapshot directory and returns the node's ID when
 // it has finished. It is Refused while another snapshot is running.
 func (c *Client) CreateMetadataSnapshot(ctx context.Context) (NodeID, error) {
+	op := writeCall("CreateMetadataSnapshot", nil).within(snapshotTimeout)
 	ctx, lease := budget.Open(ctx) // the call can outlast the reconcile that started it
 	defer lease.Release()
-	answer, err := invokeNode(ctx, c, createMetadataSnapshot, nil, readNull)
+	answer, err := invokeNode(ctx, c, op, nil, readNull)
 	return answer.Node, err
 }
 
@@ -187,18 +180,15 @@ func (r Repair) Worker() (string, bool) {
 	return name, starts
 }
 
-var launchRepairOperation = call{
-	endpoint: "LaunchRepairOperation", method: http.MethodPost, node: true, mutates: true, timeout: slowTimeout,
-}
-
 // LaunchRepairOperation starts a repair and returns the node's ID. Garage does not return the worker ID, so poll
 // ListWorkers for a new worker with the repair's name. An inapplicable scrub command, such as resuming a scrub that is
 // not paused, succeeds without effect. An unknown Repair is Refused without sending a request.
 func (c *Client) LaunchRepairOperation(ctx context.Context, repair Repair) (NodeID, error) {
+	op := writeCall("LaunchRepairOperation", nil).within(slowTimeout)
 	form, known := repairTypes[repair]
 	if !known {
-		return "", c.fail(launchRepairOperation, Refused, "unknown repair type")
+		return "", c.fail(op, Refused, "unknown repair type")
 	}
-	answer, err := invokeNode(ctx, c, launchRepairOperation, map[string]any{"repairType": form}, readNull)
+	answer, err := invokeNode(ctx, c, op, map[string]any{"repairType": form}, readNull)
 	return answer.Node, err
 }

@@ -88,10 +88,7 @@ func (c RoleChange) check() error {
 // MarshalJSON encodes the change. An assignment always includes id, zone, tags and capacity.
 func (c RoleChange) MarshalJSON() ([]byte, error) {
 	if c.remove {
-		return json.Marshal(struct {
-			ID     NodeID `json:"id"`
-			Remove bool   `json:"remove"`
-		}{c.node, true})
+		return json.Marshal(map[string]any{"id": c.node, "remove": true})
 	}
 	change := struct {
 		ID       NodeID   `json:"id"`

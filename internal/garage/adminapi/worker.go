@@ -3,7 +3,6 @@ package adminapi
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -155,13 +154,9 @@ func TableSyncPending(workers []Worker) bool {
 		slices.ContainsFunc(tables, func(w Worker) bool { return w.Syncing() || w.ConsecutiveErrors > 0 })
 }
 
-var listWorkers = call{endpoint: "ListWorkers", method: http.MethodPost, node: true, timeout: quickTimeout}
-
 // ListWorkers returns the node's workers, in no particular order.
 func (c *Client) ListWorkers(ctx context.Context) (Answer[[]Worker], error) {
-	return invokeNode(ctx, c, listWorkers, struct{}{}, func(o *object) []Worker {
-		return list(o, o.raw, "the reply", readWorker)
-	})
+	return invokeNode(ctx, c, postedReadCall("ListWorkers"), struct{}{}, readEach(readWorker))
 }
 
 func readWorker(o *object) Worker {
@@ -200,11 +195,10 @@ func readState(o *object) WorkerState {
 	return word
 }
 
-var getWorkerVariable = call{endpoint: "GetWorkerVariable", method: http.MethodPost, node: true, timeout: quickTimeout}
-
 // GetWorkerVariable returns a worker setting, such as "resync-worker-count". An unknown name is Refused.
 func (c *Client) GetWorkerVariable(ctx context.Context, name string) (Answer[string], error) {
-	return invokeNode(ctx, c, getWorkerVariable, map[string]string{"variable": name}, func(o *object) string {
+	op := postedReadCall("GetWorkerVariable")
+	return invokeNode(ctx, c, op, map[string]string{"variable": name}, func(o *object) string {
 		return required[string](o, name)
 	})
 }
@@ -213,14 +207,10 @@ func (c *Client) GetWorkerVariable(ctx context.Context, name string) (Answer[str
 // long as it worked. Zero disables throttling.
 const ResyncTranquility = "resync-tranquility"
 
-var setWorkerVariable = call{
-	endpoint: "SetWorkerVariable", method: http.MethodPost, node: true, mutates: true, timeout: quickTimeout,
-}
-
 // SetWorkerVariable changes a worker setting and returns the node's ID. Resync settings persist across restarts.
 func (c *Client) SetWorkerVariable(ctx context.Context, name, value string) (NodeID, error) {
 	body := map[string]string{"variable": name, "value": value}
-	answer, err := invokeNode(ctx, c, setWorkerVariable, body, func(o *object) struct{} {
+	answer, err := invokeNode(ctx, c, writeCall("SetWorkerVariable", nil), body, func(o *object) struct{} {
 		if set := required[string](o, "variable"); set != name {
 			o.errorf("%q was set instead of %q", set, name)
 		}
@@ -239,24 +229,20 @@ type BlockError struct {
 	LastTryAgo, NextTryIn time.Duration
 }
 
-var listBlockErrors = call{endpoint: "ListBlockErrors", method: http.MethodGet, node: true, timeout: quickTimeout}
-
 // ListBlockErrors returns the node's blocks whose last resync failed.
 func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], error) {
 	seconds := func(o *object, field string) time.Duration {
 		return time.Duration(required[uint32](o, field)) * time.Second
 	}
-	return invokeNode(ctx, c, listBlockErrors, nil, func(o *object) []BlockError {
-		return list(o, o.raw, "the reply", func(o *object) BlockError {
-			hash := required[string](o, "blockHash")
-			if len(hash) > 64 { // callers remember hashes
-				o.errorf("blockHash is too long")
-			}
-			return BlockError{
-				Hash: hash, References: required[uint64](o, "refcount"),
-				Errors:     required[uint64](o, "errorCount"),
-				LastTryAgo: seconds(o, "lastTrySecsAgo"), NextTryIn: seconds(o, "nextTryInSecs"),
-			}
-		})
-	})
+	return invokeNode(ctx, c, readCall("ListBlockErrors", nil), nil, readEach(func(o *object) BlockError {
+		hash := required[string](o, "blockHash")
+		if len(hash) > 64 { // callers remember hashes
+			o.errorf("blockHash is too long")
+		}
+		return BlockError{
+			Hash: hash, References: required[uint64](o, "refcount"),
+			Errors:     required[uint64](o, "errorCount"),
+			LastTryAgo: seconds(o, "lastTrySecsAgo"), NextTryIn: seconds(o, "nextTryInSecs"),
+		}
+	}))
 }
